@@ -93,7 +93,7 @@ type flight struct {
 // send reports the hits of some keys, and asks whether one hit more would fit.
 func (a *Async) send(keys []*asyncKey, last bool) {
 	flights, requests := a.take(keys)
-	verdicts, err := a.client.CheckBatch(context.Background(), requests) // within the client's timeout
+	verdicts, err := a.client.batch(context.Background(), requests, false) // within the client's timeout
 	a.mu.Lock()
 	a.failing = err != nil
 	if onlyOverloaded(err) && !last {

@@ -89,8 +89,7 @@ func (c *Client) owe(r *Request, t tally, charges []charge, at float64) *lateRep
 	report := b.latest[text]
 	joins := report != nil && !report.sent && report.cost+cost <= maxReportCost && (crowded || math.Abs(at-report.at) < 1)
 	if !joins {
-		// The second half is kept for requests under a known limit.
-		if full := b.count >= maxLateReports || b.size >= maxLateBytes; full || (crowded && len(charges) == 0) {
+		if !b.hasRoom(charges) {
 			b.lost += int(t.requests)
 			return nil
 		}
@@ -100,6 +99,19 @@ func (c *Client) owe(r *Request, t tally, charges []charge, at float64) *lateRep
 	report.add(t)
 	report.cost += max(cost, 1)
 	return report
+}
+
+// hasRoom reports whether a request with some limits may get a new report. Those without a known limit may fill half of
+// the bounds, and metered ones twice the bounds, so that a flood of others does not displace hits that are billed.
+func (b *backlog) hasRoom(charges []charge) bool {
+	filled := max(float64(b.count)/maxLateReports, float64(b.size)/maxLateBytes)
+	switch {
+	case len(charges) == 0:
+		return filled < 0.5
+	case slices.ContainsFunc(charges, func(ch charge) bool { return ch.limit.GetMetered() }):
+		return filled < 2
+	}
+	return filled < 1
 }
 
 func (b *backlog) push(report *lateReport) *lateReport {
@@ -162,7 +174,7 @@ func (c *Client) sendLate(ctx context.Context) (confirmed bool) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, max(c.timeout, lateTimeout))
 	defer cancel()
-	verdicts, err := c.CheckBatch(ctx, requests) // its error is that of the checks, which is logged there
+	verdicts, err := c.batch(ctx, requests, false) // its error is that of the checks, which is logged there
 	c.memory.mu.Lock()
 	defer c.memory.mu.Unlock()
 	b, confirmed := &c.backlog, true

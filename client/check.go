@@ -183,7 +183,7 @@ func (c *Client) AllowN(ctx context.Context, n uint32, domain string, attributes
 // CheckBatch returns the verdicts on up to 10,000 requests, in their order. Each is
 // decided for itself: what was wrong with one stands in its verdict's Err.
 func (c *Client) CheckBatch(ctx context.Context, requests []Request) ([]Verdict, error) {
-	return c.batch(ctx, requests, false)
+	return c.checkAll(ctx, requests, false)
 }
 
 // MaxTogether is how many requests can be decided together.
@@ -198,7 +198,7 @@ func (c *Client) CheckTogether(ctx context.Context, requests ...Request) (allowe
 			return false, nil, fmt.Errorf("check together: requests[%d]: %w", i, err)
 		}
 	}
-	verdicts, err = c.batch(ctx, requests, true)
+	verdicts, err = c.checkAll(ctx, requests, true)
 	allowed = err == nil
 	for i := range verdicts {
 		if verdicts[i].Err != nil {
@@ -258,8 +258,9 @@ func (c *Client) batch(ctx context.Context, requests []Request, together bool) (
 // Release gives permits of concurrency limits back and returns how many of them were
 // still held; the others had reached their ttl or were released before.
 func (c *Client) Release(ctx context.Context, permits ...Permit) (int, error) {
+	permits, local := c.memory.release(permits)
 	if len(permits) == 0 {
-		return 0, nil
+		return local, nil
 	}
 	req := &weirv1.ReleaseRequest{Permits: make([][]byte, len(permits))}
 	for i, p := range permits {
@@ -271,5 +272,5 @@ func (c *Client) Release(ctx context.Context, permits ...Permit) (int, error) {
 		released = int(resp.GetReleased())
 		return err
 	}))
-	return released, err
+	return local + released, err
 }

@@ -92,6 +92,7 @@ type settings struct {
 	frames     bool // checks share frames even with grpc
 	roundRobin bool
 	noAnswer   *FailMode
+	atStart    FailMode // of WithBeforeFirstVerdict
 	lookUp     func(ctx context.Context, host string) ([]string, error)
 
 	tls          func() *tls.Config                    // nil: plaintext
@@ -129,8 +130,8 @@ func WithRoundRobin() Option {
 	return func(s *settings) { s.roundRobin = true }
 }
 
-// WithNoAnswer has Check, Allow and what builds on them return a verdict in place of an error
-// if no node answers: [FailOpen] allows, [FailClosed] denies with reason unavailable. Both are
+// WithNoAnswer has Check, Allow, the batches and what builds on them return a verdict in place of an
+// error if no node answers: [FailOpen] allows, [FailClosed] denies with reason unavailable. Both are
 // degraded by "no_answer", and nothing is counted. Reserve and Report also return such a
 // verdict in place of [ErrUnknownOutcome]; their hits may have been counted then.
 //
@@ -141,6 +142,13 @@ func WithRoundRobin() Option {
 // mend that, so it is logged to [log/slog.Default], at most once a minute.
 func WithNoAnswer(mode FailMode) Option {
 	return func(s *settings) { s.noAnswer = &mode }
+}
+
+// WithBeforeFirstVerdict says what [FailLocal] does with the requests of a domain for which the client has not had a
+// verdict yet, and so knows no policy. They pass by default. With [FailClosed] they are denied with the reason
+// unavailable. A request with its own [Limit] is decided by that in either case.
+func WithBeforeFirstVerdict(mode FailMode) Option {
+	return func(s *settings) { s.atStart = mode }
 }
 
 // WithLookUp sets how the names of dns:/// addresses are looked up, as for tests or a
@@ -187,6 +195,7 @@ func New(addrs []string, opts ...Option) (*Client, error) {
 	ctx, stop := context.WithCancel(context.Background())
 	c := &Client{timeout: s.timeout, noAnswer: s.noAnswer, unary: len(s.grpc) > 0 && !s.frames, life: &life{ctx: ctx, stop: stop}}
 	c.late, c.memory, c.backlog.latest = c.cancelLate, newMemory(), map[string]*lateReport{}
+	c.memory.startsClosed = s.atStart == FailClosed
 	c.pool = pool{
 		given: addrs, roundRobin: s.roundRobin, lookUp: s.lookUp,
 		connect: func(at endpoint) (*node, error) { return s.connect(at, dial) },

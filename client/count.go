@@ -21,6 +21,8 @@ type count struct {
 	draining, drainedAt float64
 	// slots are the hits that come back at once, in the order of their ends.
 	slots []slot
+	// permits are those that the client holds of a concurrency limit. It cannot know when those of others come back.
+	permits heldPermits
 	// windowEnd is the end of one fixed window, from which the later ones follow.
 	windowEnd float64
 	// Until deniedUntil, a request that costs at least deniedCost is denied.
@@ -57,11 +59,11 @@ func (c *count) learn(s *LimitStatus, cost, asked, now float64) {
 	}
 	*c = count{
 		algorithm: s.Algorithm, limit: float64(s.Limit), window: s.Window.Seconds(), drainedAt: now,
-		told: true, toldAt: now, remaining: remaining, held: c.held, asking: c.asking,
+		told: true, toldAt: now, remaining: remaining, held: c.held, asking: c.asking, permits: c.permits,
 	}
 	used, reset := c.limit-remaining, s.Reset.Seconds()
 	switch {
-	case c.algorithm == "concurrency": // the client cannot know when permits come back
+	case c.algorithm == "concurrency": // only its own permits count
 	case c.algorithm == "fixed_window" && reset > 0:
 		c.windowEnd, c.slots = now+reset, []slot{{now + reset, used}}
 	case c.isBucket(): // reset tells the part of a hit that has come back
@@ -89,7 +91,7 @@ func (c *count) used(now float64) float64 {
 	for len(c.slots) > 0 && c.slots[0].end <= now {
 		c.slots = c.slots[1:]
 	}
-	used := c.draining
+	used := c.draining + c.permits.sum(now)
 	for _, s := range c.slots {
 		used += s.hits
 	}
@@ -98,6 +100,10 @@ func (c *count) used(now float64) float64 {
 
 // timeToFree returns the seconds until so many of the used hits have come back. It follows a call of used.
 func (c *count) timeToFree(hits, now float64) (wait float64) {
+	if len(c.permits) > 0 && hits > tolerance {
+		first, _ := c.permits.expiries(now)
+		return first
+	}
 	for _, s := range c.slots {
 		if drained := min(c.draining, (s.end-now)*c.rate()); hits <= drained+tolerance {
 			break
@@ -154,6 +160,9 @@ func (c *count) describe(s *LimitStatus, now float64) {
 	used := c.used(now)
 	s.Algorithm, s.Limit, s.Window = c.algorithm, uint64(c.limit), window(c.window)
 	s.Remaining, s.Reset = uint64(max(c.limit-used+tolerance, 0)), duration(c.timeToFree(used, now))
+	if _, last := c.permits.expiries(now); last > 0 {
+		s.Reset = duration(last)
+	}
 }
 
 // pressure returns the used share of the limit, and more than 1 while a denial holds.

@@ -28,8 +28,8 @@ type knownPolicy struct {
 	limits  []knownLimit
 	version uint64
 	seenAt  float64
-	// optional is set if a request that fits has had no partial policy at all.
-	optional bool
+	// steps are those of the key's attributes that the client follows.
+	steps map[string]keySteps
 	// undescribed is set if an older node gave the verdict, so that the key is taken to be all attributes.
 	undescribed bool
 	response    *Response // of its last denial
@@ -39,6 +39,8 @@ type knownPolicy struct {
 type knownLimit struct {
 	*weirv1.AppliedLimit
 	name, algorithm string
+	// ttl is the longest time for which verdicts have shown a permit to last, in seconds.
+	ttl float64
 }
 
 // statusAt returns the status that a place of a description stands for.
@@ -57,8 +59,9 @@ func policyID(domain string, p *weirv1.AppliedPolicy) string {
 func newKnownPolicy(id string, described *weirv1.AppliedPolicy, v *Verdict, earlier *knownPolicy) *knownPolicy {
 	p := &knownPolicy{AppliedPolicy: described, id: id, version: v.PolicyVersion, match: map[string]*regexp.Regexp{}}
 	if earlier != nil {
-		p.optional, p.response = earlier.optional, earlier.response
+		p.response = earlier.response
 	}
+	p.steps = parseSteps(described.GetSteps())
 	for name, expr := range described.GetMatch() {
 		if earlier != nil && earlier.GetMatch()[name] == expr {
 			p.match[name] = earlier.match[name]
@@ -68,7 +71,7 @@ func newKnownPolicy(id string, described *weirv1.AppliedPolicy, v *Verdict, earl
 	}
 	for _, l := range described.GetLimits() {
 		s := v.statusAt(l.GetPlace())
-		p.limits = append(p.limits, knownLimit{l, s.LimitName, s.Algorithm})
+		p.limits = append(p.limits, knownLimit{l, s.LimitName, s.Algorithm, 0})
 	}
 	return p
 }
@@ -86,7 +89,8 @@ func policyOfLimit(r *Request) *knownPolicy {
 	}
 	return &knownPolicy{
 		AppliedPolicy: &weirv1.AppliedPolicy{Name: inlinePolicy, Limits: []*weirv1.AppliedLimit{numbers}},
-		id:            r.Domain + " " + l.Name + " " + string(l.Key), limits: []knownLimit{{numbers, l.Name, l.Algorithm}},
+		id:            r.Domain + " " + l.Name + " " + string(l.Key),
+		limits:        []knownLimit{{numbers, l.Name, l.Algorithm, l.Period.Seconds()}},
 	}
 }
 
@@ -149,11 +153,16 @@ func (p *knownPolicy) matches(expr *regexp.Regexp, name, value string) bool {
 // idBy returns an id of at most 128 bytes for the policy and some attributes of a request. A path counts without
 // its parameters if the policy has limits.
 func (p *knownPolicy) idBy(names []string, r *Request) string {
-	return p.makeID(names, r, len(p.limits) > 0)
+	return p.makeID(names, r, len(p.limits) > 0, nil)
 }
 
-// makeID is idBy with a choice of whether a path loses its parameters.
-func (p *knownPolicy) makeID(names []string, r *Request, stripPath bool) string {
+// keyID is idBy for the policy's key, whose attributes it normalises.
+func (p *knownPolicy) keyID(r *Request) string {
+	return p.makeID(p.GetKey(), r, len(p.limits) > 0, p.steps)
+}
+
+// makeID is idBy with a choice of whether a path loses its parameters, and with steps for the attributes.
+func (p *knownPolicy) makeID(names []string, r *Request, stripPath bool, steps map[string]keySteps) string {
 	const longest = 128
 	var room [longest]byte
 	id := append(room[:0], p.id...)
@@ -162,6 +171,7 @@ func (p *knownPolicy) makeID(names []string, r *Request, stripPath bool) string 
 		if stripPath && name == httpattr.NamePath {
 			value = urlpath.WithoutParameters(value)
 		}
+		value = steps[name].apply(value)
 		id = append(binary.AppendUvarint(id, uint64(len(value))), value...)
 	}
 	if len(id) > longest {
@@ -182,6 +192,11 @@ func (p *knownPolicy) generosity() float64 {
 		}
 	}
 	return lowest
+}
+
+// admitsNothing reports whether one of the policy's limits is 0. A balance is not: it depends on the caller's grants.
+func (p *knownPolicy) admitsNothing() bool {
+	return slices.ContainsFunc(p.limits, func(l knownLimit) bool { return l.GetLimit() == 0 && !l.GetPrepaid() })
 }
 
 // ownCost returns what one request costs the limit, and false if that is the request's hits. A cost that nodes would

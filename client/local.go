@@ -22,15 +22,23 @@ type localAdmission struct {
 
 // decideLocally decides a request by the last verdicts, and reports it later if it is allowed. err is why no node has decided.
 func (c *Client) decideLocally(r *Request, err error) Verdict {
+	c.logRefusal(err)
+	c.memory.mu.Lock()
+	defer c.memory.mu.Unlock()
+	return c.decideLocked(r, err)
+}
+
+// logRefusal logs why no node has decided, if waiting does not mend that.
+func (c *Client) logRefusal(err error) {
 	if c.noAnswer != nil && (refuses(status.Code(err)) || failedTLS(err)) {
 		c.hidden.undecided(err)
 	}
-	m, hits := c.memory, max(r.Hits, 1)
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	now, policies := m.now(), m.choose(r)
-	charges := m.charges(policies, r, now)
-	v := localVerdict(policies, charges, r, now)
+}
+
+// decideLocked is decideLocally while the memory's mu is held.
+func (c *Client) decideLocked(r *Request, err error) Verdict {
+	hits, now := max(r.Hits, 1), c.memory.now()
+	v, charges := c.memory.decide(r, nil, now)
 	v.refusal, v.from = err, c
 	if v.Allowed && !r.Peek {
 		v.admission = &localAdmission{request: r.forReport(), charges: charges, at: now}
@@ -40,8 +48,16 @@ func (c *Client) decideLocally(r *Request, err error) Verdict {
 	return v
 }
 
+// decide returns the verdict on a request and its limits, and counts it unless it is a peek. earlier has costs that the
+// counts must also have room for. mu is held.
+func (m *memory) decide(r *Request, earlier map[*count]float64, now float64) (Verdict, []charge) {
+	policies := m.choose(r)
+	charges := m.charges(policies, r, now)
+	return m.localVerdict(policies, charges, r, earlier, now), charges
+}
+
 // localVerdict returns what the counts say to a request, with the numbers that they have once it is counted.
-func localVerdict(policies []*knownPolicy, charges []charge, r *Request, now float64) Verdict {
+func (m *memory) localVerdict(policies []*knownPolicy, charges []charge, r *Request, earlier map[*count]float64, now float64) Verdict {
 	marked := LimitStatus{Allowed: true, Degraded: true, DegradedReason: reasonNoAnswer}
 	v := Verdict{LimitStatus: marked, Reason: NoPolicy, Local: true}
 	if len(policies) > 0 {
@@ -54,7 +70,7 @@ func localVerdict(policies []*knownPolicy, charges []charge, r *Request, now flo
 	case len(policies) > 0 && policies[0].GetAccess() == "block":
 		v.Allowed, v.Reason = false, Blocked
 		return v
-	case slices.ContainsFunc(charges, func(ch charge) bool { return ch.limit.GetPrepaid() }):
+	case m.awaitsFirstVerdict(r), slices.ContainsFunc(charges, func(ch charge) bool { return ch.limit.GetPrepaid() }):
 		v.Allowed, v.Reason = false, Unavailable
 		return v
 	case len(charges) == 0:
@@ -65,14 +81,14 @@ func localVerdict(policies []*knownPolicy, charges []charge, r *Request, now flo
 		s := &statuses[i]
 		*s = marked
 		s.Policy, s.LimitName = ch.policy.GetName(), ch.limit.name
-		s.RetryAfter = ch.count.retryAfter(ch.limit.cost(r, max(r.Hits, 1)), now)
+		s.RetryAfter = ch.count.retryAfter(earlier[ch.count]+ch.limit.cost(r, max(r.Hits, 1)), now)
 		s.Allowed = s.RetryAfter == 0
 		allowed = allowed && s.Allowed
 	}
 	deciding := 0
 	for i, ch := range charges {
 		if allowed && !r.Peek {
-			ch.count.take(ch.limit.cost(r, max(r.Hits, 1)), now)
+			statuses[i].Permit = m.take(ch, ch.limit.cost(r, max(r.Hits, 1)), now)
 		}
 		ch.count.describe(&statuses[i], now)
 		if statuses[i].outranks(&statuses[deciding]) {

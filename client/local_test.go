@@ -1,6 +1,7 @@
 package client_test
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -86,6 +88,7 @@ type outage struct {
 	cluster      *nodetest.Cluster
 	node         *nodetest.Node
 	admin, local *client.Client
+	held         []*client.Reservation // by steps with hold
 }
 
 func newOutage(t *testing.T) *outage {
@@ -98,7 +101,7 @@ func newOutage(t *testing.T) *outage {
 	o := &outage{cluster: cluster, node: cluster.Nodes[0], cable: newCable(t, cluster.Nodes[0].Addresses().GRPC)}
 	cluster.Apply(o.node, string(policies))
 	o.admin = connect(t, o.node.Addresses().GRPC)
-	o.local = connect(t, o.addr, client.WithNoAnswer(client.FailLocal))
+	o.local = connect(t, o.addr, client.WithNoAnswer(client.FailLocal), client.WithBeforeFirstVerdict(client.FailClosed))
 	return o
 }
 
@@ -147,21 +150,21 @@ func ledgerOf(n *nodetest.Node, domain, id string) (used int64, _ error) {
 
 // A sharedCase is one of sdk/test/no-answer.json, whose fields test_no_answer.py explains.
 type sharedCase struct {
-	Name, Client, Needs   string
-	Record                map[string]any
-	BlockedPath           string `json:"blocked_path"`
-	Ledger                int64
-	Before, During, After []sharedStep
+	Name, Client, Needs          string
+	Record                       map[string]any
+	BlockedPath                  string `json:"blocked_path"`
+	Ledger                       int64
+	Start, Before, During, After []sharedStep
 }
 
 type sharedStep struct {
-	Path         string
-	N            int
-	Pass         *int
-	Tokens, Cost uint32
-	PerHour      uint64 `json:"per_hour"`
-	Sleep        float64
-	Reset        bool
+	Path, IP, As                   string
+	N, Batch                       int
+	Pass                           *int
+	Tokens, Cost                   uint32
+	PerHour                        uint64 `json:"per_hour"`
+	Sleep                          float64
+	Reset, Hold, Release, Together bool
 }
 
 func (s *sharedStep) request(id string, i int) client.Request {
@@ -169,17 +172,22 @@ func (s *sharedStep) request(id string, i int) client.Request {
 		limit := &client.Limit{Name: "code", Key: []byte(id), Algorithm: "sliding_window", Count: s.PerHour, Period: time.Hour}
 		return client.Request{Domain: "outage", Limit: limit}
 	}
-	r := client.Request{Domain: "outage", Attributes: []client.Attribute{{"client", id}, {"path", strings.ReplaceAll(s.Path, "#", strconv.Itoa(i))}}}
+	numbered := strings.NewReplacer("#", strconv.Itoa(i)).Replace
+	r := client.Request{Domain: "outage", Attributes: []client.Attribute{
+		{"client", cmp.Or(s.As, id)}, {"path", numbered(s.Path)}, {"client_ip", numbered(s.IP)},
+	}}
 	if s.Tokens > 0 {
 		r.Attributes = append(r.Attributes, client.Attr("tokens", fmt.Sprint(s.Tokens)))
 	}
 	return r
 }
 
-// decide checks a request, or reserves and settles it if it has a cost.
-func (o *outage) decide(t *testing.T, c client.Checker, r client.Request, cost uint32) (client.Verdict, error) {
-	if cost == 0 {
-		return c.Check(t.Context(), r)
+// decide checks a request, or reserves it if the step has a cost or holds its permits.
+func (o *outage) decide(t *testing.T, c client.Checker, s *sharedStep, r client.Request) (client.Verdict, error) {
+	if s.Cost == 0 && !s.Hold {
+		v, err := c.Check(t.Context(), r)
+		_, failed := c.Release(t.Context(), v.Permits()...)
+		return v, errors.Join(err, failed)
 	}
 	reserved, err := o.local.Reserve(t.Context(), r)
 	if denied, ok := errors.AsType[*client.DeniedError](err); ok {
@@ -187,7 +195,28 @@ func (o *outage) decide(t *testing.T, c client.Checker, r client.Request, cost u
 	} else if err != nil {
 		return client.Verdict{}, err
 	}
-	return reserved.Verdict, reserved.CommitCosts(t.Context(), map[string]uint32{"tokens": cost})
+	if s.Hold {
+		o.held = append(o.held, reserved)
+		return reserved.Verdict, nil
+	}
+	return reserved.Verdict, reserved.CommitCosts(t.Context(), map[string]uint32{"tokens": s.Cost})
+}
+
+// decideBatch sends copies of a request in one call, and returns how many have passed.
+func (o *outage) decideBatch(t *testing.T, s *sharedStep, r client.Request, during bool) int {
+	t.Helper()
+	requests, all := slices.Repeat([]client.Request{r}, s.Batch), true
+	var verdicts []client.Verdict
+	var err error
+	if s.Together {
+		all, verdicts, err = o.local.CheckTogether(t.Context(), requests...)
+	} else {
+		verdicts, err = o.local.CheckBatch(t.Context(), requests)
+	}
+	if err != nil || verdicts[0].Local != during {
+		t.Fatalf("%+v: got %+v, %v", s, verdicts, err)
+	}
+	return len(slices.DeleteFunc(verdicts, func(v client.Verdict) bool { return !all || !v.Allowed }))
 }
 
 func (o *outage) play(t *testing.T, c client.Checker, sc *sharedCase, steps []sharedStep, during bool) {
@@ -200,9 +229,19 @@ func (o *outage) play(t *testing.T, c client.Checker, sc *sharedCase, steps []sh
 				t.Fatal(err)
 			}
 		}
+		if newest := len(o.held) - 1; s.Release {
+			if err := o.held[newest].Cancel(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			o.held = o.held[:newest]
+		}
 		passed := 0
 		for i := range s.N {
-			v, err := o.decide(t, c, s.request(sc.Client, i), s.Cost)
+			if s.Batch > 0 {
+				passed += o.decideBatch(t, &s, s.request(sc.Client, i), during)
+				continue
+			}
+			v, err := o.decide(t, c, &s, s.request(sc.Client, i))
 			if _, async := c.(*client.Async); err != nil || (!async && v.Local != during) {
 				t.Fatalf("%s: %+v: got %+v, %v", sc.Name, s, v, err)
 			}
@@ -225,6 +264,15 @@ func TestSharedCasesWithoutAnAnswer(t *testing.T) {
 				c = newAsync(t, o.local)
 			}
 			cases := o.sharedCases(t, async)
+			o.cut(true)
+			for _, sc := range cases {
+				o.play(t, o.local, sc, sc.Start, true)
+			}
+			o.cut(false)
+			poll.Eventually(t, "the first verdict", poll.True(func() bool {
+				allowed, _ := o.local.Allow(t.Context(), "outage")
+				return allowed
+			}))
 			for _, sc := range cases {
 				o.play(t, c, sc, sc.Before, false)
 			}
@@ -393,5 +441,21 @@ func testLocalRemembersTheVerdictsOfWait(t *testing.T) {
 	o.cut(true)
 	if got := passing(t, o.local, r, 10); got != 2 {
 		t.Errorf("%d passed, want the 2 that remained", got)
+	}
+}
+
+func TestBatchesFollowTheFailMode(t *testing.T) {
+	for mode, want := range map[client.FailMode]bool{client.FailOpen: true, client.FailClosed: false} {
+		bubble.Subtest(t, fmt.Sprint("allowed=", want), func(t *testing.T) {
+			c := connect(t, deadAddr(t), client.WithNoAnswer(mode))
+			good, bad := client.Request{Domain: "d"}, client.Request{Domain: "\xff"}
+			if allowed, _, err := c.CheckTogether(t.Context(), good, good); allowed != want || err != nil {
+				t.Errorf("CheckTogether = %v, %v", allowed, err)
+			}
+			got, err := c.CheckBatch(t.Context(), []client.Request{good, bad})
+			if err != nil || got[0].Allowed != want || got[0].DegradedReason != "no_answer" || got[1].Err == nil {
+				t.Errorf("CheckBatch = %+v, %v; want a degraded verdict, and an error for the malformed request", got, err)
+			}
+		})
 	}
 }

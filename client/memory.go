@@ -14,7 +14,7 @@ import (
 const (
 	maxDomains  = 1024
 	maxPolicies = 256    // of a domain
-	maxEntries  = 50_000 // of each of its three tables
+	maxEntries  = 50_000 // of each of its tables
 	// evictionSample is the number of entries of which a full table evicts the least used one.
 	evictionSample = 8
 )
@@ -22,29 +22,37 @@ const (
 // A memory has what the last verdicts said, for [FailLocal] and [Async]. docs/no-answer.md has its rules.
 type memory struct {
 	start time.Time
+	// startsClosed denies the requests of a domain until it has had a verdict.
+	startsClosed bool
 
 	// mu guards all below, and the policies and counts in it.
 	mu sync.Mutex
-	// policies has those of each domain, in the order of their ranks.
+	// policies has those of each domain that has had a verdict, in the order of their ranks.
 	policies map[string][]*knownPolicy
 	// told has the counts that nodes gave, and assumed those of the other keys. So new keys evict no count of a node
 	// while none answers.
 	told, assumed table
 	// applies says whether a partial policy applied, by the attributes that it depends on.
 	applies table
+	// permits has those that the client holds.
+	permits table
 }
 
 // A table is a bounded map of entries.
 type table map[string]*entry
 
-// An entry has the counts of a policy's limits for one key, or says whether a policy applies.
+// An entry has the counts of a policy's limits for one key, or says whether a policy applies, or has a permit.
 type entry struct {
 	counts           []count
 	applies, blocked bool
+	permit           *heldPermit
 }
 
 func newMemory() *memory {
-	return &memory{start: time.Now(), policies: map[string][]*knownPolicy{}, told: table{}, assumed: table{}, applies: table{}}
+	return &memory{
+		start: time.Now(), policies: map[string][]*knownPolicy{},
+		told: table{}, assumed: table{}, applies: table{}, permits: table{},
+	}
 }
 
 // now returns the seconds since the memory was made.
@@ -69,7 +77,7 @@ func (t table) put(id string, e *entry, now float64) {
 
 // pressure says how much would be lost with the entry.
 func (e *entry) pressure(now float64) (highest float64) {
-	if e.blocked {
+	if e.blocked || (e.permit != nil && e.permit.expires > now) {
 		return 2
 	}
 	for i := range e.counts {
@@ -97,6 +105,7 @@ func (m *memory) learn(r *Request, v *Verdict, described *weirv1.Description, as
 		p := policyOfLimit(r)
 		return m.learnCounts(nil, p, p.GetLimits(), r, v, asked)
 	}
+	m.addDomain(r.Domain)
 	policies := described.GetPolicies()
 	if described == nil {
 		policies = describeByItself(r, v)
@@ -119,6 +128,26 @@ func (m *memory) learn(r *Request, v *Verdict, described *weirv1.Description, as
 	return charges
 }
 
+// addDomain records that a domain has had a verdict, and evicts another if there are too many.
+func (m *memory) addDomain(domain string) {
+	if _, known := m.policies[domain]; known {
+		return
+	}
+	for other := range m.policies {
+		if len(m.policies) < maxDomains {
+			break
+		}
+		delete(m.policies, other)
+	}
+	m.policies[domain] = nil
+}
+
+// awaitsFirstVerdict reports whether a request is denied because its domain has had no verdict. mu is held.
+func (m *memory) awaitsFirstVerdict(r *Request) bool {
+	_, known := m.policies[r.Domain]
+	return m.startsClosed && !known && r.Limit == nil
+}
+
 // learnPolicy returns the known policy of a description, and adds or renews it if necessary.
 func (m *memory) learnPolicy(domain string, d *weirv1.AppliedPolicy, v *Verdict, undescribed bool) *knownPolicy {
 	id, all := policyID(domain, d), m.policies[domain]
@@ -133,12 +162,6 @@ func (m *memory) learnPolicy(domain string, d *weirv1.AppliedPolicy, v *Verdict,
 	if earlier == nil && len(all) == maxPolicies {
 		replaced = slices.MinFunc(all, func(a, b *knownPolicy) int { return cmp.Compare(a.seenAt, b.seenAt) })
 	}
-	for other := range m.policies {
-		if all != nil || len(m.policies) < maxDomains {
-			break
-		}
-		delete(m.policies, other)
-	}
 	p := newKnownPolicy(id, d, v, earlier)
 	p.undescribed = undescribed
 	all = append(slices.DeleteFunc(all, func(p *knownPolicy) bool { return p == replaced }), p)
@@ -152,7 +175,7 @@ func (m *memory) learnCounts(charges []charge, p *knownPolicy, limits []*weirv1.
 	if len(limits) == 0 {
 		return charges
 	}
-	id, now := p.idBy(p.GetKey(), r), m.now()
+	id, now := p.keyID(r), m.now()
 	e := m.told[id]
 	if e == nil || len(e.counts) != len(limits) {
 		e = m.assumedEntry(id, p, now) // an Async may hold hits in it
@@ -160,7 +183,14 @@ func (m *memory) learnCounts(charges []charge, p *knownPolicy, limits []*weirv1.
 		m.told.put(id, e, now)
 	}
 	for i, l := range limits {
-		e.counts[i].learn(v.statusAt(l.GetPlace()), p.limits[i].cost(r, max(r.Hits, 1)), asked, now)
+		s, cost := v.statusAt(l.GetPlace()), p.limits[i].cost(r, max(r.Hits, 1))
+		e.counts[i].learn(s, cost, asked, now)
+		if s.Algorithm == "concurrency" {
+			p.limits[i].ttl = max(p.limits[i].ttl, s.Reset.Seconds())
+		}
+		if len(s.Permit) > 0 {
+			m.hold(&e.counts[i], s.Permit, cost, s.Reset.Seconds(), now)
+		}
 		charges = append(charges, charge{p, &p.limits[i], &e.counts[i]})
 	}
 	return charges
@@ -169,7 +199,6 @@ func (m *memory) learnCounts(charges []charge, p *knownPolicy, limits []*weirv1.
 // learnAbsent draws conclusions from the known policies that fit a request and were not applied to it.
 func (m *memory) learnAbsent(r *Request, applied []*knownPolicy, now float64) {
 	byAccess := len(applied) == 1 && applied[0].GetAccess() != ""
-	hadPartial := slices.ContainsFunc(applied, (*knownPolicy).GetPartial)
 	var removed []*knownPolicy
 	for _, p := range m.policies[r.Domain] {
 		outranks := func(a *knownPolicy) bool { return a.GetGroup() == p.GetGroup() && a.GetRank() < p.GetRank() }
@@ -179,7 +208,6 @@ func (m *memory) learnAbsent(r *Request, applied []*knownPolicy, now float64) {
 			delete(m.applies, p.idBy(p.GetDependsOn(), r))
 		case byAccess || slices.ContainsFunc(applied, outranks) || !p.fits(r):
 		case p.GetPartial() && !p.undescribed:
-			p.optional = p.optional || !hadPartial
 			m.applies.put(p.idBy(p.GetDependsOn(), r), &entry{}, now)
 		default:
 			removed = append(removed, p)
@@ -206,12 +234,9 @@ func (m *memory) choose(r *Request) (chosen []*knownPolicy) {
 			return []*knownPolicy{p}
 		case applies:
 			chosen = append(chosen, p)
-		case !certain && len(p.limits) > 0 && !p.undescribed:
+		case !certain && len(p.limits) > 0 && !p.undescribed && !p.admitsNothing():
 			uncertain = append(uncertain, p)
 		}
-	}
-	if slices.ContainsFunc(chosen, (*knownPolicy).GetPartial) {
-		return chosen
 	}
 	return m.addMostGenerous(chosen, uncertain, r)
 }
@@ -229,7 +254,7 @@ func (m *memory) appliesTo(p *knownPolicy, r *Request) (applies, certain bool) {
 	if e := m.applies[p.idBy(p.GetDependsOn(), r)]; e != nil {
 		return e.applies, true
 	}
-	if p.GetAccess() == "block" && m.applies[p.makeID(p.GetDependsOn(), r, true)] != nil {
+	if p.GetAccess() == "block" && m.applies[p.makeID(p.GetDependsOn(), r, true, nil)] != nil {
 		return true, true // the path is blocked without its parameters
 	}
 	counted := m.counted(p, r)
@@ -238,25 +263,21 @@ func (m *memory) appliesTo(p *knownPolicy, r *Request) (applies, certain bool) {
 
 // counted reports whether a node has given a count of the request's own key under a policy.
 func (m *memory) counted(p *knownPolicy, r *Request) bool {
-	return len(p.GetKey()) > 0 && m.told[p.idBy(p.GetKey(), r)] != nil
+	return len(p.GetKey()) > 0 && m.told[p.keyID(r)] != nil
 }
 
-// addMostGenerous gives a caller whose plan is not known the most generous of the policies that may apply.
+// addMostGenerous gives a caller the most generous policy that may apply in each group in which its plan is not known.
 func (m *memory) addMostGenerous(chosen, uncertain []*knownPolicy, r *Request) []*knownPolicy {
-	var best *knownPolicy
+	known := slices.DeleteFunc(slices.Clone(chosen), func(p *knownPolicy) bool { return !p.GetPartial() && !m.counted(p, r) })
 	for _, p := range uncertain {
-		possible := !p.optional
-		if at := placeOfGroup(chosen, p); at >= 0 {
-			possible = !m.counted(chosen[at], r) && p.generosity() > chosen[at].generosity()
-		}
-		if possible && (best == nil || p.generosity() > best.generosity()) {
-			best = p
+		switch at := placeOfGroup(chosen, p); {
+		case at < 0:
+			chosen = append(chosen, p)
+		case placeOfGroup(known, p) < 0 && p.generosity() > chosen[at].generosity():
+			chosen[at] = p
 		}
 	}
-	if best == nil {
-		return chosen
-	}
-	return append(slices.DeleteFunc(chosen, func(p *knownPolicy) bool { return p.GetGroup() == best.GetGroup() }), best)
+	return chosen
 }
 
 // charges returns the limits of some policies with the counts of a request's keys. mu is held.
@@ -265,7 +286,7 @@ func (m *memory) charges(policies []*knownPolicy, r *Request, now float64) (char
 		if len(p.limits) == 0 {
 			continue
 		}
-		id := p.idBy(p.GetKey(), r)
+		id := p.keyID(r)
 		e := m.told[id]
 		if e == nil || len(e.counts) != len(p.limits) {
 			e = m.assumedEntry(id, p, now)

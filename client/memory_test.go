@@ -88,6 +88,12 @@ func testAFloodOfNewCallersFreesNoKnownOne(t *testing.T) {
 	if m, b := c.memory, &c.backlog; len(m.told) != maxEntries || len(m.assumed) != maxEntries || b.count != maxLateReports || b.lost != 10 {
 		t.Errorf("%d and %d counts, %d reports and %d lost: want the bounds, and 10 lost", len(m.told), len(m.assumed), b.count, b.lost)
 	}
+	billed := of("billed")
+	billed.Domain, described.Policies[0].Limits[0].Metered = "shop", true
+	c.memory.learn(billed, &v, described, 0)
+	if got := c.decideLocally(billed, ErrNoNode); got.admission.report == nil {
+		t.Error("the flood has displaced the report of a metered hit")
+	}
 	if err := c.pool.close(); err != nil {
 		t.Error(err)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"runtime"
 	"sync/atomic"
 	"time"
@@ -19,13 +20,18 @@ var ErrPermitLost = errors.New("client: a permit was lost")
 // Renew lets permits last for another ttl, and returns the time until the first of them expires. It returns 0 if one has
 // expired or was released. A [Hold], a [Reservation], [Middleware] and the interceptors renew their permits by themselves.
 func (c *Client) Renew(ctx context.Context, permits ...Permit) (ttl time.Duration, _ error) {
+	permits, local := c.memory.renew(permits)
+	hasLocal := !math.IsInf(local, 1)
+	if hasLocal && len(permits) == 0 {
+		return duration(local), nil
+	}
 	req := &weirv1.RenewRequest{Permits: make([][]byte, len(permits))}
 	for i, p := range permits {
 		req.Permits[i] = p
 	}
 	err := c.do(ctx, "renew", unary(func(ctx context.Context, conn *grpc.ClientConn) error {
 		resp, err := weirv1.NewLimiterClient(conn).Renew(ctx, req)
-		ttl = duration(resp.GetTtl())
+		ttl = duration(min(resp.GetTtl(), local))
 		return err
 	}))
 	return ttl, err

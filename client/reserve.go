@@ -129,6 +129,7 @@ func (r *Reservation) settle(ctx context.Context, in *weirv1.SettleRequest) erro
 	}
 	if a := r.Verdict.admission; a != nil {
 		r.client.settleLocally(a, in)
+		return r.hold.release()
 	}
 	cancels := in.GetCosts() == nil && in.GetHits() == 0
 	if r.owed != nil && !cancels {

@@ -36,7 +36,8 @@ func conform(turns []booking, gap time.Duration, tokensASecond float64) error {
 
 // providerAt returns the provider's document with other rates.
 func providerAt(calls, tokens int) string {
-	return strings.NewReplacer("rate: 10/s", fmt.Sprintf("rate: %d/s", calls), "rate: 100/s", fmt.Sprintf("rate: %d/s", tokens)).Replace(provider)
+	rate := func(n int) string { return fmt.Sprintf("rate: %d/s", n) }
+	return strings.NewReplacer(rate(10), rate(calls), rate(100), rate(tokens)).Replace(provider)
 }
 
 // Turns are booked and given back at random, among plain checks and pauses. Odd seeds also edit the rates, up to those

@@ -41,6 +41,8 @@ type proxyCmd struct {
 	AccessLog      string           `placeholder:"FILE" help:"Append a line of JSON for each request to this file, or with - to standard output; default: none."`
 	LogFormat      string           `word:"" default:"text" placeholder:"FORMAT" help:"text or json (default ${default})."`
 
+	BeforeFirstVerdict string `enum:"open,closed" default:"open" placeholder:"MODE" help:"With --no-answer local, serve requests (open) or refuse them (closed) if no node has answered since the start (default ${default})."`
+
 	Counting proxyCounting `embed:"" group:"Counting by the response"`
 
 	Tokens proxyTokens `embed:"" group:"Tokens of users"`
@@ -100,7 +102,11 @@ func (c *proxyCmd) Run(ctx context.Context, s *console.Streams) (err error) {
 	}
 	cfg.ReadBody = c.ReadBody
 	cfg.StallTimeout = c.Edge.stallTimeout()
-	cfg.NoAnswer = map[string]client.FailMode{"open": client.FailOpen, "closed": client.FailClosed, "local": client.FailLocal}[c.NoAnswer]
+	modes := map[string]client.FailMode{"open": client.FailOpen, "closed": client.FailClosed, "local": client.FailLocal}
+	cfg.NoAnswer = modes[c.NoAnswer]
+	if c.BeforeFirstVerdict == "closed" && c.NoAnswer == "open" {
+		return console.Usage("--before-first-verdict closed has no effect with --no-answer open: add --no-answer local")
+	}
 	denial := &denyPage{path: c.DenyBody}
 	if c.DenyBody != "" {
 		if err := denial.read(); err != nil {
@@ -115,7 +121,8 @@ func (c *proxyCmd) Run(ctx context.Context, s *console.Streams) (err error) {
 	if err != nil {
 		return err
 	}
-	weir, err := client.New(nodes.Addresses(c.Addr), append(secure, client.WithTimeout(c.Timeout))...)
+	secure = append(secure, client.WithTimeout(c.Timeout), client.WithBeforeFirstVerdict(modes[c.BeforeFirstVerdict]))
+	weir, err := client.New(nodes.Addresses(c.Addr), secure...)
 	if errors.Is(err, client.ErrPlaintextKey) {
 		return nodes.ErrPlaintextKey
 	} else if err != nil {

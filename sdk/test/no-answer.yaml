@@ -23,3 +23,9 @@ policies:
     limits: [{algorithm: fixed_window, rate: 100/366d, cost: {attribute: tokens}}]
   - {name: heavy, match: {path: /heavy}, key: [client], meter: true, limits: [{algorithm: fixed_window, rate: 20/366d, cost: 4}]}
   - {name: cap, match: {path: /cap}, key: [], limits: [{algorithm: token_bucket, rate: 6/h}]}
+  - {name: beta, match: {path: /plan/**}, when: 'attr["path"] == "/plan/beta"', key: [client], limits: [{algorithm: token_bucket, rate: 100/h}]}
+  - {name: banned, match: {path: /plan/**, client.tier: banned}, key: [client], limits: [{algorithm: token_bucket, rate: 0/h}]}
+  - {name: login, match: {path: /login}, key: [{client: [trim, lower]}], limits: [{algorithm: token_bucket, rate: 5/h}]}
+  - {name: network, match: {path: /network}, key: [{client_ip: [ipv4/24, ipv6/64]}], limits: [{algorithm: token_bucket, rate: 5/h}]}
+  - {name: jobs, match: {path: /jobs}, key: [client], limits: [{algorithm: concurrency, permits: 2, ttl: 1h}]}
+  - {name: short, match: {path: /short}, key: [client], limits: [{algorithm: concurrency, permits: 1, ttl: 3s}]}

@@ -1,8 +1,12 @@
 """The mode "local" of both SDKs and of weir proxy, against a node that is cut off for a while.
 
 client/local_test.go runs the same cases of no-answer.json with the Go client. A case has one client, perhaps with a
-record, and steps before, during and after the outage. A step sends n requests, of which so many pass. A # in a path
-is the request's number. ledger is what the client has used in the end. blocked_path is put on a block list.
+record, and steps before, during and after the outage. The steps of start come first, before any node has answered.
+ledger is what the client has used in the end. blocked_path is put on a block list.
+
+A step sends n requests, of which so many pass. A # in its path or ip is the request's number, and as is another name of
+the client. With batch, each request is sent so many times in one call. With hold, permits are kept, and a step with
+release begins by giving the newest one back.
 """
 
 import asyncio
@@ -11,6 +15,7 @@ import json
 import os
 import socket
 import subprocess
+import sys
 import threading
 import time
 import urllib.request
@@ -69,25 +74,42 @@ def stage():
             cable.cut()
 
 
-def local_client(cable, kind=Client):
+def local_client(cable, kind=Client, **options):
     errors = []
-    weir = kind(f"http://{cable.address}", domain="outage", timeout=10, no_answer="local", on_error=errors.append)
+    weir = kind(f"http://{cable.address}", domain="outage", timeout=10, no_answer="local", on_error=errors.append,
+                **options)
     return weir, errors
 
 
 @contextlib.contextmanager
 def python(cables, kind=Client):
-    weir, _ = local_client(cables["http"], kind)
+    weir, _ = local_client(cables["http"], kind, before_first_verdict="closed")
     loop = asyncio.new_event_loop()
     threading.Thread(target=loop.run_forever, daemon=True).start()
 
     def done(call):
         return call if kind is Client else asyncio.run_coroutine_threadsafe(call, loop).result()
 
-    def decide(client, path=None, tokens=None, cost=None, per_hour=None, wait=False):
-        attributes = {"client": client, "path": path, "tokens": tokens}
+    held = []
+
+    def release_newest():
+        block = held.pop()
+        done((block.__exit__ if kind is Client else block.__aexit__)(None, None, None))
+
+    def decide(client, path=None, ip=None, tokens=None, cost=None, per_hour=None, wait=False, hold=False, release=False,
+               batch=0, together=False):
+        attributes = {"client": client, "path": path, "client_ip": ip, "tokens": tokens}
+        if release:
+            release_newest()
+        if batch:
+            verdicts = done(weir.batch([Request(attributes)] * batch, together=together))
+            return batch * all(verdicts) if together else sum(map(bool, verdicts)), verdicts[0].local
         try:
-            if cost:
+            if hold:
+                block = weir.permit(attributes)
+                verdict = done(block.__enter__() if kind is Client else block.__aenter__())
+                held.append(block)
+            elif cost:
                 reservation = done(weir.reserve(attributes))
                 done(reservation.settle(costs={"tokens": cost}))
                 verdict = reservation.verdict
@@ -95,11 +117,14 @@ def python(cables, kind=Client):
                 verdict = done(weir.wait(attributes))
             else:
                 verdict = done(weir.check(Limit(client, f"{per_hour}/h", name="code") if per_hour else attributes))
+                done(weir.release(verdict))
         except Denied as denied:
             verdict = denied.verdict
         return verdict.allowed, verdict.local
 
     yield decide
+    while held:
+        release_newest()
     done(weir.close())
     loop.call_soon_threadsafe(loop.stop)
 
@@ -120,19 +145,27 @@ def proxy(cables):
     listen, upstream = free_address(), free_address()
     command = (f"weir proxy --listen {listen} --upstream http://{upstream} --addr {cables['grpc'].address} "
                "--domain outage --timeout 10s --no-answer local --attribute client=header:X-Client "
-               "--attribute tokens=header:X-Estimate --cost-field tokens=X-Tokens")
+               "--attribute tokens=header:X-Estimate --cost-field tokens=X-Tokens --before-first-verdict closed "
+               "--trusted-proxies 127.0.0.1/32")
 
-    def decide(client, path, tokens="", cost=None):
+    def decide(client, path, ip="192.0.2.1", tokens="", cost=None):
         target = f"{path}?tokens={cost}" if cost else path
-        return get(listen, target, {"X-Client": client, "X-Estimate": str(tokens)}).status == 200, None
+        fields = {"X-Client": client, "X-Estimate": str(tokens), "X-Forwarded-For": ip}
+        return get(listen, target, fields).status == 200, None
 
     with running(["goapp", upstream], env={**os.environ, "NODES": ""}), running(command.split()):
-        eventually(lambda: get(listen, "/").status, 200)
+        eventually(lambda: get(listen, "/").status, 503)
         yield decide
 
 
 FRONTS = {"python": python, "asyncio": lambda cables: python(cables, AsyncClient), "node": node_js,
           "web": lambda cables: node_js(cables, "weir-client/web"), "proxy": proxy}
+
+
+def request_of(step, i):
+    names = ["tokens", "cost", "per_hour", "hold", "batch", "together", *(["release"] if i == 0 else [])]
+    numbered = {name: step[name].replace("#", str(i)) for name in ("path", "ip") if name in step}
+    return numbered | {name: step[name] for name in names if name in step}
 
 
 def play(decide, url, case, phase):
@@ -141,25 +174,30 @@ def play(decide, url, case, phase):
         if step.get("reset"):
             key = {"domain": "outage", "attributes": {"client": case["client"], "path": step["path"]}}
             urllib.request.urlopen(url + "/v1/keys/reset", json.dumps(key).encode()).close()
-        request = {name: step[name] for name in ("tokens", "cost", "per_hour") if name in step}
-        outcomes = [decide(client=case["client"], path=step.get("path", "").replace("#", str(i)), **request)
-                    for i in range(step["n"])]
+        outcomes = [decide(client=step.get("as", case["client"]), **request_of(step, i)) for i in range(step["n"])]
         passed = sum(allowed for allowed, _ in outcomes)
         assert passed == step.get("pass", passed), (case["name"], phase, step)
-        assert all(local in (None, phase == "during") for _, local in outcomes), (case["name"], phase, step)
+        assert all(local in (None, phase in ("start", "during")) for _, local in outcomes), (case["name"], phase, step)
 
 
 @pytest.mark.parametrize("front", FRONTS)
 def test_cases(stage, front):
     url, admin, cables = stage
-    cases = [case for case in CASES if front != "proxy" or case.get("needs") != "limit"]
+    cases = [case for case in CASES if front != "proxy" or case.get("needs") in (None, "settle", "reset")]
     for case in (case for case in cases if "record" in case):
         admin.set_client(case["client"], **case["record"])
     entries = [{"value": case["blocked_path"]} for case in cases if "blocked_path" in case]
     blocked = json.dumps({"attribute": "path", "action": "block", "entries": entries}).encode()
     head = {"Content-Type": "application/json"}
     urllib.request.urlopen(urllib.request.Request(url + "/v1/lists/outage/closed", blocked, head, method="PUT")).close()
+    for cable in cables.values():
+        cable.cut()
     with FRONTS[front](cables) as decide:
+        for case in cases:
+            play(decide, url, case, "start")
+        for cable in cables.values():
+            cable.mend()
+        eventually(lambda: decide(client="probe", path="/")[0], True)
         for case in cases:
             play(decide, url, case, "before")
         for cable in cables.values():
@@ -203,7 +241,75 @@ def test_a_flood_of_new_callers_frees_no_known_one(stage, monkeypatch):
     assert not weir.check(known)
     weir.close()
     assert any("requests will not be reported" in str(error) for error in errors)
-    assert "closed before 100 requests" in str(errors[-1])
+    assert "closed before 200 requests" in str(errors[-1])
+
+
+def test_a_flood_displaces_no_metered_hits(stage, monkeypatch):
+    monkeypatch.setattr(_backlog, "MAX_REPORTS", 100)
+    _, admin, cables = stage
+    weir, _ = local_client(cables["http"])
+    assert weir.check({"client": "ann", "path": "/login"}) and weir.check({"client": "ann", "path": "/fixed"})
+    cables["http"].cut()
+    for i in range(300):
+        weir.check({"client": i, "path": "/login"})
+    assert weir.check({"client": "ann", "path": "/fixed"})
+    cables["http"].mend()
+    weir.close()
+    assert used(admin, "ann") == 2
+
+
+def test_a_forked_child_keeps_denials_but_no_reports_or_permits(stage):
+    _, admin, cables = stage
+    weir, _ = local_client(cables["http"], before_first_verdict="closed")
+    denied, billed, job = [{"client": path, "path": path} for path in ("/api/a", "/fixed", "/short")]
+    assert sum(weir.check(denied).allowed for _ in range(6)) == 5
+    assert weir.check(billed) and weir.check(job)
+    cables["http"].cut()
+    assert weir.check(billed)
+    child = os.fork()
+    if child == 0:
+        os._exit(not (not weir.check(denied) and weir.check(job) and not weir._core.local.backlog.reports))
+    assert os.waitpid(child, 0)[1] == 0
+    cables["http"].mend()
+    weir.close()
+    assert used(admin, "/fixed") == 2
+
+
+EXITING_PYTHON = """
+import asyncio, sys, weir_client
+async def main():
+    weir = getattr(weir_client, sys.argv[1])(sys.argv[2], domain="outage", timeout=10, no_answer="local")
+    for line in sys.stdin:
+        verdict = weir.check({"client": "ann", "path": "/fixed"})
+        print(bool(await verdict if sys.argv[1] == "AsyncClient" else verdict), flush=True)
+asyncio.run(main())
+"""
+EXITING_NODE = """
+const { Client } = require(process.argv[1]);
+const weir = new Client({ nodes: process.argv[2], domain: "outage", timeout: 10000, noAnswer: "local" });
+require("node:readline").createInterface({ input: process.stdin })
+  .on("line", async () => console.log((await weir.check({ client: "ann", path: "/fixed" })).allowed));
+"""
+
+
+@pytest.mark.parametrize("command", [
+    [sys.executable, "-c", EXITING_PYTHON, "Client"], [sys.executable, "-c", EXITING_PYTHON, "AsyncClient"],
+    ["node", "-e", EXITING_NODE, "weir-client"], ["node", "-e", EXITING_NODE, "weir-client/web"],
+], ids=["python", "asyncio", "node", "web"])
+def test_an_exit_reports_or_logs(stage, command):
+    _, admin, cables = stage
+    cable, pipes = cables["http"], dict.fromkeys(["stdin", "stdout", "stderr"], subprocess.PIPE)
+    for node_is_back, billed in (True, 2), (False, 3):
+        with running([*command, f"http://{cable.address}"], text=True, **pipes) as process:
+            for _ in range(2):
+                print(file=process.stdin, flush=True)
+                assert process.stdout.readline().lower() == "true\n"
+                cable.cut()
+            if node_is_back:
+                cable.mend()
+            log = process.communicate(timeout=60)[1]
+        assert (process.returncode, used(admin, "ann")) == (0, billed), log
+        assert ("exited before 1 requests" in log) != node_is_back, log
 
 
 def test_requests_together_and_a_settlement_after_the_report(stage):

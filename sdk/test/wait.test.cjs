@@ -62,7 +62,8 @@ test("wait fails instead of passing, and works at older nodes", async () => {
 test("a wait repeats failed calls, and books a missed turn again", async () => {
   const [weir, key] = [connect(), randomUUID()];
   await weir.report({ second: key }, { hits: 2 });
-  const faults = ["", ...Array(4).fill("overloaded"), "", "", "overloaded"]; // the question for a pause, and the next booking
+  // The question for a pause fails four times, and the next booking once.
+  const faults = ["", ...Array(4).fill("overloaded"), "", "", "overloaded"];
   await (await fetch(relay, { method: "PUT", body: JSON.stringify(faults) })).text();
   assert((await connect(relay).wait({ second: key, payer: key })).allowed);
   assert.equal((await (await fetch(relay)).json()).filter((call) => "max_wait" in call).length, 3);

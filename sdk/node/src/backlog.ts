@@ -42,6 +42,29 @@ function mayPassLater(result: Result): boolean {
   return result instanceof WeirError || result.reason === "unavailable";
 }
 
+/** Returns the share of the bounds that a request may fill. A flood must not displace hits that are billed. */
+function roomFor(charges: Charge[]): number {
+  if (charges.some(({ limit }) => limit.metered)) return 2;
+  return charges.length > 0 ? 1 : 0.5;
+}
+
+/** The backlogs that have reports, also if the program has dropped their clients. */
+const unsent = new Set<Backlog>();
+let watchesExit = false;
+
+/** Has the backlogs sent once more when the process runs out of work. Runtimes without a process have no such event. */
+function watchExit(): void {
+  if (watchesExit) return;
+  watchesExit = true;
+  const runtime = Reflect.get(globalThis, "process") as Partial<NodeJS.Process> | undefined;
+  try {
+    runtime?.on?.("beforeExit", () => unsent.forEach((backlog) => void backlog.flush("exited")));
+    runtime?.on?.("exit", () => unsent.forEach((backlog) => backlog.giveUp("exited"))); // no call can be made any more
+  } catch {
+    // Some runtimes for the web have a process whose methods throw.
+  }
+}
+
 export class Backlog {
   /** It has each report until a node has confirmed it. */
   private readonly reports = new Set<Report>();
@@ -64,7 +87,7 @@ export class Backlog {
     let report = this.latest.get(text);
     const apart = report && filled < 0.5 && Math.abs(at - report.at) >= 1;
     if (!report || report.sent || apart || report.cost + cost > MAX_COST) {
-      if (filled >= (charges.length > 0 ? 1 : 0.5)) { // the second half is kept for requests under a known limit
+      if (filled >= roomFor(charges)) {
         this.lost++;
         return undefined;
       }
@@ -89,19 +112,26 @@ export class Backlog {
   }
 
   /** Sends what nodes take at once, and gives up the rest. */
-  async flush(): Promise<void> {
+  async flush(ending = "closed"): Promise<void> {
     for (let confirmed = true; confirmed && this.reports.size > 0;) confirmed = await this.send();
+    this.giveUp(ending);
+  }
+
+  /** Drops all reports, and logs their number. */
+  giveUp(ending: string): void {
     let left = 0;
     for (const report of this.reports) {
       left += report.requests;
       this.drop(report);
     }
-    if (left > 0) this.warn(`closed before ${left} requests that were admitted without a node were reported`);
+    if (left > 0) this.warn(`${ending} before ${left} requests that were admitted without a node were reported`);
   }
 
   private push(report: Report): Report {
     this.reports.add(report);
     this.size += report.text.length;
+    unsent.add(this);
+    watchExit();
     if (!this.sending) this.sendAfter(RETRY);
     return report;
   }
@@ -109,6 +139,7 @@ export class Backlog {
   private drop(report: Report): void {
     if (this.reports.delete(report)) this.size -= report.text.length;
     if (this.latest.get(report.text) === report) this.latest.delete(report.text);
+    if (this.reports.size === 0) unsent.delete(this);
   }
 
   private sendAfter(time: number): void {

@@ -29,6 +29,8 @@ export interface BaseOptions extends Credentials {
   failOpen?: boolean;
   /** In place of failOpen. With "local", the client goes on limiting by its last verdicts. */
   noAnswer?: "open" | "closed" | "local";
+  /** With "local": whether requests pass ("open", the default) or are denied ("closed") until a node has answered. */
+  beforeFirstVerdict?: "open" | "closed";
   /** Gets the errors that are not thrown. By default they go to console.warn. */
   onError?: (error: WeirError) => void;
 }
@@ -121,14 +123,20 @@ export class BaseClient {
     if (!(failOpen ? ["open", "closed", "local"] : ["closed"]).includes(noAnswer)) {
       throw new TypeError('weir: give noAnswer as "open", "closed" or "local", and leave failOpen out');
     }
+    const { beforeFirstVerdict = "open" } = options;
+    if (!(noAnswer === "local" ? ["open", "closed"] : ["open"]).includes(beforeFirstVerdict)) {
+      throw new TypeError('weir: give beforeFirstVerdict as "open" or "closed", and only with noAnswer: "local"');
+    }
     this.domain = domain;
     this.failOpen = noAnswer !== "closed";
     this.onError = onError;
     this.cluster = new Cluster(urls.map((url) => nodeAt(url.trim())), timeout, options.key);
-    this.renewer = new Renewer(this.cluster, onError);
     this.repeatable = new Batcher(this.cluster, sharesCalls);
     this.unrepeatable = new Batcher(this.cluster, sharesCalls, (late) => this.abandon(late));
-    if (noAnswer === "local") this.local = new Local(new Backlog(this.repeatable, timeout, onError), onError);
+    if (noAnswer === "local") {
+      this.local = new Local(new Backlog(this.repeatable, timeout, onError), onError, beforeFirstVerdict === "closed");
+    }
+    this.renewer = new Renewer(this.cluster, onError, this.local);
   }
 
   /** Counts a request if there is room. For leaky buckets and concurrency limits, use withPermit. */
@@ -245,6 +253,8 @@ export class BaseClient {
     const permits = limitsOf(verdict).map((status) => status.permit).filter(Boolean);
     if (permits.length === 0) return;
     this.renewer.stop(permits);
+    for (const permit of permits) this.local?.memory.release(permit);
+    if (verdict.local) return; // no node knows its permits
     const body = JSON.stringify({ permits });
     const call = { route: "POST /v1/release", body, again: body };
     await this.detach(this.retry(call), "a permit was not released", verdict);

@@ -7,6 +7,14 @@ export const TOLERANCE = 1e-6; // hits; it absorbs the rounding of floats
 
 export const isBucket = (algorithm: string): boolean => algorithm === "token_bucket" || algorithm === "leaky_bucket";
 
+/** Places that the client holds in a concurrency limit. */
+export interface Permit {
+  places: number;
+  ttl: number;
+  expires: number;
+  count: Count;
+}
+
 export class Count {
   /** The time of the last verdict, or 0 without one. */
   toldAt = 0;
@@ -20,6 +28,7 @@ export class Count {
   private windowEnd = 0; // of one fixed window, from which the later ones follow
   private deniedUntil = 0;
   private deniedCost = 0; // a denial holds for requests that cost at least as much
+  private permits?: Set<Permit>; // the client's own; it cannot know when those of others come back
 
   private get rate(): number {
     return this.window ? this.limit / this.window : 0;
@@ -40,7 +49,7 @@ export class Count {
       this.slots.push({ end: this.windowEnd, hits: used });
     } else if (isBucket(algorithm)) { // reset tells the part of a hit that has come back
       this.draining = Math.min(used, Math.max(reset * this.rate, used - 1));
-    } else if (algorithm !== "concurrency") { // the client cannot know when permits come back
+    } else if (algorithm !== "concurrency") {
       this.draining = used;
     }
     if (!allowed && retryAfter > 0) {
@@ -81,11 +90,21 @@ export class Count {
     else this.slots.push({ end, hits });
   }
 
+  hold(permit: Permit, now: number): void {
+    this.permits ??= new Set();
+    if (this.permits.size >= this.limit) this.used(now); // some must have expired
+    this.permits.add(permit);
+  }
+
+  release(permit: Permit): void {
+    this.permits?.delete(permit);
+  }
+
   /** Returns the numbers of a status. */
   describe(now: number): Pick<LimitStatus, "algorithm" | "limit" | "window" | "remaining" | "reset"> {
     const used = this.used(now);
     const remaining = Math.floor(Math.max(this.limit - used + TOLERANCE, 0));
-    const reset = this.timeToFree(used, now);
+    const reset = this.permits?.size ? Math.max(...this.expiries()) - now : this.timeToFree(used, now);
     return { algorithm: this.algorithm, limit: this.limit, window: this.window, remaining, reset };
   }
 
@@ -98,11 +117,21 @@ export class Count {
     this.draining = Math.max(this.draining - (now - this.drainedAt) * this.rate, 0);
     this.drainedAt = now;
     while (this.slots.length > 0 && this.slots[0].end <= now) this.slots.shift();
-    return this.slots.reduce((sum, slot) => sum + slot.hits, this.draining);
+    let used = this.slots.reduce((sum, slot) => sum + slot.hits, this.draining);
+    for (const permit of this.permits ?? []) {
+      if (permit.expires <= now) this.release(permit);
+      else used += permit.places;
+    }
+    return used;
+  }
+
+  private expiries(): number[] {
+    return Array.from(this.permits ?? [], (permit) => permit.expires);
   }
 
   /** Returns the seconds until so many of the used hits have come back. It follows a call of used. */
   private timeToFree(hits: number, now: number): number {
+    if (this.permits?.size && hits > TOLERANCE) return Math.min(...this.expiries()) - now;
     let wait = 0;
     for (const slot of this.slots) {
       if (hits <= Math.min(this.draining, (slot.end - now) * this.rate) + TOLERANCE) break;

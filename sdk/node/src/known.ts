@@ -1,6 +1,7 @@
 // Policies as verdicts have described them, and requests as nodes see them.
 
 import { isBucket, TOLERANCE } from "./count.js";
+import { addressOf } from "./normalise.js";
 import { bytesOf, COST, Limit, limitName, parseRate, sentAttributes, Subject, toText } from "./request.js";
 import { sha256 } from "./sha256.js";
 import type { Json, LimitStatus, Verdict } from "./verdict.js";
@@ -28,12 +29,31 @@ export const statusAt = (verdict: Verdict, place: number): LimitStatus => verdic
 const withoutParameters = (path: string): string =>
   (path.startsWith("/") ? path.replace(/\/;[^/]*(?=\/)|;[^/]*/g, "") : path);
 
+/** Returns the binary digits of an address in its canonical form. */
+function bitsOf(address: string): string {
+  if (!address.includes(":")) return address.split(".").map((part) => Number(part).toString(2).padStart(8, "0")).join("");
+  const [head, tail = []] = address.split("::").map((part) => part.split(":").filter(Boolean));
+  const groups = [...head, ...Array<string>(8 - head.length - tail.length).fill("0"), ...tail];
+  return groups.map((group) => parseInt(group, 16).toString(2).padStart(16, "0")).join("");
+}
+
+/** Applies the steps of a key that all clients can follow: lower, letter by letter as on a node, and the networks. */
+function normalised(value: string, steps: string[]): string {
+  if (steps.includes("lower")) return Array.from(value, (letter) => [...letter.toLowerCase()][0]).join("");
+  const address = steps.some((step) => step.startsWith("ipv")) ? addressOf(value) : "";
+  const network = address && steps.find((step) => step.startsWith(address.includes(":") ? "ipv6/" : "ipv4/"));
+  return network ? `${network} ${bitsOf(address).slice(0, Number(network.slice(5)))}` : value;
+}
+
 /** A limit with the numbers that it has for a key without overrides. */
 export class KnownLimit {
   readonly limit: number;
   readonly window: number;
   readonly prepaid: boolean;
   readonly weights: [name: string, price: number][];
+  readonly metered: boolean;
+  /** The longest time for which verdicts have shown a permit to last, in seconds. */
+  ttl: number;
   private readonly fixedCost?: number;
 
   constructor(described: Json, readonly name: string, readonly algorithm: string) {
@@ -41,6 +61,8 @@ export class KnownLimit {
     this.window = described.window;
     this.prepaid = Boolean(described.prepaid);
     this.weights = Object.entries(described.weights ?? {});
+    this.metered = Boolean(described.metered);
+    this.ttl = described.ttl ?? 0;
     this.fixedCost = described.fixed_cost;
   }
 
@@ -68,12 +90,11 @@ export class KnownPolicy {
   readonly access: string;
   /** Whether an older node gave the verdict. */
   readonly undescribed: boolean;
-  /** Whether a request that fits has had no partial policy at all. */
-  optional = false;
   /** That of its last denial. */
   response?: Verdict["response"];
   seenAt = 0;
   private readonly match: [string, RegExp][];
+  private readonly steps: [name: string, steps: string[]][];
 
   constructor(readonly id: string, described: Json, readonly limits: KnownLimit[], readonly version = 0) {
     this.name = described.name;
@@ -85,6 +106,12 @@ export class KnownPolicy {
     this.access = described.access ?? "";
     this.undescribed = Boolean(described.undescribed);
     this.match = Object.entries(described.match ?? {}).map(([name, expr]) => [name, new RegExp(`^(?:${expr})$`, "s")]);
+    this.steps = Object.entries(described.steps ?? {}).map(([name, words]) => [name, String(words).split(", ")]);
+  }
+
+  /** Whether one of its limits is 0. A balance is not: it depends on the caller's grants. */
+  get admitsNothing(): boolean {
+    return this.limits.some(({ limit, prepaid }) => limit === 0 && !prepaid);
   }
 
   /** The lowest rate of its limits, in hits a second. A balance has none. */
@@ -109,6 +136,14 @@ export class KnownPolicy {
     return id.length <= MAX_ID ? id : sha256(bytesOf(id));
   }
 
+  /** Returns the id of a request's key, whose attributes it normalises. */
+  keyId(ask: Ask): string {
+    if (this.steps.length === 0) return this.idBy(this.key, ask);
+    const attributes = new Map(ask.attributes);
+    for (const [name, steps] of this.steps) attributes.set(name, normalised(attributes.get(name) ?? "", steps));
+    return this.idBy(this.key, { ...ask, attributes });
+  }
+
   /**
    * Reports whether a value meets its condition. As on a node, a path may do so as sent or without its parameters.
    * For an unlimited policy it must do both, unless the condition names the semicolon.
@@ -128,7 +163,7 @@ export function policyOfLimit(domain: string, limit: Limit): KnownPolicy {
   const [count, period] = parseRate(limit.rate);
   const most = isBucket(algorithm) && count && burst ? burst : count;
   const window = algorithm === "concurrency" || !count ? 0 : (period / 1000) * (most / count);
-  const known = new KnownLimit({ limit: most, window }, limitName(limit), algorithm);
+  const known = new KnownLimit({ limit: most, window, ttl: period / 1000 }, limitName(limit), algorithm);
   return new KnownPolicy(`${domain} ${known.name} ${toText("the key", limit.key)}`, { name: "_inline" }, [known]);
 }
 

@@ -10,6 +10,7 @@ import { Charge, Memory } from "./memory.js";
 import { Json, readStatus, readVerdict, Verdict } from "./verdict.js";
 
 const MARKED = { degraded: true, degraded_reason: "no_answer" };
+const UNAVAILABLE: Json = { allowed: false, reason: "unavailable" };
 const UNDESCRIBED_TIME = 60; // seconds for which checks ask for no description after a node has refused that
 
 /** Sends requests with further flags. */
@@ -71,18 +72,18 @@ export const admitted = new WeakMap<Verdict, Admitted>();
 function withoutCounts([first]: KnownPolicy[], charges: Charge[]): Json | undefined {
   if (first?.access === "block") return { allowed: false, reason: "blocked", by: first.name };
   if (first?.access) return { allowed: true, reason: "exempt", by: first.name };
-  if (charges.some(({ limit }) => limit.prepaid)) return { allowed: false, reason: "unavailable" };
+  if (charges.some(({ limit }) => limit.prepaid)) return UNAVAILABLE;
   return charges.length > 0 ? undefined : { allowed: true, reason: first ? "exempt" : "no_policy" };
 }
 
 /** Returns the verdict of the longest denial, or else of the limit with the least room. */
-function byCounts(charges: Charge[], waits: number[], now: number): Verdict {
+function byCounts(charges: Charge[], waits: number[], permits: string[], now: number): Verdict {
   const length = (wait: number) => (wait < 0 ? Number.MAX_VALUE : wait);
   const [{ status, policy }, ...rest] = charges.map(({ policy: own, limit, count }, i) => ({
     policy: own,
     status: readStatus({
       ...MARKED, ...count.describe(now), allowed: waits[i] === 0, policy: own.name, limit_name: limit.name,
-      retry_after: waits[i],
+      retry_after: waits[i], permit: permits[i],
     }),
   })).sort(({ status: a }, { status: b }) => length(b.retryAfter) - length(a.retryAfter) || a.remaining - b.remaining);
   return {
@@ -96,7 +97,15 @@ export class Local {
   readonly memory = new Memory();
   private undescribedUntil = 0;
 
-  constructor(readonly backlog: Backlog, private readonly onError: (error: WeirError) => void) {}
+  /** With startsClosed, the requests of a domain are denied until it has had a verdict. */
+  constructor(
+    readonly backlog: Backlog, private readonly onError: (error: WeirError) => void, private readonly startsClosed: boolean,
+  ) {}
+
+  /** Counts permits for another ttl. Returns the seconds until the first expires, or 0 if one is no longer held. */
+  renew(permits: string[]): number {
+    return Math.min(...permits.map((permit) => this.memory.renew(permit, seconds())));
+  }
 
   /** Has nodes decide requests and remembers their verdicts. It decides those that get no answer. */
   async check(asks: Ask[], send: Send, together: boolean): Promise<Result[]> {
@@ -146,13 +155,14 @@ export class Local {
         if (!ask.peek) sums.set(count, cost);
         return count.retryAfter(cost, now);
       });
-      return { ask, charges, waits, uncounted: withoutCounts(policies, charges) };
+      const awaitsFirstVerdict = this.startsClosed && !ask.limit && !this.memory.knows(ask.domain);
+      return { ask, charges, waits, uncounted: awaitsFirstVerdict ? UNAVAILABLE : withoutCounts(policies, charges) };
     });
     const taken = parts.every(({ ask, waits, uncounted }) => ask.peek || (uncounted?.allowed ?? !waits.some(Boolean)));
     return parts.map(({ ask, charges, waits, uncounted }) => {
       const counts = taken && !ask.peek;
-      if (counts) for (const { limit, count } of charges) count.take(limit.cost(ask), now);
-      const verdict = uncounted ? readVerdict({ ...MARKED, ...uncounted }) : byCounts(charges, waits, now);
+      const permits = charges.map((charge) => (counts ? this.memory.take(charge, charge.limit.cost(ask), now) : ""));
+      const verdict = uncounted ? readVerdict({ ...MARKED, ...uncounted }) : byCounts(charges, waits, permits, now);
       verdict.local = true;
       if (counts) admitted.set(verdict, new Admitted(this.backlog, ask, charges, now));
       return verdict;

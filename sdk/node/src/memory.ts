@@ -1,19 +1,25 @@
 // What the last verdicts said, for noAnswer: "local". docs/no-answer.md has the rules. Times are in seconds.
 
-import { Count } from "./count.js";
+import { Count, Permit } from "./count.js";
 import { Ask, describeByItself, KnownLimit, KnownPolicy, policyOfLimit, statusAt } from "./known.js";
+import { newId } from "./request.js";
 import { descriptions, Json, Verdict } from "./verdict.js";
 
 const MAX_DOMAINS = 1024;
 const MAX_POLICIES = 256; // of a domain
 const MAX_ENTRIES = 50_000; // of each table
 const EVICTION_SAMPLE = 8; // entries, of which a full table evicts the least used one
+const LEAST_TTL = 1; // of a permit that the client gives; a denial shows only a part of a limit's ttl
 
-/** The counts of a policy's limits for one key, or whether a policy applies. */
+/** Begins a permit that the client has given by itself, of which no node is told. */
+export const LOCAL_PREFIX = "local:";
+
+/** The counts of a policy's limits for one key, or whether a policy applies, or a permit. */
 interface Entry {
   counts: Count[];
   applies?: boolean;
   blocked?: boolean;
+  permit?: Permit;
 }
 
 /** One limit that applies to a request, with the count of the request's key. */
@@ -35,7 +41,8 @@ class Table extends Map<string, Entry> {
 
   put(id: string, entry: Entry, now: number): Entry {
     if (this.size >= MAX_ENTRIES && !this.has(id)) {
-      const pressure = ({ blocked, counts }: Entry) => Math.max(blocked ? 2 : 0, ...counts.map((c) => c.pressure(now)));
+      const pressure = ({ blocked, counts, permit }: Entry) =>
+        Math.max(blocked || (permit && permit.expires > now) ? 2 : 0, ...counts.map((c) => c.pressure(now)));
       this.delete(lowest(this.sample(), ([, other]) => pressure(other))[0]);
     }
     this.set(id, entry);
@@ -62,23 +69,31 @@ class Table extends Map<string, Entry> {
 const unused = (policy: KnownPolicy): Entry => ({ counts: policy.limits.map(() => new Count()) });
 
 export class Memory {
-  /** Those of each domain, in the order of their ranks. */
+  /** Those of each domain that has had a verdict, in the order of their ranks. */
   private readonly policies = new Map<string, KnownPolicy[]>();
   /** The counts that nodes gave are apart from those of other keys, which therefore cannot evict them. */
   private readonly told = new Table();
   private readonly assumed = new Table();
   /** Whether a partial policy applied, by the attributes that it depends on. */
   private readonly applies = new Table();
+  /** Those that the client holds. */
+  private readonly permits = new Table();
 
   learn(ask: Ask, verdict: Verdict, asked: number, now: number): void {
     if (verdict.reason === "unavailable") return;
     const learnCounts = (policy: KnownPolicy, limits: Json[]) => {
-      const id = policy.idBy(policy.key, ask);
-      const { counts } = this.told.of(id, policy) ?? this.told.put(id, unused(policy), now);
+      const id = policy.keyId(ask);
+      const { counts } = this.told.of(id, policy) ?? this.told.put(id, this.assumed.of(id, policy) ?? unused(policy), now);
       this.assumed.delete(id);
-      limits.forEach(({ place }, i) => counts[i].learn(statusAt(verdict, place), policy.limits[i].cost(ask), asked, now));
+      limits.forEach(({ place }, i) => {
+        const [status, limit] = [statusAt(verdict, place), policy.limits[i]];
+        counts[i].learn(status, limit.cost(ask), asked, now);
+        if (status.algorithm === "concurrency") limit.ttl = Math.max(limit.ttl, status.reset);
+        if (status.permit) this.hold(status.permit, counts[i], limit.cost(ask), status.reset, now);
+      });
     };
     if (ask.limit) return learnCounts(policyOfLimit(ask.domain, ask.limit), [{ place: 0 }]);
+    this.addDomain(ask.domain);
     const description: Json[] | undefined = descriptions.get(verdict)?.policies;
     const applied = (description ?? describeByItself(ask, verdict)).map((described) => {
       const policy = this.learnPolicy(ask.domain, described, verdict);
@@ -102,19 +117,20 @@ export class Memory {
       const applies = this.appliesTo(policy, ask);
       if (applies && policy.access) return [policy];
       if (applies) chosen.set(policy.group, policy);
-      else if (applies === undefined && policy.limits.length > 0 && !policy.undescribed) uncertain.push(policy);
+      const mayBePlan = policy.limits.length > 0 && !policy.undescribed && !policy.admitsNothing;
+      if (applies === undefined && mayBePlan) uncertain.push(policy);
     }
-    const possible = uncertain.filter((policy) => this.mayReplace(policy, chosen.get(policy.group), ask));
-    if (possible.length > 0 && ![...chosen.values()].some((policy) => policy.partial)) {
-      const best = lowest(possible, (policy) => -policy.generosity);
-      chosen.set(best.group, best);
+    const known = [...chosen.values()].filter((policy) => policy.partial || this.counted(policy, ask));
+    for (const policy of uncertain) { // a caller whose plan in a group is not known gets the most generous one
+      const other = chosen.get(policy.group);
+      if (!other || (!known.includes(other) && policy.generosity > other.generosity)) chosen.set(policy.group, policy);
     }
     return [...chosen.values()];
   }
 
   charges(policies: KnownPolicy[], ask: Ask, now: number): Charge[] {
     return policies.filter((policy) => policy.limits.length > 0).flatMap((policy) => {
-      const id = policy.idBy(policy.key, ask);
+      const id = policy.keyId(ask);
       const entry = this.told.of(id, policy) ?? this.assumed.of(id, policy) ?? this.assumed.put(id, unused(policy), now);
       return policy.limits.map((limit, i) => {
         const count = entry.counts[i];
@@ -126,8 +142,51 @@ export class Memory {
 
   forget(ask: Ask): void {
     for (const policy of this.choose(ask)) {
-      for (const table of [this.told, this.assumed]) table.delete(policy.idBy(policy.key, ask));
+      for (const table of [this.told, this.assumed]) table.delete(policy.keyId(ask));
     }
+  }
+
+  /** Reports whether a domain has had a verdict. */
+  knows(domain: string): boolean {
+    return this.policies.has(domain);
+  }
+
+  /** Counts a request that the client admits by itself, and returns its permit if it gets one. */
+  take({ limit, count }: Charge, cost: number, now: number): string {
+    if (limit.algorithm !== "concurrency" || cost === 0) {
+      count.take(cost, now);
+      return "";
+    }
+    const token = LOCAL_PREFIX + newId();
+    this.hold(token, count, cost, Math.max(limit.ttl, LEAST_TTL), now);
+    return token;
+  }
+
+  release(token: string): void {
+    const permit = this.permits.get(token)?.permit;
+    permit?.count.release(permit);
+    this.permits.delete(token);
+  }
+
+  /** Counts a permit for another ttl and returns that, or 0 if it is no longer held. */
+  renew(token: string, now: number): number {
+    const permit = this.permits.get(token)?.permit;
+    if (!permit || permit.expires <= now) return 0;
+    permit.expires = now + permit.ttl;
+    return permit.ttl;
+  }
+
+  /** Counts a permit until it is released or expires. */
+  private hold(token: string, count: Count, places: number, ttl: number, now: number): void {
+    const permit = { places, ttl, expires: now + ttl, count };
+    count.hold(permit, now);
+    this.permits.put(token, { counts: [], permit }, now);
+  }
+
+  private addDomain(domain: string): void {
+    if (this.knows(domain)) return;
+    if (this.policies.size === MAX_DOMAINS) this.policies.delete([...this.policies.keys()][0]);
+    this.policies.set(domain, []);
   }
 
   private learnPolicy(domain: string, described: Json, verdict: Verdict): KnownPolicy {
@@ -140,10 +199,8 @@ export class Memory {
       const { limitName, algorithm } = statusAt(verdict, limit.place);
       return new KnownLimit(limit, limitName, algorithm);
     }), verdict.policyVersion);
-    if (earlier) [policy.optional, policy.response] = [earlier.optional, earlier.response];
+    if (earlier) policy.response = earlier.response;
     const replaced = earlier ?? (known.length === MAX_POLICIES ? lowest(known, (other) => other.seenAt) : undefined);
-    const full = !this.policies.has(domain) && this.policies.size === MAX_DOMAINS;
-    if (full) this.policies.delete([...this.policies.keys()][0]);
     this.policies.set(domain, [...known.filter((other) => other !== replaced), policy].sort((a, b) => a.rank - b.rank));
     return policy;
   }
@@ -158,7 +215,6 @@ export class Memory {
       } else if (outranked || !policy.fits(ask)) {
         continue;
       } else if (policy.partial && !policy.undescribed) {
-        policy.optional ||= !applied.some((other) => other.partial);
         this.applies.put(policy.idBy(policy.dependsOn, ask), { counts: [], applies: false }, now);
       } else {
         known.splice(known.indexOf(policy), 1);
@@ -174,11 +230,6 @@ export class Memory {
   }
 
   private counted(policy: KnownPolicy, ask: Ask): boolean {
-    return policy.key.length > 0 && this.told.has(policy.idBy(policy.key, ask));
-  }
-
-  /** Reports whether a caller whose plan is not known may get a policy in place of the other one of its group. */
-  private mayReplace(policy: KnownPolicy, other: KnownPolicy | undefined, ask: Ask): boolean {
-    return other ? !this.counted(other, ask) && policy.generosity > other.generosity : !policy.optional;
+    return policy.key.length > 0 && this.told.has(policy.keyId(ask));
   }
 }

@@ -2,6 +2,8 @@
 
 import type { Cluster } from "./cluster.js";
 import { messageOf, PermitLost, WeirError } from "./errors.js";
+import type { Local } from "./local.js";
+import { LOCAL_PREFIX } from "./memory.js";
 import { after } from "./node.js";
 import { limitsOf, Verdict } from "./verdict.js";
 
@@ -25,7 +27,9 @@ export class Renewer {
   /** The key is the first permit of each verdict. */
   private readonly held = new Map<string, Renewal>();
 
-  constructor(private readonly cluster: Cluster, private readonly onError: (error: WeirError) => void) {}
+  constructor(
+    private readonly cluster: Cluster, private readonly onError: (error: WeirError) => void, private readonly local?: Local,
+  ) {}
 
   /** Starts to renew the permits of a verdict that has just arrived. */
   keep(verdict: Verdict): void {
@@ -62,10 +66,11 @@ export class Renewer {
     const [asked, body] = [performance.now(), JSON.stringify({ permits: renewal.permits })];
     if (!this.held.has(renewal.permits[0]) || !renewal.verdict.deref()) return this.stop(renewal.permits);
     if (asked >= renewal.expires) return this.lose(renewal, renewal.failure);
-    let ttl: number;
+    let ttl = 1000 * (this.local?.renew(renewal.permits) ?? 0);
     try {
       const deadline = Math.min(asked + this.cluster.timeout, renewal.expires);
-      ttl = 1000 * (await this.cluster.call({ route: "POST /v1/renew", body, again: body, expect: "ttl" }, deadline)).ttl;
+      const call = { route: "POST /v1/renew", body, again: body, expect: "ttl" };
+      if (!renewal.permits[0].startsWith(LOCAL_PREFIX)) ttl = 1000 * (await this.cluster.call(call, deadline)).ttl;
     } catch (error) {
       renewal.failure = messageOf(error);
       return this.schedule(renewal, Math.min((renewal.expires - performance.now()) / 4, 1000));

@@ -4,14 +4,41 @@
 const { createInterface } = require("node:readline");
 const { Client, Denied, Limit } = require(process.argv[2]);
 
-const weir = new Client({ nodes: process.argv[3], domain: "outage", timeout: 10000, noAnswer: "local", onError() {} });
+const weir = new Client({
+  nodes: process.argv[3], domain: "outage", timeout: 10000, noAnswer: "local", beforeFirstVerdict: "closed",
+  onError() {},
+});
+const held = [];
 
-async function decide({ client, path, tokens, cost, per_hour: perHour, wait }) {
-  if (wait) return weir.wait({ client, path });
-  if (perHour) return weir.check(new Limit(client, `${perHour}/h`, { name: "code" }));
-  if (!cost) return weir.check({ client, path, tokens });
+async function decideBatch(subject, size, together) {
+  const verdicts = await weir.batch(Array(size).fill({ subject }), { together });
+  const passed = verdicts.filter((verdict) => verdict.allowed).length;
+  return { allowed: together && passed < size ? 0 : passed, local: verdicts[0].local };
+}
+
+/** Resolves when the work has begun, and adds a function that ends it to held. */
+function startWork(subject) {
+  return new Promise((resolve, reject) => {
+    const done = weir.withPermit(subject, (verdict) => new Promise((end) => {
+      held.push(() => Promise.all([end(), done]));
+      resolve(verdict);
+    })).catch(reject);
+  });
+}
+
+async function decide({ client, path, ip, tokens, cost, per_hour: perHour, wait, hold, release, batch, together }) {
+  const subject = { client, path, client_ip: ip, tokens };
+  if (release) await held.pop()();
+  if (batch) return decideBatch(subject, batch, together);
+  if (wait) return weir.wait(subject);
+  if (!cost && !hold) {
+    const verdict = await weir.check(perHour ? new Limit(client, `${perHour}/h`, { name: "code" }) : subject);
+    await weir.release(verdict);
+    return verdict;
+  }
   try {
-    const reservation = await weir.reserve({ client, path, tokens });
+    if (hold) return await startWork(subject);
+    const reservation = await weir.reserve(subject);
     await reservation.settle({ tokens: cost });
     return reservation.verdict;
   } catch (error) {

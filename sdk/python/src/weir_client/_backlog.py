@@ -1,5 +1,6 @@
 """The late reports of what a client has admitted without a node."""
 
+import atexit
 import itertools
 import os
 import re
@@ -11,7 +12,7 @@ from collections.abc import Callable, Sequence
 from ._batch import Result, decide
 from ._cluster import Cluster
 from ._errors import BadRequest, WeirError
-from ._io import IO
+from ._io import IO, Blocking, run
 from ._known import Ask
 from ._memory import Charge
 from ._request import MAX_HITS, encode
@@ -46,6 +47,22 @@ def may_pass_later(result: Result) -> bool:
     return isinstance(result, WeirError) or result.reason == "unavailable"
 
 
+def room_for(charges: Sequence[Charge]) -> float:
+    """Returns the share of the bounds that a request may fill. A flood must not displace hits that are billed."""
+    if any(charge.limit.metered for charge in charges):
+        return 2
+    return 1 if charges else 0.5
+
+
+UNSENT: set["Backlog"] = set()  # those that have reports, also if the program has dropped their clients
+
+
+@atexit.register
+def flush_at_exit() -> None:
+    for backlog in [backlog for backlog in UNSENT.copy() if backlog.exit_io.pid == os.getpid()]:
+        run(backlog.flush(backlog.exit_io, "exited"))
+
+
 class Backlog:
     def __init__(self, cluster: Cluster, report: Callable[[WeirError], None]) -> None:
         self.cluster, self.report = cluster, report
@@ -53,6 +70,7 @@ class Backlog:
         self.reports: OrderedDict[str, Report] = OrderedDict()  # by their keys, until a node has confirmed them
         self.latest: dict[str, Report] = {}  # by their texts
         self.size, self.lost, self.sending = 0, 0, False
+        self.exit_io = Blocking()  # no event loop runs at the exit
 
     def add(self, ask: Ask, charges: Sequence[Charge], at: float) -> Report | None:
         """Returns the report that has the request, or None if there is no room."""
@@ -62,7 +80,7 @@ class Backlog:
             filled, report = max(len(self.reports) / MAX_REPORTS, self.size / MAX_SIZE), self.latest.get(text)
             apart = report and filled < 0.5 and abs(at - report.at) >= 1
             if not report or report.sent or apart or report.cost + cost > MAX_COST:
-                if filled >= (1 if charges else 0.5):  # the second half is kept for requests under a known limit
+                if filled >= room_for(charges):
                     self.lost += 1
                     return None
                 report = self.latest[text] = self.push(Report(text, at))
@@ -72,6 +90,7 @@ class Backlog:
     def push(self, report: Report) -> Report:
         self.reports[report.key] = report
         self.size += len(report.text)
+        UNSENT.add(self)
         return report
 
     def drop(self, report: Report) -> None:
@@ -79,6 +98,8 @@ class Backlog:
             self.size -= len(report.text)
         if self.latest.get(report.text) is report:
             del self.latest[report.text]
+        if not self.reports:
+            UNSENT.discard(self)
 
     def withdraw(self, report: Report, hits: int) -> None:
         """Takes one request out of its report, or refunds it if that may have been counted."""
@@ -110,7 +131,7 @@ class Backlog:
         self.sending = False
         self.send_soon(io)  # another thread may have added a report just now
 
-    async def flush(self, io: IO) -> None:
+    async def flush(self, io: IO, ending: str = "closed") -> None:
         """Sends what nodes take at once, and gives up the rest."""
         confirmed = True
         while self.reports and confirmed:
@@ -118,8 +139,9 @@ class Backlog:
         with self.lock:
             left = sum(report.requests for report in self.reports.values())
             self.reports, self.latest, self.size = OrderedDict(), {}, 0
+            UNSENT.discard(self)
         if left:
-            self.report(WeirError(f"closed before {left} requests that were admitted without a node were reported"))
+            self.report(WeirError(f"{ending} before {left} requests that were admitted without a node were reported"))
 
     def oldest(self) -> list[Report]:
         with self.lock:

@@ -68,7 +68,8 @@ class BaseClient:
                  key: str | KeyFunction | None = None, key_file: str | PathLike[str] | None = None,
                  tls: ssl.SSLContext | None = None, plaintext_key: bool = False,
                  on_error: Callable[[WeirError], None] | None = None,
-                 no_answer: Literal["open", "closed", "local"] | None = None) -> None:
+                 no_answer: Literal["open", "closed", "local"] | None = None,
+                 before_first_verdict: Literal["open", "closed"] = "open") -> None:
         """Makes a client, which connects at its first call.
 
         nodes          URLs of the nodes' HTTP ports, as a list or separated by commas
@@ -76,6 +77,8 @@ class BaseClient:
         fail_open      whether a check is allowed if no node answers or the key is refused
         no_answer      in place of fail_open: "open", "closed", or "local", which goes on limiting by the last verdicts
                        and reports later what it has admitted
+        before_first_verdict
+                       with "local": whether requests pass ("open") or are denied ("closed") until a node has answered
         key            an API key or a token, or a function that returns it for each call
         key_file       a file with the key, which is read again once a second
         tls            the authorities of the nodes, and perhaps a client certificate
@@ -88,6 +91,8 @@ class BaseClient:
         if no_answer not in ((None, "open", "closed", "local") if fail_open else (None, "closed")):
             raise ValueError('weir: give no_answer as "open", "closed" or "local", and leave fail_open out')
         fail_open = fail_open and no_answer != "closed"
+        if before_first_verdict not in (("open", "closed") if no_answer == "local" else ("open",)):
+            raise ValueError('weir: give before_first_verdict as "open" or "closed", and only with no_answer="local"')
         if key and key_file:
             raise ValueError("weir: give only one of key and key_file")
         source: str | KeyFunction = key if callable(key) else checked(key or "")
@@ -95,7 +100,7 @@ class BaseClient:
             source = KeyFile(key_file)
         cluster = Cluster([Node(url.strip(), bool(source), tls, plaintext_key) for url in urls], timeout, source)
         self._core = Core(cluster, isinstance(self, Client), domain, fail_open, on_error or ErrorLog(),
-                          no_answer == "local")
+                          no_answer == "local", before_first_verdict == "closed")
 
 
 class Client(BaseClient):

@@ -55,12 +55,12 @@ def verdict_of(result: Result) -> Verdict:
 
 class Core:
     def __init__(self, cluster: Cluster, blocking: bool, domain: str, fail_open: bool,
-                 report: Callable[[WeirError], None], falls_back: bool = False) -> None:
+                 report: Callable[[WeirError], None], falls_back: bool = False, starts_closed: bool = False) -> None:
         self.cluster, self.blocking, self.domain = cluster, blocking, domain
         self.fail_open, self.report = fail_open, report
-        self.own_local = Local(Backlog(cluster, report)) if falls_back else None
+        self.own_local = Local(Backlog(cluster, report), starts_closed) if falls_back else None
         self.batchers: dict[asyncio.AbstractEventLoop | None, Batcher] = {}
-        self.renewer = Renewer(cluster, report)
+        self.renewer = Renewer(cluster, report, self.renew_locally)
         self.unmatched, self.unnamed_until = 0, 0.0
         self.places: dict[str, int] = {}  # how many limiters were made at each place in the code
         self.serving = False  # whether one of them has had a request
@@ -81,10 +81,13 @@ class Core:
 
     @property
     def local(self) -> Local | None:
-        """What decides without a node, if no_answer is "local". A forked child begins with one of its own."""
+        """What decides without a node, if no_answer is "local". A forked child gets one of its own."""
         if self.own_local and self.own_local.pid != os.getpid():
-            self.own_local = Local(Backlog(self.cluster, self.report))
+            self.own_local = self.own_local.forked()
         return self.own_local
+
+    def renew_locally(self, permits: Sequence[str]) -> float:
+        return self.local.renew(permits) if self.local else 0
 
     async def ask(self, subjects: Sequence[Subject], hits: int, flags: Json) -> list[Verdict]:
         """Decides subjects together. Reservations get an id, by which they are cancelled if no answer comes."""
@@ -236,6 +239,10 @@ class Core:
     async def finish(self, verdict: Verdict, cost: Json | None = None) -> None:
         """Releases permits and settles a cost. It waits for one attempt, and retries go on in the background."""
         self.renewer.stop(verdict)
+        if self.local:
+            self.local.release(verdict.permits)
+        if verdict.local:  # no node knows its permits
+            return
         since = self.retries_since()
 
         async def job() -> None:

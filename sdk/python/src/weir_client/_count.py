@@ -1,6 +1,7 @@
 """What a client knows of one limit for one key. docs/no-answer.md has the rules. Times are monotonic seconds."""
 
 import math
+from dataclasses import dataclass
 
 from ._verdict import LimitStatus
 
@@ -9,9 +10,19 @@ TOLERANCE = 1e-6  # hits; it absorbs the rounding of floats
 BUCKETS = ("token_bucket", "leaky_bucket")
 
 
+@dataclass(eq=False)
+class Permit:
+    """Places that the client holds in a concurrency limit."""
+
+    places: float
+    ttl: float
+    expires: float
+    counted: "Count"
+
+
 class Count:
     __slots__ = ("algorithm", "limit", "window", "draining", "drained_at", "slots", "window_end", "denied_until",
-                 "denied_cost", "told_at", "remaining")
+                 "denied_cost", "told_at", "remaining", "permits")
 
     def __init__(self) -> None:
         self.algorithm, self.limit, self.window = "", 0, 0.0
@@ -20,6 +31,7 @@ class Count:
         self.window_end = 0.0  # of one fixed window, from which the later ones follow
         self.denied_until, self.denied_cost = 0.0, 0.0  # a denial holds for requests that cost at least as much
         self.told_at, self.remaining = 0.0, 0  # of the last verdict; told_at is 0 without one
+        self.permits: set[Permit] | None = None  # the client's own; it cannot know when those of others come back
 
     @property
     def rate(self) -> float:
@@ -38,7 +50,7 @@ class Count:
             self.window_end, self.slots = now + status.reset, [(now + status.reset, used)]
         elif self.algorithm in BUCKETS:  # reset tells the part of a hit that has come back
             self.draining = min(used, max(status.reset * self.rate, used - 1))
-        elif self.algorithm != "concurrency":  # the client cannot know when permits come back
+        elif self.algorithm != "concurrency":
             self.draining = used
         if not status.allowed and status.retry_after > 0:
             self.denied_until, self.denied_cost = now + status.retry_after, cost
@@ -54,10 +66,15 @@ class Count:
         self.draining, self.drained_at = max(self.draining - (now - self.drained_at) * self.rate, 0), now
         while self.slots and self.slots[0][0] <= now:
             del self.slots[0]
+        if self.permits:
+            self.permits = {permit for permit in self.permits if permit.expires > now}
+            return sum(permit.places for permit in self.permits)
         return self.draining + sum(hits for _, hits in self.slots)
 
     def time_to_free(self, hits: float, now: float) -> float:
         """Returns the seconds until so many of the used hits have come back. It follows a call of used."""
+        if self.permits and hits > TOLERANCE:
+            return min(permit.expires for permit in self.permits) - now
         wait = 0.0
         for end, ending in self.slots:
             if hits <= min(self.draining, (end - now) * self.rate) + TOLERANCE:
@@ -94,6 +111,8 @@ class Count:
         used = self.used(now)
         status.algorithm, status.limit, status.window = self.algorithm, self.limit, self.window
         status.remaining, status.reset = int(max(self.limit - used + TOLERANCE, 0)), self.time_to_free(used, now)
+        if self.permits:
+            status.reset = max(permit.expires for permit in self.permits) - now
 
     def pressure(self, now: float) -> float:
         """Returns the used share of the limit, and more than 1 while a denial holds."""

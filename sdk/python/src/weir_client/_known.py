@@ -1,6 +1,7 @@
 """Policies as verdicts have described them, and requests as nodes see them."""
 
 import hashlib
+import ipaddress
 import math
 import re
 from collections.abc import Hashable, Sequence
@@ -43,6 +44,21 @@ def without_parameters(path: str) -> str:
     return re.sub("/;[^/]*(?=/)|;[^/]*", "", path) if path.startswith("/") else path
 
 
+def normalised(value: str, steps: Sequence[str]) -> str:
+    """Applies the steps of a key that all clients can follow: lower, and the networks."""
+    if "lower" in steps:
+        return "".join(letter.lower()[0] for letter in value)  # letter by letter, as on a node
+    for step in (step for step in steps if step.startswith("ipv")):
+        try:
+            address = ipaddress.ip_address(value)
+        except ValueError:
+            break
+        address = getattr(address, "ipv4_mapped", None) or address
+        if step.startswith(f"ipv{address.version}/"):
+            return f"{step} {int(address) >> (address.max_prefixlen - int(step[5:]))}"
+    return value
+
+
 class KnownLimit:
     """A limit with the numbers that it has for a key without overrides."""
 
@@ -53,6 +69,8 @@ class KnownLimit:
         self.prepaid: bool = described.get("prepaid", False)
         self.fixed_cost: int | None = described.get("fixed_cost")
         self.weights: dict[str, float] = described.get("weights", {})
+        self.metered: bool = described.get("metered", False)
+        self.ttl: float = described.get("ttl", 0)  # the longest for which verdicts have shown a permit to last
 
     def cost(self, ask: Ask) -> float:
         """Returns what a request costs the limit. A cost that nodes would refuse is infinite."""
@@ -79,7 +97,7 @@ class KnownPolicy:
         self.depends_on: list[str] = described.get("depends_on", [])
         self.access: str = described.get("access", "")
         self.undescribed: bool = described.get("undescribed", False)  # an older node gave the verdict
-        self.optional = False  # a request that fits has had no partial policy at all
+        self.steps = {name: words.split(", ") for name, words in described.get("steps", {}).items()}
         self.response: Json | None = None  # of its last denial
 
     def fits(self, ask: Ask) -> bool:
@@ -109,6 +127,18 @@ class KnownPolicy:
             values["path"] = without_parameters(values["path"])
         return self.id, short(tuple(values.values()))
 
+    def key_id(self, ask: Ask) -> Hashable:
+        """Returns the id of a request's key, whose attributes it normalises."""
+        if self.steps:
+            changed = {name: normalised(ask.attributes.get(name, ""), steps) for name, steps in self.steps.items()}
+            ask = ask._replace(attributes=ask.attributes | changed)
+        return self.id_by(self.key, ask)
+
+    @property
+    def admits_nothing(self) -> bool:
+        """Whether one of its limits is 0. A balance is not: it depends on the caller's grants."""
+        return any(one.limit == 0 and not one.prepaid for one in self.limits)
+
     @property
     def generosity(self) -> float:
         """The lowest rate of its limits, in hits a second. A balance has none."""
@@ -124,7 +154,8 @@ def policy_of_limit(domain: str, limit: Limit) -> KnownPolicy:
     elif limit.algorithm in BUCKETS and count and limit.burst:
         most, window = limit.burst, window * limit.burst / count
     id = domain, name, short((to_bytes("the key", limit.key).decode("latin-1"),))
-    return KnownPolicy(id, {"name": "_inline"}, [KnownLimit({"limit": most, "window": window}, name, limit.algorithm)])
+    numbers = {"limit": most, "window": window, "ttl": period / 1000}
+    return KnownPolicy(id, {"name": "_inline"}, [KnownLimit(numbers, name, limit.algorithm)])
 
 
 def describe_by_itself(ask: Ask, verdict: Verdict) -> list[Json]:

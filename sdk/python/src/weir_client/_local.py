@@ -68,11 +68,11 @@ def without_counts(policies: Sequence[KnownPolicy], charges: Sequence[Charge]) -
     return None if charges else Verdict(reason="exempt" if policies else "no_policy", **MARKED)
 
 
-def by_counts(charges: Sequence[Charge], waits: Sequence[float], now: float) -> Verdict:
+def by_counts(charges: Sequence[Charge], waits: Sequence[float], permits: Sequence[str], now: float) -> Verdict:
     """Returns the verdict of the longest denial, or else of the limit with the least room."""
     statuses = []
-    for (policy, limit, count), wait in zip(charges, waits):
-        status = LimitStatus(not wait, policy.name, limit.name, retry_after=wait, **MARKED)
+    for (policy, limit, count), wait, permit in zip(charges, waits, permits):
+        status = LimitStatus(not wait, policy.name, limit.name, retry_after=wait, permit=permit, **MARKED)
         count.describe(status, now)
         statuses.append((status, policy))
     statuses.sort(key=lambda pair: (pair[0].retry_after >= 0, -pair[0].retry_after, pair[0].remaining))
@@ -84,10 +84,17 @@ def by_counts(charges: Sequence[Charge], waits: Sequence[float], now: float) -> 
 class Local:
     """The memory and the backlog of one client in one process."""
 
-    def __init__(self, backlog: Backlog) -> None:
-        self.pid, self.memory, self.backlog = os.getpid(), Memory(), backlog
+    def __init__(self, backlog: Backlog, starts_closed: bool, memory: Memory | None = None) -> None:
+        self.pid, self.memory, self.backlog = os.getpid(), memory or Memory(), backlog
+        self.starts_closed = starts_closed  # the requests of a domain are denied until it has had a verdict
         self.lock = threading.Lock()  # guards the memory
         self.undescribed_until = 0.0
+
+    def forked(self) -> "Local":
+        """Returns that of a child process, which keeps policies and counts. Reports and permits stay the parent's."""
+        for token in list(self.memory.permits):
+            self.memory.release(token)
+        return Local(Backlog(self.backlog.cluster, self.backlog.report), self.starts_closed, self.memory)
 
     async def check(self, io: IO, asks: Sequence[Ask], send: Send, together: bool) -> Sequence[Result]:
         """Has nodes decide requests and remembers their verdicts. It decides those that get no answer."""
@@ -128,25 +135,39 @@ class Local:
         with self.lock:
             self.memory.forget(ask)
 
+    def release(self, permits: Sequence[str]) -> None:
+        with self.lock:
+            for permit in permits:
+                self.memory.release(permit)
+
+    def renew(self, permits: Sequence[str]) -> float:
+        """Counts permits for another ttl. Returns the time until the first expires, or 0 if one is no longer held."""
+        with self.lock:
+            return min([self.memory.renew(permit, time.monotonic()) for permit in permits])
+
     def decide(self, asks: Sequence[Ask]) -> list[Verdict]:
         """Takes the hits of all requests or of none."""
         with self.lock:
             now = time.monotonic()
             chosen = [self.memory.choose(ask) for ask in asks]
             charged = [self.memory.charges(policies, ask, now) for policies, ask in zip(chosen, asks)]
-            uncounted = list(map(without_counts, chosen, charged))
+            uncounted = list(map(self.without_counts, asks, chosen, charged))
             waits = self.waits(asks, charged, now)
             fit = [not any(own) if verdict is None else verdict.allowed for verdict, own in zip(uncounted, waits)]
             taken = all(fits or ask.peek for fits, ask in zip(fit, asks))
             verdicts = []
             for ask, charges, verdict, own in zip(asks, charged, uncounted, waits):
                 counts = taken and not ask.peek
-                for _, limit, count in charges if counts else ():
-                    count.take(limit.cost(ask), now)
-                verdict = by_counts(charges, own, now) if verdict is None else verdict
+                permits = [self.memory.take(one, one.limit.cost(ask), now) if counts else "" for one in charges]
+                verdict = by_counts(charges, own, permits, now) if verdict is None else verdict
                 verdict.local, verdict._admitted = True, Admitted(self, ask, charges, now) if counts else None
                 verdicts.append(verdict)
             return verdicts
+
+    def without_counts(self, ask: Ask, policies: Sequence[KnownPolicy], charges: Sequence[Charge]) -> Verdict | None:
+        if self.starts_closed and not ask.limit and ask.domain not in self.memory.policies:
+            return Verdict(allowed=False, reason="unavailable", **MARKED)
+        return without_counts(policies, charges)
 
     def waits(self, asks: Sequence[Ask], charged: Sequence[Sequence[Charge]], now: float) -> list[list[float]]:
         """Returns the retry time of each charge. The costs of requests that meet one count add up."""

@@ -1,11 +1,12 @@
 """What the last verdicts said, for no_answer="local". docs/no-answer.md has the rules."""
 
 import itertools
+import os
 from collections import OrderedDict
 from collections.abc import Hashable, Sequence
 from typing import NamedTuple
 
-from ._count import Count
+from ._count import Count, Permit
 from ._known import Ask, KnownLimit, KnownPolicy, describe_by_itself, policy_of_limit, status_at
 from ._verdict import Json, Verdict
 
@@ -13,17 +14,21 @@ MAX_DOMAINS = 1024
 MAX_POLICIES = 256  # of a domain
 MAX_ENTRIES = 50_000  # of each table
 EVICTION_SAMPLE = 8  # entries, of which a full table evicts the least used one
+LOCAL_PREFIX = "local:"  # begins a permit that the client has given by itself, of which no node is told
+LEAST_TTL = 1  # seconds of such a permit; a denial shows only a part of a limit's ttl
 
 
 class Entry(NamedTuple):
-    """The counts of a policy's limits for one key, or whether a policy applies."""
+    """The counts of a policy's limits for one key, or whether a policy applies, or a permit."""
 
     counts: Sequence[Count] = ()
     applies: bool = False
     blocked: bool = False
+    permit: Permit | None = None
 
     def pressure(self, now: float) -> float:
-        return max([2.0 if self.blocked else 0.0, *(count.pressure(now) for count in self.counts)])
+        held = self.permit is not None and self.permit.expires > now
+        return max([2.0 if self.blocked or held else 0.0, *(count.pressure(now) for count in self.counts)])
 
 
 class Table(OrderedDict[Hashable, Entry]):
@@ -48,16 +53,20 @@ class Memory:
     """Its user holds a lock."""
 
     def __init__(self) -> None:
-        self.policies: dict[str, list[KnownPolicy]] = {}  # of each domain, in the order of their ranks
+        self.policies: dict[str, list[KnownPolicy]] = {}  # of each domain that has had a verdict, by their ranks
         # The counts that nodes gave are apart from those of other keys, which therefore cannot evict them.
         self.told, self.assumed = Table(), Table()
         self.applies = Table()  # whether a partial policy applied, by the attributes that it depends on
+        self.permits = Table()  # those that the client holds
 
     def learn(self, ask: Ask, verdict: Verdict, asked: float, now: float) -> None:
         if verdict.reason == "unavailable":
             return
         if ask.limit:
             return self.learn_counts(policy_of_limit(ask.domain, ask.limit), [{"place": 0}], ask, verdict, asked, now)
+        if ask.domain not in self.policies and len(self.policies) == MAX_DOMAINS:
+            del self.policies[next(iter(self.policies))]
+        self.policies.setdefault(ask.domain, [])
         description, applied = verdict._description, []
         for described in description["policies"] if description else describe_by_itself(ask, verdict):
             policy = self.learn_policy(ask.domain, described, verdict)
@@ -83,24 +92,59 @@ class Memory:
         own = [KnownLimit(limit, status.limit_name, status.algorithm) for limit, status in zip(limits, statuses)]
         policy = KnownPolicy(id, described, own, verdict.policy_version)
         if earlier:
-            policy.optional, policy.response = earlier.optional, earlier.response
+            policy.response = earlier.response
         elif len(known) == MAX_POLICIES:
             earlier = min(known, key=lambda other: other.seen_at)
-        if domain not in self.policies and len(self.policies) == MAX_DOMAINS:
-            del self.policies[next(iter(self.policies))]
         self.policies[domain] = sorted([*(p for p in known if p is not earlier), policy], key=lambda p: p.rank)
         return policy
 
     def learn_counts(self, policy: KnownPolicy, limits: Sequence[Json], ask: Ask, verdict: Verdict, asked: float,
                      now: float) -> None:
-        id = policy.id_by(policy.key, ask)
+        id = policy.key_id(ask)
         entry = self.told.get(id)
         if not entry or len(entry.counts) != len(limits):
-            entry = Entry([Count() for _ in limits])
-            self.assumed.pop(id, None)
+            entry = self.assumed.pop(id, None)  # it may have permits
+            if not entry or len(entry.counts) != len(limits):
+                entry = Entry([Count() for _ in limits])
             self.told.put(id, entry, now)
         for count, limit, described in zip(entry.counts, policy.limits, limits):
-            count.learn(status_at(verdict, described["place"]), limit.cost(ask), asked, now)
+            status = status_at(verdict, described["place"])
+            count.learn(status, limit.cost(ask), asked, now)
+            if status.algorithm == "concurrency":
+                limit.ttl = max(limit.ttl, status.reset)
+            if status.permit:
+                self.hold(status.permit, Permit(limit.cost(ask), status.reset, now + status.reset, count), now)
+
+    def hold(self, token: str, permit: Permit, now: float) -> None:
+        """Counts a permit until it is released or expires."""
+        count = permit.counted
+        if count.permits and len(count.permits) >= count.limit:
+            count.used(now)  # some must have expired
+        count.permits = count.permits or set()
+        count.permits.add(permit)
+        self.permits.put(token, Entry(permit=permit), now)
+
+    def take(self, charge: Charge, cost: float, now: float) -> str:
+        """Counts a request that the client admits by itself, and returns its permit if it gets one."""
+        if charge.limit.algorithm != "concurrency" or not cost:
+            charge.counted.take(cost, now)
+            return ""
+        token, ttl = LOCAL_PREFIX + os.urandom(16).hex(), max(charge.limit.ttl, LEAST_TTL)
+        self.hold(token, Permit(cost, ttl, now + ttl, charge.counted), now)
+        return token
+
+    def release(self, token: Hashable) -> None:
+        permit = self.permits.pop(token, Entry()).permit
+        if permit and permit.counted.permits:
+            permit.counted.permits.discard(permit)
+
+    def renew(self, token: str, now: float) -> float:
+        """Counts a permit for another ttl and returns that, or 0 if it is no longer held."""
+        permit = self.permits.get(token, Entry()).permit
+        if not permit or permit.expires <= now:
+            return 0
+        permit.expires = now + permit.ttl
+        return permit.ttl
 
     def learn_absent(self, ask: Ask, applied: list[KnownPolicy], now: float) -> None:
         """Draws conclusions from the known policies that fit a request and were not applied to it."""
@@ -111,7 +155,6 @@ class Memory:
             elif outranked or not policy.fits(ask):
                 continue
             elif policy.partial and not policy.undescribed:
-                policy.optional |= not any(p.partial for p in applied)
                 self.applies.put(policy.id_by(policy.depends_on, ask), Entry(), now)
             else:
                 self.policies[ask.domain].remove(policy)
@@ -130,12 +173,13 @@ class Memory:
                 return [policy]
             if applies:
                 chosen[policy.group] = policy
-            elif applies is None and policy.limits and not policy.undescribed:
+            elif applies is None and policy.limits and not policy.undescribed and not policy.admits_nothing:
                 uncertain.append(policy)
-        possible = [policy for policy in uncertain if self.may_replace(policy, chosen.get(policy.group), ask)]
-        if possible and not any(policy.partial for policy in chosen.values()):
-            best = max(possible, key=lambda policy: policy.generosity)
-            chosen[best.group] = best
+        known = {group for group, policy in chosen.items() if policy.partial or self.counted(policy, ask)}
+        for policy in uncertain:  # a caller whose plan in a group is not known gets the most generous one
+            other = chosen.get(policy.group)
+            if other is None or (policy.group not in known and policy.generosity > other.generosity):
+                chosen[policy.group] = policy
         return list(chosen.values())
 
     def applies_to(self, policy: KnownPolicy, ask: Ask) -> bool | None:
@@ -148,18 +192,12 @@ class Memory:
         return entry.applies if entry else self.counted(policy, ask) or None
 
     def counted(self, policy: KnownPolicy, ask: Ask) -> bool:
-        return bool(policy.key) and policy.id_by(policy.key, ask) in self.told
-
-    def may_replace(self, policy: KnownPolicy, other: KnownPolicy | None, ask: Ask) -> bool:
-        """Reports whether a caller whose plan is not known may get a policy in place of the other one of its group."""
-        if other is None:
-            return not policy.optional
-        return not self.counted(other, ask) and policy.generosity > other.generosity
+        return bool(policy.key) and policy.key_id(ask) in self.told
 
     def charges(self, policies: Sequence[KnownPolicy], ask: Ask, now: float) -> list[Charge]:
         charges = []
         for policy in (policy for policy in policies if policy.limits):
-            id = policy.id_by(policy.key, ask)
+            id = policy.key_id(ask)
             entry = self.told.get(id)
             if not entry or len(entry.counts) != len(policy.limits):
                 entry = self.assumed.get(id)
@@ -175,4 +213,4 @@ class Memory:
     def forget(self, ask: Ask) -> None:
         for policy in self.choose(ask):
             for table in self.told, self.assumed:
-                table.pop(policy.id_by(policy.key, ask), None)
+                table.pop(policy.key_id(ask), None)

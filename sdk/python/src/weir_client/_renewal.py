@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from ._cluster import Call, Cluster
 from ._errors import PermitLost, WeirError
 from ._io import IO
+from ._memory import LOCAL_PREFIX
 from ._request import to_json
 from ._verdict import Verdict
 
@@ -29,8 +30,10 @@ class Renewal:
 class Renewer:
     """Renews each permit after a third of its ttl. Threads share it without a lock: a race costs one more renewal."""
 
-    def __init__(self, cluster: Cluster, report: Callable[[WeirError], None]) -> None:
+    def __init__(self, cluster: Cluster, report: Callable[[WeirError], None],
+                 renew_locally: Callable[[list[str]], float]) -> None:
         self.cluster, self.report = cluster, report
+        self.renew_locally = renew_locally  # in the counts of no_answer="local"; it returns the ttl
         self.held: dict[str, Renewal] = {}  # by the first permit of each verdict
         self.running: set[IO] = set()
 
@@ -80,9 +83,11 @@ class Renewer:
             return
         if asked >= renewal.expires:
             return self.lose(renewal, renewal.failure)
+        answer = {"ttl": self.renew_locally(renewal.permits)}
         try:
             deadline = min(asked + self.cluster.timeout, renewal.expires)
-            answer = await self.cluster.call(renewal.io, Call("POST /v1/renew", body, body, "ttl"), deadline)
+            if not renewal.permits[0].startswith(LOCAL_PREFIX):
+                answer = await self.cluster.call(renewal.io, Call("POST /v1/renew", body, body, "ttl"), deadline)
         except WeirError as error:
             renewal.failure = str(error)
             renewal.due = time.monotonic() + min((renewal.expires - time.monotonic()) / 4, 1)
