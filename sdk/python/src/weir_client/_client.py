@@ -32,6 +32,10 @@ class AsyncReservation:
         self._owed = Account(core, verdict, subject, hits) if unanswered and subject is not None else None
 
     async def settle(self, hits: Cost | None = None, *, costs: Costs | None = None) -> list[LimitStatus]:
+        """Sets the real cost, releases permits and returns what is left. It is retried for 15 s and counts once.
+
+        If no node has answered the reservation, the cost is counted in the background and nothing is returned.
+        """
         try:
             cost, repeat = settlement(hits, costs), self._sent
             self._sent = True
@@ -42,6 +46,7 @@ class AsyncReservation:
             await self._core.finish(self.verdict)
 
     async def cancel(self) -> list[LimitStatus]:
+        """Gives everything back."""
         return await self.settle(0)
 
 
@@ -209,33 +214,55 @@ class AsyncClient(BaseClient):
     """Client for asyncio, with the same calls. A cancelled check gives back its permits and its reservation."""
 
     async def check(self, subject: Subject, hits: int = 1) -> Verdict:
+        """Counts a request if there is room. For leaky buckets and concurrency limits, use permit."""
         return await self._core.check(subject, hits)
 
     async def limit(self, key: Value, rate: str, hits: int = 1, *, name: str = "") -> Verdict:
+        """Checks a key against a sliding window such as "10/m", without a policy."""
         return await self._core.check(Limit(key, rate, name=name), hits)
 
     async def peek(self, subject: Subject, hits: int = 1) -> Verdict:
+        """Says whether there is room, and counts nothing."""
         return await self._core.check(subject, hits, peek=True)
 
     async def batch(self, requests: Sequence[Request], *, together: bool = False) -> list[Verdict]:
+        """Checks requests in one call; with together, all count or none. A bad one has the reason "malformed"."""
         return await self._core.batch(requests, together)
 
     async def wait(self, subject: Subject, hits: int = 1, *, timeout: float = math.inf) -> Verdict:
+        """Returns when it is the request's turn, and has counted it then. It never passes without a node's answer.
+
+        It raises Denied at once if the hits never fit or the turn is more than timeout seconds away, and Unavailable if
+        no node answers. Once it has had a verdict, it first repeats a failed call for up to 15 s. For concurrency
+        limits, use permit with wait.
+        """
         return await _wait.wait(self._core, subject, hits, False, timeout)
 
     async def pause(self, attributes: Attributes, policy: str, seconds: float) -> float:
+        """Holds back a key of a policy in all processes, and returns for how many seconds. The later end wins."""
         return await _wait.pause(self._core, attributes, policy, seconds)
 
     async def send(self, attributes: Attributes, call: Callable[[], Awaitable[T]], *, policy: str, hits: int = 1,
                    timeout: float = math.inf) -> T:
+        """Waits as wait does, and returns what call returns: an HTTP response of someone else's API.
+
+        After a status 429, or any error status with Retry-After, it pauses the key in policy. It does not repeat the
+        call. Permits are held until call returns, so read a streamed body inside it.
+        """
         return await _wait.send(self._core, attributes, call, policy, hits, timeout)
 
     async def reserve(self, subject: Subject, hits: int = 1, *, wait: float = 0) -> AsyncReservation:
+        """Takes an estimated cost, or raises Denied. With wait, it waits for up to so many seconds as wait does."""
         return AsyncReservation(self._core, await _wait.acquire(self._core, subject, hits, True, wait), subject, hits)
 
     @contextlib.asynccontextmanager
     async def permit(self, subject: Subject, hits: int = 1, *, wait: float = 0,
                      on_lost: Callable[[], object] | None = None) -> AsyncIterator[Verdict]:
+        """Waits for the turn at a leaky bucket and holds concurrency permits during the block, or raises Denied.
+
+        With wait, it waits for up to so many seconds as wait does. The permits are renewed. If that fails, the
+        verdict's lost becomes true, and on_lost is called in the background.
+        """
         verdict = await _wait.acquire(self._core, subject, hits, False, wait, on_lost)
         try:
             yield verdict
@@ -243,29 +270,37 @@ class AsyncClient(BaseClient):
             await self.release(verdict)
 
     async def release(self, verdict: Verdict) -> None:
+        """Gives back the permits of a verdict."""
         await self._core.finish(verdict)
 
     async def report(self, subject: Subject, hits: int, *, idempotency_key: str = "") -> Verdict:
+        """Counts hits that have happened, even beyond the limit. It is retried only with an idempotency key."""
         return await self._core.adjust("report", subject, hits, idempotency_key)
 
     async def refund(self, subject: Subject, hits: int, *, idempotency_key: str = "") -> Verdict:
+        """Gives hits back. It is retried only with an idempotency key."""
         return await self._core.adjust("refund", subject, hits, idempotency_key)
 
     async def reset(self, limit: Limit) -> None:
+        """Clears what a key has used of a limit in code. It leaves concurrency limits alone."""
         await self._core.reset(limit)
 
     async def usage(self, customer: str, *, period: str = "", by: str = "") -> Usage:
+        """Reads a customer's use of metered policies, in a period such as "2027-01", by "day" or "month"."""
         return await self._core.usage(customer, period, by)
 
     async def set_client(self, client: str, **fields: object) -> RecordChange:
+        """Changes some fields of a client's record, or creates it. Dicts are merged, and None removes a field."""
         return await self._core.set_client(client, fields)
 
     async def grant(
         self, client: str, limit: str, amount: int, *, id: str, until: datetime | None = None
     ) -> RecordChange:
+        """Adds credit to a limit such as "plan/budget", by default until the period ends. An id counts only once."""
         return await self._core.grant(client, limit, amount, id, until)
 
     async def close(self) -> None:
+        """Waits for settlements in the background, sends the late reports, and closes the connections."""
         await self._core.close()
 
     async def __aenter__(self) -> Self:
