@@ -51,6 +51,9 @@ type Config struct {
 	// Served is called when the process decides again for rows that it could not decide
 	// for. It must not block, nor call the Plane.
 	Served func()
+	// Abstain is called with true when this node must stop leading and asking for votes, and with false when it may again.
+	// It must not block, nor call the Plane. nil = the node never resigns.
+	Abstain func(bool)
 	// Sender returns a gRPC error if a call does not come from the node that it names. nil = every name is believed.
 	Sender func(call context.Context, id string) error
 	Logger *slog.Logger
@@ -231,12 +234,17 @@ func (p *Plane) step(ev core.Event) {
 		switch e := effect.(type) {
 		case core.Send:
 			if to := p.peers[e.To.ID]; to != nil && (e.To.Boot == 0 || e.To.Boot == to.process.Boot) {
-				to.put(e.Message)
+				to.put(p.encodeLocked(now, e.Message))
 			}
 		case core.Propose:
 			p.proposeLocked(e)
 		case core.Judged:
 			p.logStanding(e)
+		case core.Resign:
+			p.log.Warn("this node resigns as the leader: check its processor and its network", "reason", e.Reason)
+			p.abstain(true)
+		case core.Stand:
+			p.abstain(false)
 		}
 	}
 	p.tracer.note(began, p, l)
@@ -248,6 +256,12 @@ func (p *Plane) step(ev core.Event) {
 	}
 	if p.core.Rows().Stopped() < stopped || l.Good(now, &p.cfg.Timings) && !was.Good(now, &p.cfg.Timings) {
 		p.cfg.Served()
+	}
+}
+
+func (p *Plane) abstain(on bool) {
+	if p.cfg.Abstain != nil {
+		p.cfg.Abstain(on)
 	}
 }
 

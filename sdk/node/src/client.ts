@@ -29,6 +29,8 @@ export interface BaseOptions extends Credentials {
   failOpen?: boolean;
   /** In place of failOpen. With "local", the client goes on limiting by its last verdicts. */
   noAnswer?: "open" | "closed" | "local";
+  /** With "local": whether requests pass ("open", the default) or are denied ("closed") until a node has answered. */
+  beforeFirstVerdict?: "open" | "closed";
   /** Gets the errors that are not thrown. By default they go to console.warn. */
   onError?: (error: WeirError) => void;
 }
@@ -121,14 +123,20 @@ export class BaseClient {
     if (!(failOpen ? ["open", "closed", "local"] : ["closed"]).includes(noAnswer)) {
       throw new TypeError('weir: give noAnswer as "open", "closed" or "local", and leave failOpen out');
     }
+    const { beforeFirstVerdict = "open" } = options;
+    if (!(noAnswer === "local" ? ["open", "closed"] : ["open"]).includes(beforeFirstVerdict)) {
+      throw new TypeError('weir: give beforeFirstVerdict as "open" or "closed", and only with noAnswer: "local"');
+    }
     this.domain = domain;
     this.failOpen = noAnswer !== "closed";
     this.onError = onError;
     this.cluster = new Cluster(urls.map((url) => nodeAt(url.trim())), timeout, options.key);
-    this.renewer = new Renewer(this.cluster, onError);
     this.repeatable = new Batcher(this.cluster, sharesCalls);
     this.unrepeatable = new Batcher(this.cluster, sharesCalls, (late) => this.abandon(late));
-    if (noAnswer === "local") this.local = new Local(new Backlog(this.repeatable, timeout, onError), onError);
+    if (noAnswer === "local") {
+      this.local = new Local(new Backlog(this.repeatable, timeout, onError), onError, beforeFirstVerdict === "closed");
+    }
+    this.renewer = new Renewer(this.cluster, onError, this.local);
   }
 
   /** Counts a request if there is room. For leaky buckets and concurrency limits, use withPermit. */
@@ -166,7 +174,8 @@ export class BaseClient {
 
   /**
    * Resolves when it is the request's turn, and has counted it then. It throws Denied at once if the hits never fit or
-   * the turn is beyond the timeout, and Unavailable if no node answers. For concurrency limits, use withPermit with wait.
+   * the turn is beyond the timeout, and Unavailable if no node answers. Once it has had a verdict, it first repeats a
+   * failed call for up to 15 s. For concurrency limits, use withPermit with wait.
    */
   wait(subject: Subject, options: WaitOptions = {}): Promise<Verdict> {
     return this.waitFor(subject, options, {}, options.timeout ?? Infinity);
@@ -179,8 +188,9 @@ export class BaseClient {
   }
 
   /**
-   * Waits as wait does, and returns what call returns: an HTTP response of someone else's API. After a status 429, or a
-   * 503 with Retry-After, it pauses the key in the policy. It does not repeat the call.
+   * Waits as wait does, and returns what call returns: an HTTP response of someone else's API. After a status 429, or any
+   * error status with Retry-After, it pauses the key in the policy. It does not repeat the call. Permits are held until
+   * call returns, so read a streamed body inside it.
    */
   async send<T>(attributes: Attributes, call: () => Promise<T>, options: WaitOptions & { policy: string }): Promise<T> {
     if (!options?.policy) throw new BadRequest("give the policy whose key is to pause after a status 429");
@@ -243,6 +253,8 @@ export class BaseClient {
     const permits = limitsOf(verdict).map((status) => status.permit).filter(Boolean);
     if (permits.length === 0) return;
     this.renewer.stop(permits);
+    for (const permit of permits) this.local?.memory.release(permit);
+    if (verdict.local) return; // no node knows its permits
     const body = JSON.stringify({ permits });
     const call = { route: "POST /v1/release", body, again: body };
     await this.detach(this.retry(call), "a permit was not released", verdict);
