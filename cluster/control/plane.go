@@ -241,7 +241,7 @@ func (p *Plane) step(ev core.Event) {
 		case core.Judged:
 			p.logStanding(e)
 		case core.Resign:
-			p.log.Warn("this node resigns as the leader: check its processor and its network", "reason", e.Reason)
+			p.log.Warn("this node resigns as the leader: check its processor and its network", "reason", e.Reason, trouble.Event)
 			p.abstain(true)
 		case core.Stand:
 			p.abstain(false)
