@@ -37,7 +37,6 @@ type node struct {
 	rules     bucket.RuleReader
 	peers     []*peer
 	asked     rows.Move   // the first hand-over of its latest request
-	confirms  int         // requests to voters for their term
 	pinged    int64       // virtual time
 	table     *ring.Table // newest applied
 	applied   int         // entries of the log
@@ -61,6 +60,9 @@ type node struct {
 	hangs    bool     // its disk: it applies nothing
 	backlog  []func() // what came while it was paused
 	parked   []func() // checks that wait for the next table, or for the end of a hand-over
+
+	// pausesAtForce pauses the process when it next proposes a move by force.
+	pausesAtForce bool
 }
 
 // start begins a process of a node, the first or the next one.
@@ -211,7 +213,7 @@ func (n *node) step(ev core.Event) {
 				n.sendNote(e)
 			}
 		case core.Propose:
-			w.log.propose(n, e)
+			n.propose(e)
 		case core.Resign:
 			w.log.resign(n, e.Reason)
 		case core.Stand:

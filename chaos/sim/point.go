@@ -66,8 +66,6 @@ func (w *world) reach(p point) { w.reached[p]++ }
 // watch notes the points that a message of the node shows.
 func (n *node) watch(m core.Message) {
 	switch m := m.(type) {
-	case *core.Confirm:
-		n.confirms++
 	case *core.Moves:
 		if move := m.Moves[0]; move.Owner != n.self {
 			if move == n.asked {

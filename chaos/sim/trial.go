@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/weir-io/weir/cluster/core"
+	"github.com/weir-io/weir/ring"
 )
 
 // patience bounds how long a cluster may take to move its rows.
@@ -90,9 +93,9 @@ func runFaulty(w *world, f fault) (runResult, error) {
 	return v, err
 }
 
-// runReelected pauses the leader while the voters confirm its term, for a little longer than its wait.
-// Another leader renews all leases meanwhile. The first one is elected again as it wakes, and plans by the
-// book of its old term, in which most members are lost. The run fails as runFaulty does.
+// runReelected pauses the leader when it has planned to take a member's rows, and before it proposes that. Another leader
+// renews the member's lease meanwhile. The first one is elected again as it wakes, and proposes the plan of its old term.
+// The run fails as runFaulty does.
 func runReelected(w *world) (runResult, error) {
 	err := w.reelect()
 	return w.Verdict(), err
@@ -103,19 +106,30 @@ func (w *world) reelect() error {
 		return err
 	}
 	n := w.find(w.log.leader)
-	for before := n.confirms; n.confirms == before; {
-		if err := w.Run(50 * time.Microsecond); err != nil {
-			return err
-		}
+	lone := w.nodes[slices.IndexFunc(w.nodes, func(o *node) bool { return o != n })]
+	w.Cut(lone.self.ID, n.self.ID, true)
+	n.pausesAtForce = true
+	if err := w.until("the leader plans a move by force", patience, func() bool { return n.paused }); err != nil {
+		return err
 	}
-	pause := time.Duration(float64(w.cfg.Timings.Wait) / n.rate)
-	w.Pause(n.self.ID, w.now+int64(pause), false)
-	n.preempt(func() {})
-	if err := w.Run(pause - 1); err != nil {
+	clear(w.cuts)
+	if err := w.until("another leader renews the lease", patience, lone.leased); err != nil {
 		return err
 	}
 	w.log.lead(w, n)
+	n.resume()
 	return w.recover(5 * time.Second)
+}
+
+// propose hands a change to the log.
+func (n *node) propose(p core.Propose) {
+	byForce := slices.ContainsFunc(p.Change.Members, func(m ring.Member) bool { return m.State == ring.Silent })
+	if byForce && n.pausesAtForce {
+		n.pausesAtForce, n.stopping = false, true
+		n.preempt(func() { n.w.log.propose(n, p) })
+		return
+	}
+	n.w.log.propose(n, p)
 }
 
 // expectTable fails the run unless a node has a leader's newest table at some time before end.
