@@ -6,6 +6,7 @@ import (
 	"github.com/weir-io/weir/bucket/internal/ledger"
 	"github.com/weir-io/weir/bucket/internal/slots"
 	"github.com/weir-io/weir/bucket/limit"
+	"github.com/weir-io/weir/internal/base/chargekind"
 	"github.com/weir-io/weir/internal/base/losscause"
 )
 
@@ -42,15 +43,34 @@ type Extra struct {
 	turn time.Duration
 }
 
+// Kind returns what the charge does beside changing its bucket's count.
+func (c *Charge) Kind() chargekind.Kind {
+	switch x := c.Extra; {
+	case x == nil:
+		return chargekind.Plain
+	case x.Reservation != 0 && c.Intent == Return:
+		return chargekind.Cancels
+	case x.Age > 0:
+		return chargekind.Late
+	case x.Once != 0:
+		return chargekind.Once
+	case x.Reservation != 0:
+		return chargekind.Opens
+	case x.Name != "":
+		return chargekind.Names
+	}
+	return chargekind.Plain
+}
+
 // once reports whether a charge has an effect only once.
-func (c *Charge) once() bool { return c.Extra != nil && c.Extra.Once != 0 }
+func (c *Charge) once() bool { return c.Kind().ActsOnce() }
 
 // late reports whether a charge is a late report.
-func (c *Charge) late() bool { return c.Extra != nil && c.Extra.Age > 0 }
+func (c *Charge) late() bool { return c.Kind() == chargekind.Late }
 
 // opens returns the id of the reservation that a charge opens, or 0.
 func (c *Charge) opens() uint64 {
-	if c.Extra == nil || c.Extra.Once != 0 {
+	if c.Kind() != chargekind.Opens {
 		return 0
 	}
 	return c.Extra.Reservation
@@ -116,7 +136,7 @@ func (p *partition) applies(now int64, c *Charge) bool {
 		return true
 	}
 	k, x := c.booking(), c.Extra
-	if c.Intent == Return && x.Reservation != 0 {
+	if c.Kind() == chargekind.Cancels {
 		p.cancel(now, &k, x.Reservation)
 		return false
 	}
@@ -177,13 +197,13 @@ type Deferred struct {
 	LostCause            losscause.Cause
 }
 
-// addDeferred does what a tally leaves to the owner, and reports whether its hits are still to be added. now is the
-// partition's time.
-func (s *Store) addDeferred(p *partition, now int64, t *Tally) bool {
+// addDeferred does what a tally leaves to the owner, and reports whether memory has room for its hits. now is the
+// partition's time, and shift is how far that is ahead of the sender's.
+func (s *Store) addDeferred(p *partition, now, shift int64, t *Tally) (room bool) {
 	d := t.Deferred
 	if d.Deferred && d.Once == 0 {
 		p.openDeferred(now, t)
-		return false
+		return true
 	}
 	c := &Charge{Hash: t.Hash, Rule: t.Rule, Intent: d.Intent, Day: d.Day, Extra: &d.Extra}
 	for _, cell := range t.Cells {
@@ -197,11 +217,17 @@ func (s *Store) addDeferred(p *partition, now int64, t *Tally) bool {
 	}
 	first := p.applies(now, c)
 	if !first || c.Hits == 0 {
-		return false
+		return true
 	}
-	status := Status{Allowed: true}
+	var status Status
 	// The cells of a tally would fill a token bucket only up to its burst, and a report may go beyond that.
 	adjusted := (c.Intent == Return || (c.Rule.Limit.Drains() && !c.late())) && s.adjustIn(&status, p, c.Bucket(), now, c)
+	room = true
+	if c.Intent == Report && !adjusted {
+		room = s.addHits(p, now, shift, t)
+		s.askAll(&status, p, c.Bucket(), now, c.Rule, 0, false) // notices depend on what is left
+	}
+	status.Allowed = true
 	p.bookApplied(&status, now, c)
-	return c.Intent == Report && !adjusted
+	return room
 }

@@ -422,3 +422,23 @@ func TestSavedCallsWaitForTheCopy(t *testing.T) {
 		t.Errorf("if no copy comes: %v", err)
 	}
 }
+
+func TestDeferredReportCausesTheNoticesOfADirectOne(t *testing.T) {
+	for quiet, want := range map[bool]int{false: 1, true: 0} {
+		b := newBooks(t).named()
+		c := b.chargeOf(Report, 90, nil)
+		report := Tally{
+			Hash: c.Hash, Rule: b.rule, Tally: limit.Tally{Cells: []limit.Cell{{At: b.now, Val: 90}}},
+			Deferred: &Deferred{Day: c.Day, Intent: Report, Extra: Extra{Once: 1, Age: time.Second, Quiet: quiet}},
+		}
+		if _, err := b.Heal(b.now, "a", b.now, &Chunk{Number: 1, Tallies: []Tally{report}}); err != nil {
+			t.Fatal(err)
+		}
+		for _, when := range []string{"at once", "after another hit"} {
+			if due := b.Notices(b.now, 0, 0); len(due) != want {
+				t.Errorf("quiet %v, %s: got %+v, want %d notices", quiet, when, due, want)
+			}
+			b.do(Ask, 1, nil)
+		}
+	}
+}

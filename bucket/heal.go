@@ -152,9 +152,14 @@ func (c *Chunk) possible() bool {
 
 // addTally adds one tally to its bucket, and reports whether memory has room for that.
 func (s *Store) addTally(p *partition, now, shift int64, t *Tally) (room bool) {
-	if t.Deferred != nil && !s.addDeferred(p, now, t) {
-		return true
+	if t.Deferred != nil {
+		return s.addDeferred(p, now, shift, t)
 	}
+	return s.addHits(p, now, shift, t)
+}
+
+// addHits is addTally for the hits alone.
+func (s *Store) addHits(p *partition, now, shift int64, t *Tally) (room bool) {
 	name, rule := t.Hash.Xor(t.Rule.Hash), s.adapted(t.Rule)
 	if !p.Ensure(name, rule, now) {
 		return false

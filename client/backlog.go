@@ -222,6 +222,5 @@ func mayPassLater(v *Verdict) bool {
 	if status.Code(v.Err) != codes.InvalidArgument {
 		return !v.Allowed && v.Reason != Blocked
 	}
-	message := status.Convert(v.Err).Message()
-	return strings.HasPrefix(message, "age: ") || strings.HasPrefix(message, "idempotency_key: ") || strings.HasSuffix(message, "the upgrade first")
+	return needsUpgrade(v.Err)
 }

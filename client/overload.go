@@ -4,11 +4,12 @@ import (
 	"context"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/weir-io/weir/internal/base/errreason"
 )
 
 // overloadPause is the mean time for which no new call goes to a node that has refused one for overload.
@@ -19,7 +20,7 @@ var errPaused = status.Error(codes.Unavailable, "overloaded: the node has just r
 
 // overloaded reports whether a node has refused a call for overload. Such a call has taken no hits.
 func overloaded(err error) bool {
-	return status.Code(err) == codes.Unavailable && strings.HasPrefix(status.Convert(err).Message(), "overloaded: ")
+	return status.Code(err) == codes.Unavailable && reasonOf(err) == errreason.Overloaded
 }
 
 // onlyOverloaded reports whether every node that a failed call tried has refused it for overload.

@@ -255,7 +255,13 @@ func itemError(e *weirv1.ItemError) error {
 	if e.GetField() != "" {
 		message = e.GetField() + ": " + message
 	}
-	return status.Error(codes.Code(uint32(e.GetCode())), message)
+	s := status.New(codes.Code(uint32(e.GetCode())), message)
+	if e.GetReason() != "" {
+		if detailed, err := s.WithDetails(e); err == nil {
+			s = detailed
+		}
+	}
+	return s.Err()
 }
 
 func verdict(r *weirv1.CheckResponse) Verdict {

@@ -7,11 +7,7 @@ import (
 	"fmt"
 	mathrand "math/rand/v2"
 	"slices"
-	"strings"
 	"time"
-
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -161,12 +157,6 @@ func (c *Client) book(ctx context.Context, r Request) (Verdict, error) {
 		c.memory.learn(&r, &v, resp.GetDescription(), asked)
 	}
 	return v, nil
-}
-
-// needsUpgrade reports whether a call was refused because a node does not know it yet.
-func needsUpgrade(err error) bool {
-	code := status.Code(err)
-	return code == codes.Unimplemented || (code == codes.InvalidArgument && strings.Contains(err.Error(), "finish the upgrade first"))
 }
 
 // sleepDenial sleeps until a denied request is worth asking for again. poll is about that time for permits.

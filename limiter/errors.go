@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/weir-io/weir/charge"
+	"github.com/weir-io/weir/internal/base/errreason"
 	"github.com/weir-io/weir/policy/document"
 )
 
@@ -28,6 +29,8 @@ type Error struct {
 	Code    Code
 	Message string
 	Field   string // the field that was wrong, as "attributes[2].value"; may be empty
+	// Reason, unless it is empty, is a stable word for programs: "overloaded", "upgrade_pending" or "unknown_field".
+	Reason string
 	// BadCost is set if the attribute that holds the cost of the request is not a valid number.
 	// The client of a proxy may have written it, so front ends of proxies deny such a request.
 	BadCost bool
@@ -45,10 +48,20 @@ func (e *Error) Error() string {
 	return e.Field + ": " + e.Message
 }
 
+func invalid(field, message string) *Error {
+	return &Error{Code: InvalidArgument, Field: field, Message: message}
+}
+
+// upgradePending refuses a call because of what members of a release, or of earlier ones, do or lack.
+func upgradePending(field, release, which string) *Error {
+	return &Error{Code: InvalidArgument, Field: field, Reason: errreason.UpgradePending,
+		Message: "a member of the cluster runs release " + release + " or earlier, which " + which + ": " + errreason.UpgradeSuffix}
+}
+
 // tryAgain ends the message of a check that another attempt may decide.
 const tryAgain = ": try again soon, or ask another node"
 
-var errQueueFull = &Error{Code: Shed, Message: charge.ErrShed.Error() + tryAgain}
+var errQueueFull = &Error{Code: Shed, Reason: errreason.Overloaded, Message: charge.ErrShed.Error() + tryAgain}
 
 // undecided classes what the cluster says of an item it could not decide.
 func undecided(err error) *Error {

@@ -10,46 +10,14 @@ import (
 
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/policy"
 )
 
 // maxAge bounds the [Request.Age] of a late report.
 const maxAge = 7 * 24 * time.Hour
 
-// checkReport validates Age and Requests, and makes a request that has an age a report.
-func (r *Request) checkReport() *Error {
-	bad := func(field, message string) *Error {
-		return &Error{Code: InvalidArgument, Field: field, Message: message}
-	}
-	if r.Age != 0 && r.Intent == bucket.Ask {
-		r.Intent = bucket.Report
-	}
-	switch {
-	case !(r.Age >= 0 && r.Age <= maxAge.Seconds()):
-		return bad("age", fmt.Sprintf("%v is not a number of seconds from 0 to %.0f", r.Age, maxAge.Seconds()))
-	case r.Age != 0 && (r.Intent != bucket.Report || r.IdempotencyKey == ""):
-		return bad("age", "only a report with an idempotency_key can have one: add the key, or leave the age out")
-	case r.Quiet && r.Age == 0:
-		return bad("quiet", "only a late report can be quiet: give an age, or leave it out")
-	case r.Requests != 0 && r.Intent == bucket.Ask:
-		return bad("requests", "only a report or a refund can stand for several requests: set one of them, or leave it out")
-	}
-	return nil
-}
-
 // errLateTooEarly refuses a late report while a member would count it as if its hits had just happened.
-var errLateTooEarly = &Error{Code: InvalidArgument, Field: "age",
-	Message: "a member of the cluster runs release v0.5.0 or earlier, which does not know late reports: finish the upgrade first"}
-
-// late adds the age of a late report to the extra of its charges.
-func (l *Limiter) late(r *Request, extra *bucket.Extra, now int64) *Error {
-	if !l.greetedMembers.speak(format.LateReports, now) {
-		return errLateTooEarly
-	}
-	extra.Age, extra.Quiet = max(r.age(), 1), r.Quiet
-	return nil
-}
+var errLateTooEarly = upgradePending("age", "v0.5.0", "does not know late reports")
 
 func (r *Request) age() time.Duration { return time.Duration(r.Age * float64(time.Second)) }
 

@@ -237,10 +237,8 @@ func (b *Batch) choose(l *Limiter, snapshot *policy.Snapshot, i int, join bool) 
 	if b.load.full {
 		return
 	}
-	v.Err, v.Deciding, v.first = b.checked.validate(r), -1, int32(len(b.limits))
-	if v.Err == nil && r.MaxWait > 0 {
-		v.Err = b.checkMaxWait(l, r)
-	}
+	op, bad := b.prepare(l, r)
+	v.Err, v.Deciding, v.first = bad, -1, int32(len(b.limits))
 	if v.Err == nil && r.Inline != nil {
 		v.Err = b.inline(l, snapshot, r)
 	} else if v.Err == nil && snapshot.Lacking != nil && lacks(snapshot, r.Domain) != nil {
@@ -271,17 +269,6 @@ func (b *Batch) choose(l *Limiter, snapshot *policy.Snapshot, i int, join bool) 
 		v.Err = b.adjustable(&v.issuer)
 	}
 	b.elsewhere = b.elsewhere || r.Elsewhere != Elsewhere{}
-	var extra *bucket.Extra
-	if v.Err == nil && r.IdempotencyKey != "" {
-		extra, v.Err = l.once(snapshot, r)
-	} else if v.Err == nil && r.ReservationID != "" && r.Intent == bucket.Return {
-		extra, v.Err = l.cancel(&v.issuer, b.At)
-	} else if v.issuer.issued != 0 && !r.Peek && len(b.choice.Winners) > 0 {
-		extra = l.open(&v.issuer, b.At)
-	}
-	if v.Err == nil && r.Age != 0 {
-		v.Err = l.late(r, extra, b.At)
-	}
 	if v.Err == nil {
 		v.Allowed, v.Reason = true, NoPolicy
 		v.By = b.choice.By
@@ -291,7 +278,7 @@ func (b *Batch) choose(l *Limiter, snapshot *policy.Snapshot, i int, join bool) 
 		case b.choice.Exempt || b.choice.Access == policy.Allow:
 			v.Reason = Exempt
 		}
-		v.Err = b.charge(r, extra, r.Peek, join)
+		v.Err = b.charge(r, b.extra(l, op, &v.issuer), r.Peek, join)
 	}
 	if v.Err == nil && r.MaxWait > 0 {
 		b.allowWait(issuer{snapshot: snapshot, request: r, issued: b.At}, v)

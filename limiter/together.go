@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/policy"
 )
 
 // joins reports whether the request is decided with the others of a set.
-func (r *Request) joins() bool { return r.Intent == bucket.Ask && !r.Peek }
+func (r *Request) joins() bool {
+	op := r.operation()
+	return op == opTake || op == opBook || op == opReserve
+}
 
 // chooseTogether is choose for all requests: those that ask for hits share the first item.
 // If one of them is invalid, none is decided, unless the batch is lenient.

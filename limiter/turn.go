@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/base/format"
 )
 
 // longestWait bounds the MaxWait of a request. A greater one counts as this.
@@ -24,24 +23,7 @@ func (r *Request) SetMaxWait(seconds float64) {
 }
 
 // errOldMember refuses what a member would not understand.
-func errOldMember(field string) *Error {
-	return &Error{Code: InvalidArgument, Field: field,
-		Message: "a member of the cluster runs release v0.5.0 or earlier, which does not know this: finish the upgrade first"}
-}
-
-// checkMaxWait reports why a request of the batch cannot have a MaxWait, nil if it can.
-func (b *Batch) checkMaxWait(l *Limiter, r *Request) *Error {
-	cancels := r.Intent == bucket.Return && r.ReservationID != "" // it repeats the request that it cancels
-	switch {
-	case cancels:
-		r.MaxWait = 0
-	case r.Intent != bucket.Ask || b.Together:
-		return &Error{Code: InvalidArgument, Field: "max_wait", Message: "cannot be combined with report, refund or together: leave it out"}
-	case !l.greetedMembers.speak(format.Turns, b.At):
-		return errOldMember("max_wait")
-	}
-	return nil
-}
+func errOldMember(field string) *Error { return upgradePending(field, "v0.5.0", "does not know this") }
 
 // allowWait lets the token and leaky buckets of the newest verdict book a turn. If they cannot, its leaky buckets admit
 // the request only while they have no queue: a wait for one of them would upset the pace of the other limits.

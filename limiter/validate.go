@@ -3,14 +3,11 @@ package limiter
 import (
 	"fmt"
 
-	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/request"
 )
 
 // MaxTogether is how many requests may be decided together.
 const MaxTogether = 64
-
-var errExclusive = &Error{Code: InvalidArgument, Message: "report and refund cannot be combined with each other, with peek or with reserve: set one of them"}
 
 // checked remembers what requests of a batch looked like.
 type checked struct{ request.Checker }
@@ -30,20 +27,7 @@ func (c *checked) validate(r *Request) *Error {
 	if r.Inline != nil && !r.Inline.Overrides && len(r.Attributes) > 0 {
 		return &Error{Code: InvalidArgument, Field: "attributes", Message: "a request with an inline limit has no attributes: no policy is asked"}
 	}
-	if r.Age != 0 || r.Requests != 0 || r.Quiet {
-		if bad := r.checkReport(); bad != nil {
-			return bad
-		}
-	}
-	if r.ReservationID != "" {
-		if bad := r.checkReservationID(); bad != nil {
-			return bad
-		}
-	}
-	if r.Intent != bucket.Ask && (r.Peek || r.Reserve) {
-		return errExclusive
-	}
-	return nil
+	return r.operation().check(r)
 }
 
 // adjustable reports why the hits of an issuer's request cannot be reported, given back or settled under the

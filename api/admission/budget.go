@@ -14,6 +14,7 @@ import (
 
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/broadcast"
+	"github.com/weir-io/weir/internal/base/errreason"
 	"github.com/weir-io/weir/internal/base/fairqueue"
 	"github.com/weir-io/weir/internal/base/shed"
 	"github.com/weir-io/weir/limiter"
@@ -103,7 +104,9 @@ func (c *Client) Close() {
 // Hold returns a Hold of no bytes, which can grow.
 func (c *Client) Hold() Hold { return Hold{client: c} }
 
-var errNoMemory = &limiter.Error{Code: limiter.Shed, Message: "overloaded: the node has no memory for this request now: too many batches are in flight, or their answers are not read; retry in 100 ms, or send smaller batches"}
+var errNoMemory = &limiter.Error{Code: limiter.Shed, Reason: errreason.Overloaded,
+	Message: errreason.OverloadedPrefix + "the node has no memory for this request now: " +
+		"too many batches are in flight, or their answers are not read; retry in 100 ms, or send smaller batches"}
 
 // Reserve takes n bytes of the budget, or says that there are none. The Hold is released by its owner.
 func (c *Client) Reserve(n int64) (Hold, *limiter.Error) {

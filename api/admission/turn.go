@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/weir-io/weir/bounds"
+	"github.com/weir-io/weir/internal/base/errreason"
 	"github.com/weir-io/weir/internal/base/fairqueue"
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/limiter"
@@ -16,7 +17,8 @@ import (
 
 // ErrOverloaded refuses a call that the node could not start in time.
 var ErrOverloaded = &limiter.Error{
-	Code: limiter.Shed, Message: "overloaded: the node could not start this call in time, and took no hits; retry in 100 ms",
+	Code: limiter.Shed, Reason: errreason.Overloaded,
+	Message: errreason.OverloadedPrefix + "the node could not start this call in time, and took no hits; retry in 100 ms",
 }
 
 // Domains knows the documents that are in force.

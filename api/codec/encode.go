@@ -235,6 +235,10 @@ func appendError(b []byte, tag byte, e *limiter.Error) []byte {
 		b = append(b, 3<<3|byte(protowire.BytesType))
 		b = protowire.AppendString(b, e.Field)
 	}
+	if e.Reason != "" {
+		b = append(b, 4<<3|byte(protowire.BytesType))
+		b = protowire.AppendString(b, e.Reason)
+	}
 	return closed(b, at)
 }
 

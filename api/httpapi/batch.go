@@ -106,6 +106,9 @@ func appendError(b []byte, e *limiter.Error) []byte {
 	if e.Field != "" {
 		b = appendString(append(b, `,"field":`...), e.Field)
 	}
+	if e.Reason != "" {
+		b = appendString(append(b, `,"reason":`...), e.Reason)
+	}
 	return append(b, "}}"...)
 }
 
@@ -131,7 +134,7 @@ func readBatch(body []byte, x *exchange) *limiter.Error {
 			x.batch.Together, err = in.bool(name)
 			return err
 		}
-		return bad(fmt.Sprintf("%.64s", name), "is not a field of a batch: the fields are requests and together")
+		return unknownField(name, "a batch: the fields are requests and together")
 	})
 	if err != nil {
 		return err

@@ -14,6 +14,7 @@ import (
 	"unsafe"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/errreason"
 	"github.com/weir-io/weir/internal/file/filetext"
 	"github.com/weir-io/weir/limiter"
 )
@@ -37,6 +38,13 @@ func readerOf(body []byte) reader {
 
 func bad(field, format string, args ...any) *limiter.Error {
 	return &limiter.Error{Code: limiter.InvalidArgument, Field: field, Message: fmt.Sprintf(format, args...)}
+}
+
+func unknownField(name, of string) *limiter.Error {
+	return &limiter.Error{
+		Code: limiter.InvalidArgument, Reason: errreason.UnknownField,
+		Field: fmt.Sprintf("%.64s", name), Message: errreason.UnknownFieldPrefix + " of " + of,
+	}
 }
 
 // fieldsOfCheck are the names of the fields of a check.
@@ -74,7 +82,7 @@ func readOne(in *reader, r *limiter.Request) *limiter.Error {
 	err := in.object("", func(name string) (err *limiter.Error) {
 		field := slices.Index(fieldsOfCheck[:], name)
 		if field < 0 {
-			return bad(fmt.Sprintf("%.64s", name), "is not a field of a check: the fields are %s", strings.Join(fieldsOfCheck[:], ", "))
+			return unknownField(name, "a check: the fields are "+strings.Join(fieldsOfCheck[:], ", "))
 		}
 		if seen[field] {
 			return bad(name, "is there twice: send each field once")
@@ -313,8 +321,7 @@ func (r *reader) inline() (*limiter.Inline, *limiter.Error) {
 	err := r.object("limit", func(name string) (err *limiter.Error) {
 		i := slices.IndexFunc(fieldsOfLimit[:], func(field string) bool { return field[len("limit."):] == name })
 		if i < 0 {
-			return bad(fmt.Sprintf("%.64s", "limit."+name),
-				"is not a field of a limit: the fields are name, key, algorithm, count, period and burst")
+			return unknownField("limit."+name, "a limit: the fields are name, key, algorithm, count, period and burst")
 		}
 		field := fieldsOfLimit[i]
 		if seen[i] {

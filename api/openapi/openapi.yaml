@@ -1083,6 +1083,7 @@ components:
         code: {type: integer, format: int64, minimum: 0, description: A status code of gRPC.}
         message: {type: string}
         field: {type: string}
+        reason: {type: string, description: "A stable word for programs: overloaded or upgrade_pending."}
     Settlement:
       description: The final cost of a reserved request.
       examples: [{reservation: AQIDBA==, hits: 400}]
@@ -2087,6 +2088,7 @@ components:
         status: {type: integer, format: int64, minimum: 400, maximum: 599}
         detail: {type: string}
         field: {type: string, description: The field or parameter that is wrong.}
+        reason: {type: string, description: "A stable word for programs: overloaded, upgrade_pending or unknown_field."}
         problems: {type: array, items: {$ref: "#/components/schemas/TextProblem"}}
         theirs: {type: array, items: {$ref: "#/components/schemas/PlanEntry"}, description: The changes of others since if_version.}
         yours: {type: array, items: {$ref: "#/components/schemas/PlanEntry"}, description: "The refused change, against if_version."}

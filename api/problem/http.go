@@ -23,6 +23,7 @@ type document struct {
 	Status int    `json:"status"`
 	Detail string `json:"detail"`
 	Field  string `json:"field,omitempty"`
+	Reason string `json:"reason,omitempty"`
 }
 
 var httpStatus = map[limiter.Code]int{
@@ -39,7 +40,7 @@ func Write(w http.ResponseWriter, e *limiter.Error) {
 		WriteWith(w, &limiter.Error{Code: e.Code, Message: e.Message, Field: e.Field}, map[string]any{"problems": problems})
 		return
 	}
-	WriteStatus(w, HTTPStatus(e), e.Message, e.Field)
+	write(w, document{Status: HTTPStatus(e), Detail: e.Message, Field: e.Field, Reason: e.Reason})
 }
 
 // HTTPStatus returns the status of the answer to a request that ends in an error.
@@ -69,13 +70,18 @@ func WriteWith(w http.ResponseWriter, e *limiter.Error, v any) {
 // WriteStatus answers an HTTP request with a status that no error of the limiter has. field
 // names what was wrong and may be empty.
 func WriteStatus(w http.ResponseWriter, status int, detail, field string) {
-	if status == http.StatusServiceUnavailable {
+	write(w, document{Status: status, Detail: detail, Field: field})
+}
+
+func write(w http.ResponseWriter, d document) {
+	d.Type, d.Title = "about:blank", http.StatusText(d.Status)
+	if d.Status == http.StatusServiceUnavailable {
 		w.Header().Set("Retry-After", RetryAfter)
 	}
-	if status == http.StatusUnauthorized {
+	if d.Status == http.StatusUnauthorized {
 		w.Header().Set("WWW-Authenticate", `Bearer realm="weir"`)
 	}
-	WriteJSON(w, status, "application/problem+json", document{Type: "about:blank", Title: http.StatusText(status), Status: status, Detail: detail, Field: field})
+	WriteJSON(w, d.Status, "application/problem+json", d)
 }
 
 // WriteJSON answers an HTTP request with v as JSON.

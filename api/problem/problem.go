@@ -30,6 +30,11 @@ const maxDetails = 20
 // Status returns e as the error of a gRPC call.
 func Status(e *limiter.Error) error {
 	st := status.New(codes.Code(e.Code), e.Error())
+	if e.Reason != "" {
+		if detailed, err := st.WithDetails(&weirv1.ItemError{Code: int32(e.Code), Field: e.Field, Reason: e.Reason}); err == nil {
+			st = detailed
+		}
+	}
 	for _, p := range e.Problems[:min(len(e.Problems), maxDetails)] {
 		detail := &weirv1.DocumentProblem{File: p.File, Line: uint32(p.Line), Column: uint32(p.Column), Path: p.Path, Message: p.Message}
 		if detailed, err := st.WithDetails(detail); err == nil { // else the message still has it

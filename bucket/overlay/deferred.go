@@ -6,6 +6,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/bucket/limit"
+	"github.com/weir-io/weir/internal/base/chargekind"
 	"github.com/weir-io/weir/internal/base/losscause"
 )
 
@@ -52,8 +53,8 @@ func (o *Overlay) Defer(now int64, c *bucket.Charge, used, denied int64) (unname
 			}
 			return false, false
 		}
-		d = &bucket.Deferred{Day: c.Day, Intent: c.Intent}
-		d.Once, d.Reservation, d.Issued, d.Age = extra.Once, extra.Reservation, extra.Issued, extra.Age
+		d = &bucket.Deferred{Day: c.Day, Intent: c.Intent, Extra: extra}
+		d.Name = "" // it is set below, if memory has room
 		d.Deferred = extra.Deferred && extra.Once != 0
 		t := bucket.Tally{Hash: c.Hash, Rule: c.Rule, Deferred: d}
 		if extra.Once != 0 && c.Hits > 0 {
@@ -72,7 +73,7 @@ func (o *Overlay) Defer(now int64, c *bucket.Charge, used, denied int64) (unname
 // Negative hits withdraw it. counted says whether the overlay has taken the hits, or given them back. Reservations get only
 // the first half of the memory, because bookings matter more.
 func (o *Overlay) DeferReservation(c *bucket.Charge, hits int64, counted bool) {
-	if c.Extra == nil || !c.Extra.Deferred || c.Extra.Once != 0 || c.Intent != bucket.Ask || hits == 0 {
+	if c.Kind() != chargekind.Opens || !c.Extra.Deferred || hits == 0 {
 		return
 	}
 	t := bucket.Tally{Hash: c.Hash, Rule: c.Rule, Deferred: &bucket.Deferred{Day: c.Day, Used: hits}}

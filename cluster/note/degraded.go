@@ -36,6 +36,7 @@ func toDelivery(d *heal.Delivery) *weirv1.Delivery {
 					Day: uint32(d.Day), Used: d.Used, Denied: d.Denied, Once: d.Once, Name: []byte(d.Name), Intent: uint32(d.Intent),
 					LostSinceNanos: d.LostSince, Reservation: d.Reservation, IssuedNanos: d.Issued, Deferred: d.Deferred,
 					LostUntilNanos: d.LostUntil, LostCause: uint32(d.LostCause), AgeNanos: int64(d.Age),
+					Quiet: d.Quiet,
 				}
 			}
 			for _, cell := range t.Cells {
@@ -82,9 +83,16 @@ func fromDelivery(in *weirv1.Delivery) (*heal.Delivery, error) {
 					Day: int32(min(d.GetDay(), bucket.MaxDay)), Used: d.GetUsed(), Denied: d.GetDenied(), LostSince: d.GetLostSinceNanos(),
 					LostUntil: max(d.GetLostUntilNanos(), 0), LostCause: losscause.Cause(d.GetLostCause()),
 					Intent: bucket.Intent(d.GetIntent()),
-					Extra:  bucket.Extra{Once: d.GetOnce(), Name: string(d.GetName()), Reservation: d.GetReservation(), Issued: max(d.GetIssuedNanos(), 0)},
+					Extra: bucket.Extra{
+						Once:        d.GetOnce(),
+						Name:        string(d.GetName()),
+						Reservation: d.GetReservation(),
+						Issued:      max(d.GetIssuedNanos(), 0),
+						Deferred:    d.GetDeferred(),
+						Age:         time.Duration(max(d.GetAgeNanos(), 0)),
+						Quiet:       d.GetQuiet(),
+					},
 				}
-				tally.Deferred.Deferred, tally.Deferred.Age = d.GetDeferred(), time.Duration(max(d.GetAgeNanos(), 0))
 			}
 			for i, age := range ages {
 				tally.Cells = append(tally.Cells, limit.Cell{At: d.Sent - age, Val: values[i]})

@@ -4,6 +4,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/bucket/limit"
 	"github.com/weir-io/weir/cluster/wire"
+	"github.com/weir-io/weir/internal/base/chargekind"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -97,7 +98,10 @@ func (s *Stores) deferAll(m *Moment, r *request, allowed bool) (ok bool) {
 }
 
 // isDeferred reports whether only the owner can apply a charge: it is to be applied once, or carries a name.
-func isDeferred(c *bucket.Charge) bool { return c.Extra != nil && c.Intent != bucket.Ask }
+func isDeferred(c *bucket.Charge) bool {
+	kind := c.Kind()
+	return c.Intent != bucket.Ask && (kind.ActsOnce() || kind == chargekind.Names)
+}
 
 // takeRights takes charges that each fitted a moment ago. Those that can be refused come first, and
 // are given back if one of them is.

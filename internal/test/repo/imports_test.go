@@ -44,7 +44,7 @@ var apart = []struct {
 	{"limiter", "cluster", nil, "the limiter and the cluster share package charge, and node connects them"},
 	{"limiter", "proto", nil, "the limiter knows no protocol"},
 	{"client", "", []string{
-		"proto", "bounds", "httpattr", "httpverdict",
+		"proto", "bounds", "httpattr", "httpverdict", "internal/base/errreason",
 		"internal/attribute/urlpath", "internal/base/loopback", "internal/base/netstack", "internal/security/usertoken",
 	}, "the client stands apart: it imports the protocol and leaf packages alone"},
 	{"chaos/oracle", "", nil, "the oracle shares no code with what it judges"},

@@ -1947,7 +1947,9 @@ type Deferred struct {
 	// As `deferred` in ItemCharge. Without `once`, the owner opens the reservation with the estimate in `used`.
 	Deferred bool `protobuf:"varint,50,opt,name=deferred,proto3" json:"deferred,omitempty"`
 	// As in ItemCharge.
-	AgeNanos      int64 `protobuf:"varint,51,opt,name=age_nanos,json=ageNanos,proto3" json:"age_nanos,omitempty"`
+	AgeNanos int64 `protobuf:"varint,51,opt,name=age_nanos,json=ageNanos,proto3" json:"age_nanos,omitempty"`
+	// As in ItemCharge.
+	Quiet         bool `protobuf:"varint,52,opt,name=quiet,proto3" json:"quiet,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2071,6 +2073,13 @@ func (x *Deferred) GetAgeNanos() int64 {
 		return x.AgeNanos
 	}
 	return 0
+}
+
+func (x *Deferred) GetQuiet() bool {
+	if x != nil {
+		return x.Quiet
+	}
+	return false
 }
 
 // Answers a Delivery. Chunks that it does not name are sent again.
@@ -2325,7 +2334,7 @@ const file_weir_v1_control_proto_rawDesc = "" +
 	"ages_nanos\x18\x05 \x03(\x12R\tagesNanos\x12\x16\n" +
 	"\x06values\x18\x06 \x03(\x04R\x06values\x12\x12\n" +
 	"\x04debt\x18\a \x01(\x03R\x04debt\x12-\n" +
-	"\bdeferred\x18\b \x01(\v2\x11.weir.v1.DeferredR\bdeferred\"\xf9\x02\n" +
+	"\bdeferred\x18\b \x01(\v2\x11.weir.v1.DeferredR\bdeferred\"\x8f\x03\n" +
 	"\bDeferred\x12\x10\n" +
 	"\x03day\x18\x01 \x01(\rR\x03day\x12\x12\n" +
 	"\x04used\x18\x02 \x01(\x12R\x04used\x12\x16\n" +
@@ -2340,7 +2349,8 @@ const file_weir_v1_control_proto_rawDesc = "" +
 	"\n" +
 	"lost_cause\x18\x1f \x01(\rR\tlostCause\x12\x1a\n" +
 	"\bdeferred\x182 \x01(\bR\bdeferred\x12\x1b\n" +
-	"\tage_nanos\x183 \x01(\x03R\bageNanos\":\n" +
+	"\tage_nanos\x183 \x01(\x03R\bageNanos\x12\x14\n" +
+	"\x05quiet\x184 \x01(\bR\x05quiet\":\n" +
 	"\tDelivered\x12-\n" +
 	"\aresults\x18\x01 \x03(\v2\x13.weir.v1.HealResultR\aresults\"X\n" +
 	"\n" +

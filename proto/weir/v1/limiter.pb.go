@@ -1402,7 +1402,10 @@ type ItemError struct {
 	// Text that says what was wrong, where, and what to do.
 	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
 	// The field that was wrong, as "attributes[2].value"; empty if none was.
-	Field         string `protobuf:"bytes,3,opt,name=field,proto3" json:"field,omitempty"`
+	Field string `protobuf:"bytes,3,opt,name=field,proto3" json:"field,omitempty"`
+	// A stable word for programs, or empty: overloaded or upgrade_pending. The status of a call that fails with such a
+	// reason has an ItemError among its details.
+	Reason        string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1454,6 +1457,13 @@ func (x *ItemError) GetMessage() string {
 func (x *ItemError) GetField() string {
 	if x != nil {
 		return x.Field
+	}
+	return ""
+}
+
+func (x *ItemError) GetReason() string {
+	if x != nil {
+		return x.Reason
 	}
 	return ""
 }
@@ -2715,11 +2725,12 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\x0fdegraded_reason\x18\x0e \x01(\x0e2\x17.weir.v1.DegradedReasonR\x0edegradedReason\x12\x16\n" +
 	"\x06permit\x18\x0f \x01(\fR\x06permit\x12!\n" +
 	"\x04mode\x18\x10 \x01(\x0e2\r.weir.v1.ModeR\x04mode\x12\x16\n" +
-	"\x06window\x18\x11 \x01(\x01R\x06windowJ\x04\b\x02\x10\x03J\x04\b\f\x10\rJ\x04\b\r\x10\x0e\"O\n" +
+	"\x06window\x18\x11 \x01(\x01R\x06windowJ\x04\b\x02\x10\x03J\x04\b\f\x10\rJ\x04\b\r\x10\x0e\"g\n" +
 	"\tItemError\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x14\n" +
-	"\x05field\x18\x03 \x01(\tR\x05field\"b\n" +
+	"\x05field\x18\x03 \x01(\tR\x05field\x12\x16\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"b\n" +
 	"\x11CheckBatchRequest\x121\n" +
 	"\brequests\x18\x01 \x03(\v2\x15.weir.v1.CheckRequestR\brequests\x12\x1a\n" +
 	"\btogether\x18\x02 \x01(\bR\btogether\"J\n" +

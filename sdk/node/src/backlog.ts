@@ -5,6 +5,7 @@ import { BadRequest, WeirError } from "./errors.js";
 import type { Ask } from "./known.js";
 import type { Charge } from "./memory.js";
 import { after } from "./node.js";
+import { needsUpgrade } from "./reason.js";
 import { encode, MAX_HITS, newId } from "./request.js";
 
 const MAX_REPORTS = 100_000;
@@ -15,7 +16,6 @@ const TIMEOUT = 2000; // milliseconds for a batch, unless the client's timeout i
 const RETRY = 1000; // milliseconds
 const MAX_AGE = 7 * 86400; // nodes refuse more
 const MAX_COST = MAX_HITS / 2; // from which on a report takes no further requests
-const UPGRADING = /is not a field|^age: |finish the upgrade/;
 
 export const seconds = (): number => performance.now() / 1000;
 
@@ -38,7 +38,7 @@ export class Report {
 }
 
 function mayPassLater(result: Result): boolean {
-  if (result instanceof BadRequest) return UPGRADING.test(result.message);
+  if (result instanceof BadRequest) return needsUpgrade(result);
   return result instanceof WeirError || result.reason === "unavailable";
 }
 

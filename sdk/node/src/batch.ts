@@ -1,7 +1,8 @@
 // Concurrent checks share one call.
 
-import { Cluster, OVERLOADED } from "./cluster.js";
+import { Cluster } from "./cluster.js";
 import { BadRequest, Refused, Unavailable, UnknownOutcome, WeirError } from "./errors.js";
+import { errorOf, OVERLOADED, reasonIn } from "./reason.js";
 import { Json, readDescribed, readVerdict, Verdict } from "./verdict.js";
 
 const MAX_CHECKS = 256;
@@ -85,8 +86,8 @@ export class Batcher {
     return items.map((item) => (item.error ? this.errorOf(item.error) : readDescribed(item)));
   }
 
-  private errorOf({ code, field, message }: Json): WeirError {
-    const otherwise = !this.abandon || message.startsWith(OVERLOADED) ? Unavailable : UnknownOutcome;
-    return new (GRPC_ERRORS[code] ?? otherwise)(field ? `${field}: ${message}` : message);
+  private errorOf(problem: Json): WeirError {
+    const otherwise = !this.abandon || reasonIn(problem) === OVERLOADED ? Unavailable : UnknownOutcome;
+    return errorOf(GRPC_ERRORS[problem.code] ?? otherwise, problem);
   }
 }

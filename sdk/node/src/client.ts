@@ -6,6 +6,7 @@ import { BadRequest, Denied, errorLog, messageOf, Refused, Unavailable, UnknownO
 import { askOf } from "./known.js";
 import { Local } from "./local.js";
 import { Credentials, Node, sleep } from "./node.js";
+import { needsUpgrade } from "./reason.js";
 import { Renewer } from "./renewal.js";
 import {
   Attributes, Cost, encode, Limit, MAX_HITS, namedCosts, newId, sentAttributes, Subject, Value,
@@ -425,7 +426,7 @@ export class BaseClient {
       return checks.length === 1 ? [await batcher.check(checks[0])] : (await batcher.send(checks, true)).map(verdictOf);
     } catch (error) {
       if (named && error instanceof UnknownOutcome) checks.forEach((check) => this.cancel(check));
-      if (!named || !messageOf(error).includes("reservation_id: is not a field")) throw error;
+      if (!named || !needsUpgrade(error, "reservation_id")) throw error;
       this.unnamedUntil = performance.now() + UNNAMED_TIME; // the node runs v0.4.0 or earlier
       return this.ask(subjects, hits, flags);
     }

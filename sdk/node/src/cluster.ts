@@ -2,13 +2,13 @@
 
 import { BadRequest, messageOf, Refused, Unavailable, UnknownOutcome, WeirError } from "./errors.js";
 import { checkedKey, Credentials, Node, NotSent, Reply, sleep, TIMED_OUT } from "./node.js";
+import { errorOf, OVERLOADED, reasonIn, reasonOf } from "./reason.js";
 import type { Json } from "./verdict.js";
 
 const PAUSE = 100; // mean milliseconds for which an overloaded node gets no call
 const MAX_TIMEOUTS = 3; // in a row, after which a node is skipped for a second even if it answers probes
 const MAX_PROBES = 30; // after which calls try the node again
 const REPEAT_TIME = 15_000; // milliseconds of retries, which cover the replacement of a crashed owner
-export const OVERLOADED = "overloaded: "; // begins the message of a call that was refused and had no effect
 /** The degraded reasons that another node may not have. */
 export const CUT_OFF = new Set(["unleased", "replica", "own_right", "open", "closed"]);
 
@@ -31,9 +31,10 @@ function read({ status, body }: Reply, expect?: string): Json {
   if (data && status === 200 && (!expect || expect in data)) return data;
   if (!data?.detail) throw new Error(`status ${status}, and the answer is not a node's`);
   if (NEWER_ROUTES.test(data.detail)) {
-    throw new BadRequest("the node runs v0.5.0 or earlier, which does not know this: finish the upgrade first");
+    const detail = "the node runs v0.5.0 or earlier, which does not know this: finish the upgrade first";
+    throw errorOf(BadRequest, { detail });
   }
-  throw new (ERRORS[status] ?? Error)(data.field ? `${data.field}: ${data.detail}` : data.detail);
+  throw errorOf(ERRORS[status] ?? Error, data);
 }
 
 /** Starts a pause of a node, and reports false if one is running. */
@@ -106,7 +107,7 @@ export class Cluster {
         if (node.timeouts > 0 && performance.now() >= node.probedUntil) void probe(node, this.timeout);
         if (error instanceof NotSent) {
           call.sent = sentBefore;
-        } else if (messageOf(error).startsWith(OVERLOADED)) {
+        } else if (reasonOf(error) === OVERLOADED) {
           call.sent = sentBefore;
           if (!backOff(node)) break; // only one call moves on, so that the load does not multiply
         } else if (call.sent && call.again === undefined) {
@@ -157,7 +158,7 @@ export class Cluster {
     node.timeouts = 0;
     const data = read(answer, call.expect);
     for (const item of data.responses ?? [data]) {
-      if (item.error?.message.startsWith(OVERLOADED)) {
+      if (item.error && reasonIn(item.error) === OVERLOADED) {
         backOff(node);
         this.demote(node);
       } else if (CUT_OFF.has(item.degraded_reason) && performance.now() >= this.nextDetour) {

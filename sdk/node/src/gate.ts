@@ -5,6 +5,7 @@ import type { BaseClient } from "./client.js";
 import { BadRequest, WeirError } from "./errors.js";
 import { addressOf, folded, hostOf, networkOf, pathOf, PRIVATE } from "./normalise.js";
 import { PathWatch } from "./paths.js";
+import { needsUpgrade } from "./reason.js";
 import { Attributes, entriesOf, Limit, parseRate, Subject, toText, Value } from "./request.js";
 import { malformed, readVerdict, Verdict } from "./verdict.js";
 
@@ -108,7 +109,7 @@ export class Gate<A extends unknown[]> {
     const reserve = reserves(this.options);
     if (hits !== 0) return this.client.together(subjects, { hits, signal }, { reserve });
     return this.client.together(subjects, { signal }, { reserve, free: true }).catch((error) => {
-      if (!(error instanceof BadRequest && error.message.includes("is not a field"))) throw error;
+      if (!needsUpgrade(error)) throw error;
       this.warn("a cost of 0 counts as 1 at nodes of v0.4.0 and earlier: upgrade them");
       return this.decide(subjects, 1, signal);
     });

@@ -4,9 +4,10 @@ import type { Costs } from "./account.js";
 import { Backlog, Report, seconds } from "./backlog.js";
 import type { Result } from "./batch.js";
 import type { Count } from "./count.js";
-import { BadRequest, Refused, Unavailable, WeirError } from "./errors.js";
+import { Refused, Unavailable, WeirError } from "./errors.js";
 import type { Ask, KnownPolicy } from "./known.js";
 import { Charge, Memory } from "./memory.js";
+import { needsUpgrade } from "./reason.js";
 import { Json, readStatus, readVerdict, Verdict } from "./verdict.js";
 
 const MARKED = { degraded: true, degraded_reason: "no_answer" };
@@ -128,7 +129,7 @@ export class Local {
   private async described(send: Send): Promise<Result[]> {
     if (seconds() < this.undescribedUntil) return send({});
     return send({ describe: true }).catch((error) => {
-      if (!(error instanceof BadRequest && error.message.includes("describe: is not a field"))) throw error;
+      if (!needsUpgrade(error, "describe")) throw error;
       this.undescribedUntil = seconds() + UNDESCRIBED_TIME; // the node runs v0.5.0 or earlier
       return send({});
     });

@@ -2,6 +2,7 @@
 
 import { BadRequest, Denied } from "./errors.js";
 import { sleep } from "./node.js";
+import { needsUpgrade } from "./reason.js";
 import { Json, Verdict } from "./verdict.js";
 
 // These times are in milliseconds.
@@ -32,7 +33,7 @@ export async function waitForTurn(steps: Steps, timeout: number, signal?: AbortS
     try {
       verdict = await steps.ask(books ? { max_wait: maxWait } : {});
     } catch (error) {
-      if (!books || !(error instanceof BadRequest && error.message.startsWith("max_wait: "))) throw error;
+      if (!books || !needsUpgrade(error, "max_wait")) throw error;
       books = false; // a node runs v0.5.0 or earlier
       continue;
     }

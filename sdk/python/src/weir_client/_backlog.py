@@ -14,6 +14,7 @@ from ._errors import BadRequest, WeirError
 from ._io import IO
 from ._known import Ask
 from ._memory import Charge
+from ._reason import needs_upgrade
 from ._request import MAX_HITS, encode
 
 MAX_REPORTS = 100_000
@@ -23,7 +24,6 @@ TIMEOUT = 2  # seconds for a batch, unless the client's timeout is longer
 RETRY = 1  # seconds
 MAX_AGE = 7 * 86400  # seconds; nodes refuse more
 MAX_COST = MAX_HITS // 2  # from which on a report takes no further requests
-UPGRADING = re.compile(r"is not a field|^age: |finish the upgrade")
 
 
 class Report:
@@ -42,7 +42,7 @@ class Report:
 
 def may_pass_later(result: Result) -> bool:
     if isinstance(result, BadRequest):
-        return bool(UPGRADING.search(str(result)))
+        return needs_upgrade(result)
     return isinstance(result, WeirError) or result.reason == "unavailable"
 
 

@@ -1,13 +1,15 @@
 """Concurrent checks share one call."""
 
 import asyncio
+import copy
 import threading
 import time
 from collections.abc import Callable, Sequence
 
-from ._cluster import OVERLOADED, Call, Cluster
+from ._cluster import Call, Cluster
 from ._errors import BadRequest, Refused, Unavailable, UnknownOutcome, WeirError
 from ._io import IO, Blocking, Job, Looping
+from ._reason import OVERLOADED, error_of, reason_in
 from ._request import to_json
 from ._verdict import Json, Verdict, read_verdict
 
@@ -23,9 +25,9 @@ def read_item(item: Json, repeatable: bool) -> Result:
     if "error" not in item:
         return read_verdict(item)
     error = item["error"]
-    message = f"{error['field']}: {error['message']}" if "field" in error else error["message"]
-    otherwise = Unavailable if repeatable or message.startswith(OVERLOADED) else UnknownOutcome
-    return {3: BadRequest, 8: BadRequest, 7: Refused, 16: Refused}.get(error["code"], otherwise)(message)  # gRPC codes
+    otherwise = Unavailable if repeatable or reason_in(error) == OVERLOADED else UnknownOutcome
+    kinds: dict[int, type[WeirError]] = {3: BadRequest, 8: BadRequest, 7: Refused, 16: Refused}  # by gRPC codes
+    return error_of(kinds.get(error["code"], otherwise), error)
 
 
 async def decide(cluster: Cluster, io: IO, checks: Sequence[str], repeatable: bool, deadline: float = 0,
@@ -86,7 +88,7 @@ class Batcher:
             [result] = await decide(self.cluster, self.io, [check], repeatable, batch.deadline, abandon=self.abandon)
             if isinstance(result, Verdict):
                 return result
-        raise type(result)(*result.args)  # each caller gets its own traceback
+        raise copy.copy(result)  # each caller gets its own traceback
 
     async def alone(self, check: str, repeatable: bool) -> Verdict:
         """Sends a thread's check at once. No other could join a batch that does not wait."""

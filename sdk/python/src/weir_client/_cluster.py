@@ -11,6 +11,7 @@ from ._errors import BadRequest, Refused, Unavailable, UnknownOutcome, WeirError
 from ._http import Answer, Node
 from ._io import IO, MAX_WATCHES, Connection, Job
 from ._key import KeyFunction, present
+from ._reason import OVERLOADED, error_of, reason_in, reason_of
 from ._verdict import Json
 
 PAUSE = 0.1  # mean seconds for which an overloaded node gets no call
@@ -19,7 +20,6 @@ MAX_PROBES = 30  # after which calls try the node again
 LATE_TIME = 600  # seconds for which a late answer is awaited
 REPEAT_TIME = 15  # seconds of retries, which cover the replacement of a crashed owner
 PROBE = "GET /healthz"
-OVERLOADED = "overloaded: "  # begins the message of a call that was refused and had no effect
 NEWER_ROUTES = ("there is nothing at /v1/pause:", "there is nothing at /v1/renew:")  # as older nodes refuse them
 CUT_OFF = {"unleased", "replica", "own_right", "open", "closed"}  # degraded reasons that another node may not have
 
@@ -44,11 +44,11 @@ def read(answer: Answer, expect: str) -> Json:
         if answer.status == 200 and (not expect or expect in data):
             return data
         if str(data.get("detail")).startswith(NEWER_ROUTES):
-            raise BadRequest("the node runs v0.5.0 or earlier, which does not know this: finish the upgrade first")
+            raise error_of(BadRequest, {
+                "detail": "the node runs v0.5.0 or earlier, which does not know this: finish the upgrade first"})
         if "detail" in data:
-            field = f"{data['field']}: " if data.get("field") else ""
             kinds = {400: BadRequest, 413: BadRequest, 401: Refused, 403: Refused, 409: WeirError}
-            raise kinds.get(answer.status, OSError)(field + str(data["detail"]))
+            raise error_of(kinds.get(answer.status, OSError), data)
     raise OSError(f"status {answer.status}, and the answer is not a node's")
 
 
@@ -86,7 +86,7 @@ class Cluster:
                 self.demote(node)
                 if node.timeouts:
                     self.suspect(io, node)
-                if str(error).startswith(OVERLOADED):
+                if reason_of(error) == OVERLOADED:
                     call.sent = sent_before
                     if not self.back_off(node):  # only one call moves on, so that the load does not multiply
                         break
@@ -174,7 +174,7 @@ class Cluster:
             node.timeouts = 0
         data = read(answer, call.expect)
         for item in data.get("responses", (data,)):
-            if "error" in item and item["error"]["message"].startswith(OVERLOADED):
+            if "error" in item and reason_in(item["error"]) == OVERLOADED:
                 self.back_off(node)
                 self.demote(node)
             elif item.get("degraded_reason") in CUT_OFF and time.monotonic() >= self.next_detour:

@@ -18,6 +18,7 @@ from ._errors import BadRequest, Denied, Refused, Unavailable, UnknownOutcome, W
 from ._io import IO, Blocking, Job, Looping
 from ._known import ask_of
 from ._local import Local
+from ._reason import needs_upgrade
 from ._renewal import Renewer
 from ._request import COST, MAX_HITS, Limit, Request, Subject, encode, to_json
 from ._verdict import Json, LimitStatus, RecordChange, Usage, UsageRow, Verdict, read_verdict
@@ -101,7 +102,7 @@ class Core:
                 self.io.start(self.cancel(encode(self.domain, subject, hits, own | {"refund": True})))
             raise
         except BadRequest as error:
-            if not named or "reservation_id: is not a field" not in str(error):
+            if not named or not needs_upgrade(error, "reservation_id"):
                 raise
         self.unnamed_until = time.monotonic() + UNNAMED_TIME  # the node runs v0.4.0 or earlier
         return await self.ask(subjects, hits, flags)

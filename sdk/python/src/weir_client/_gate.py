@@ -14,6 +14,7 @@ from ._batch import decide
 from ._client import BaseClient
 from ._errors import BadRequest, WeirError
 from ._key import resolved
+from ._reason import needs_upgrade
 from ._request import Attributes, Limit, Subject, Value, encode, parse_rate, to_bytes
 from ._verdict import Verdict
 
@@ -164,7 +165,7 @@ class Gate(Generic[R]):
             try:
                 return await self.core.together(subjects, 1, reserve=self.reserve, free=True)
             except BadRequest as error:
-                if "is not a field" not in str(error):
+                if not needs_upgrade(error):
                     raise
                 self.core.report(WeirError("a cost of 0 counts as 1 at nodes of v0.4.0 and earlier: upgrade them"))
         return await self.core.together(subjects, hits or 1, reserve=self.reserve)

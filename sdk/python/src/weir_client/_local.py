@@ -13,6 +13,7 @@ from ._errors import BadRequest, Refused, Unavailable
 from ._io import IO
 from ._known import Ask, KnownPolicy
 from ._memory import Charge, Memory
+from ._reason import needs_upgrade
 from ._verdict import Json, LimitStatus, Verdict
 
 UNDESCRIBED_TIME = 60  # seconds for which checks ask for no description after a node has refused that
@@ -119,7 +120,7 @@ class Local:
             try:
                 return await send({"describe": True})
             except BadRequest as error:
-                if "describe: is not a field" not in str(error):
+                if not needs_upgrade(error, "describe"):
                     raise
             self.undescribed_until = time.monotonic() + UNDESCRIBED_TIME  # the node runs v0.5.0 or earlier
         return await send({})

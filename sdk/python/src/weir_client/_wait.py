@@ -11,6 +11,7 @@ from typing import TypeVar
 from ._cluster import Call
 from ._core import Core
 from ._errors import BadRequest, Denied, WeirError
+from ._reason import needs_upgrade
 from ._request import Attributes, Limit, Subject, encode_attributes, to_json
 from ._verdict import Verdict
 
@@ -43,7 +44,7 @@ async def wait(core: Core, subject: Subject, hits: int, reserve: bool, timeout: 
         try:
             verdict = await core.book(subject, hits, {"reserve": reserve, "max_wait": max_wait})
         except BadRequest as error:
-            if not books or not str(error).startswith("max_wait: "):
+            if not books or not needs_upgrade(error, "max_wait"):
                 raise
             books = False  # a node runs v0.5.0 or earlier
             continue

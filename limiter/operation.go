@@ -1,0 +1,218 @@
+package limiter
+
+import (
+	"fmt"
+
+	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/format"
+)
+
+// An operation is what a request asks for. Clients choose it by a combination of fields.
+type operation uint8
+
+const (
+	opTake           operation = iota // take hits if there is room
+	opBook                            // take them for a turn within MaxWait
+	opReserve                         // take an estimate, which is settled later
+	opPeek                            // say whether there is room
+	opTell                            // peek, and show requests that the client has decided itself
+	opReserveNothing                  // peek, and return a reservation that has taken no hits
+	opReport                          // count hits that have happened
+	opReportLate                      // count hits that happened Age seconds ago
+	opRefund                          // give hits back
+	opCancel                          // give back the reservation that ReservationID names
+)
+
+// operation returns what r asks for. The fields of r may still contradict that.
+func (r *Request) operation() operation {
+	switch {
+	case r.Intent == bucket.Return && r.ReservationID != "":
+		return opCancel
+	case r.Intent == bucket.Return:
+		return opRefund
+	case r.Age != 0:
+		return opReportLate
+	case r.Intent != bucket.Ask:
+		return opReport
+	case r.Peek && r.Reserve:
+		return opReserveNothing
+	case r.Peek && r.Elsewhere != Elsewhere{}:
+		return opTell
+	case r.Peek:
+		return opPeek
+	case r.Reserve:
+		return opReserve
+	case r.MaxWait > 0:
+		return opBook
+	}
+	return opTake
+}
+
+// fields is a set of the fields of a request that only some operations allow.
+type fields uint16
+
+const (
+	hasAge fields = 1 << iota
+	hasQuiet
+	hasRequests
+	hasIDWithoutReserve // ReservationID without Reserve
+	hasIDWithPeekOrKey  // ReservationID beside Peek or IdempotencyKey
+	hasPeek
+	hasReserve
+	hasMaxWait
+	hasKey
+)
+
+// operations has the fields that each operation allows, and the peer protocol that all members must speak for it.
+var operations = [...]struct {
+	allows   fields
+	protocol uint32
+	tooEarly *Error // refuses the operation before that protocol
+}{
+	opTake:           {},
+	opBook:           {allows: hasMaxWait},
+	opReserve:        {allows: hasReserve | hasMaxWait},
+	opPeek:           {allows: hasPeek | hasMaxWait},
+	opTell:           {allows: hasPeek | hasMaxWait},
+	opReserveNothing: {allows: hasPeek | hasReserve | hasMaxWait},
+	opReport:         {allows: hasKey | hasRequests},
+	opReportLate:     {allows: hasKey | hasRequests | hasAge | hasQuiet, protocol: format.LateReports, tooEarly: errLateTooEarly},
+	opRefund:         {allows: hasKey | hasRequests},
+	// A cancel repeats the request of its reservation.
+	opCancel: {allows: hasIDWithoutReserve | hasReserve | hasMaxWait | hasRequests, protocol: format.Reservations, tooEarly: errNoCancel},
+}
+
+// misplaced has the errors for fields that an operation does not allow. The first one that applies is returned.
+var misplaced = [...]struct {
+	fields fields
+	err    *Error
+}{
+	{hasAge, invalid("age", "only a report with an idempotency_key can have one: add the key, or leave the age out")},
+	{hasQuiet, invalid("quiet", "only a late report can be quiet: give an age, or leave it out")},
+	{hasRequests, invalid("requests", "only a report or a refund can stand for several requests: set one of them, or leave it out")},
+	{hasIDWithoutReserve | hasIDWithPeekOrKey, invalid("reservation_id", "needs reserve, and neither peek nor an idempotency key")},
+	{hasPeek | hasReserve, errExclusive},
+	{hasMaxWait, errMisplacedMaxWait},
+	{hasKey, invalid("idempotency_key", "only a report or a refund can have one: set report or refund, or leave it out")},
+}
+
+var (
+	errExclusive        = invalid("", "report and refund cannot be combined with each other, with peek or with reserve: set one of them")
+	errMisplacedMaxWait = invalid("max_wait", "cannot be combined with report, refund or together: leave it out")
+)
+
+// fields returns the fields that r has set.
+func (r *Request) fields() fields {
+	named, keyed := r.ReservationID != "", r.IdempotencyKey != ""
+	return hasAge.when(r.Age != 0) |
+		hasQuiet.when(r.Quiet) |
+		hasRequests.when(r.Requests != 0) |
+		hasIDWithoutReserve.when(named && !r.Reserve) |
+		hasIDWithPeekOrKey.when(named && (r.Peek || keyed)) |
+		hasPeek.when(r.Peek) |
+		hasReserve.when(r.Reserve) |
+		hasMaxWait.when(r.MaxWait > 0) |
+		hasKey.when(keyed)
+}
+
+func (f fields) when(set bool) fields {
+	if set {
+		return f
+	}
+	return 0
+}
+
+// check reports which field of r does not suit the operation, or nil if all do.
+func (op operation) check(r *Request) *Error {
+	set := r.fields()
+	if set == 0 {
+		return nil
+	}
+	if !(r.Age >= 0 && r.Age <= maxAge.Seconds()) {
+		return invalid("age", fmt.Sprintf("%v is not a number of seconds from 0 to %.0f", r.Age, maxAge.Seconds()))
+	}
+	wrong := set &^ operations[op].allows
+	if set&hasKey == 0 {
+		wrong |= set & hasAge // a late report needs a key
+	}
+	for _, m := range misplaced {
+		if wrong&m.fields != 0 {
+			return m.err
+		}
+	}
+	switch {
+	case len(r.ReservationID) > MaxIdempotencyKey:
+		return tooLong("reservation_id", r.ReservationID)
+	case len(r.IdempotencyKey) > MaxIdempotencyKey:
+		return tooLong("idempotency_key", r.IdempotencyKey)
+	}
+	return nil
+}
+
+func tooLong(field, value string) *Error {
+	return invalid(field, fmt.Sprintf("has %d bytes: give at most %d", len(value), MaxIdempotencyKey))
+}
+
+// normalize sets the fields of r that the operation implies, and clears those that it ignores.
+func (op operation) normalize(r *Request) {
+	switch op {
+	case opReportLate:
+		r.Intent = bucket.Report
+	case opCancel:
+		r.Reserve = false
+		r.NoHits = true
+		r.MaxWait = 0
+	}
+}
+
+// supports reports why the members cannot carry out the operation of a normalized request yet, or nil if they can.
+func (l *Limiter) supports(op operation, r *Request, now int64) *Error {
+	switch needs := &operations[op]; {
+	case r.IdempotencyKey != "" && !l.Repeatable():
+		return ErrMayApplyTwice
+	case needs.protocol != 0 && !l.greetedMembers.speak(needs.protocol, now):
+		return needs.tooEarly
+	case r.MaxWait > 0 && !l.greetedMembers.speak(format.Turns, now):
+		return errOldMember("max_wait")
+	}
+	return nil
+}
+
+// prepare names the operation of a request, validates the request, and normalizes it.
+func (b *Batch) prepare(l *Limiter, r *Request) (operation, *Error) {
+	op := r.operation()
+	bad := b.checked.validate(r)
+	op.normalize(r)
+	switch {
+	case bad != nil:
+		return op, bad
+	case op == opTake:
+		return op, nil
+	case r.MaxWait > 0 && b.Together:
+		return op, errMisplacedMaxWait
+	}
+	return op, l.supports(op, r, b.At)
+}
+
+// extra returns what the charges of a request carry for its operation, or nil.
+func (b *Batch) extra(l *Limiter, op operation, by *issuer) *bucket.Extra {
+	switch op {
+	case opReserve:
+		if by.issued != 0 && len(b.choice.Winners) > 0 {
+			return l.open(by, b.At)
+		}
+	case opCancel:
+		id := by.reservationID()
+		return &bucket.Extra{Once: id, Reservation: id}
+	case opReport, opRefund:
+		if by.request.IdempotencyKey != "" {
+			return by.once()
+		}
+	case opReportLate:
+		extra := by.once()
+		extra.Age = max(by.request.age(), 1)
+		extra.Quiet = by.request.Quiet
+		return extra
+	}
+	return nil
+}
