@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -55,86 +54,6 @@ func (c *Client) Check(ctx context.Context, r Request) (Verdict, error) {
 		v.from = c
 	}
 	return v, nil
-}
-
-// ask has a node decide one request.
-func (c *Client) ask(ctx context.Context, op string, r *weirv1.CheckRequest, late lateHandler) (resp *weirv1.CheckResponse, err error) {
-	err = c.do(ctx, op, func(ctx context.Context, n *node, last bool) (err error) {
-		if c.unary {
-			resp, err = c.askUnary(ctx, n, r, late, last)
-		} else {
-			resp, err = c.askInFrame(ctx, n, r, late, last)
-		}
-		if err != nil {
-			return err
-		}
-		c.heard(n, r, resp)
-		return itemError(resp.GetError()) // shed or out of reach: another node may do better
-	})
-	return resp, err
-}
-
-// askInFrame has a node decide one request, in one frame with those of other callers.
-func (c *Client) askInFrame(ctx context.Context, n *node, r *weirv1.CheckRequest, late lateHandler, last bool) (*weirv1.CheckResponse, error) {
-	q := n.stream.ask(c.life, r, late)
-	resp, err := c.await(ctx, n, q, last)
-	if err != nil && q.outdated.Load() {
-		if q.unrepeatable() {
-			return nil, fmt.Errorf("%w: %w", ErrUnknownOutcome, err)
-		}
-		q = n.stream.ask(c.life, r, late) // in a new stream, with the key as it is now
-		resp, err = c.await(ctx, n, q, last)
-	}
-	if err != nil && q.unrepeatable() {
-		return nil, unrepeated(err)
-	}
-	return resp, err
-}
-
-// patienceUntil returns how long a node may keep silent while others are left to ask.
-func patienceUntil(deadline time.Time) time.Duration { return time.Until(deadline) * 3 / 5 }
-
-// errNoAnswerSince returns the error of a check at a node that was given up.
-func errNoAnswerSince(asked time.Time) error {
-	return status.Errorf(codes.Unavailable, "no answer in %v", time.Since(asked).Round(time.Millisecond))
-}
-
-// await waits for the answer to a check at a node. If other nodes are left to ask, a node
-// that says nothing at all for more than half of the time is given up.
-func (c *Client) await(ctx context.Context, n *node, q *question, last bool) (*weirv1.CheckResponse, error) {
-	asked := time.Now()
-	var patience <-chan time.Time
-	if deadline, ok := ctx.Deadline(); ok && !last {
-		timer := time.NewTimer(patienceUntil(deadline))
-		defer timer.Stop()
-		patience = timer.C
-	}
-	for {
-		select {
-		case a := <-q.answer:
-			return a.response, a.err
-		case <-patience:
-			patience = nil
-			if n.stream.silentSince(asked) && !q.unrepeatable() {
-				n.stream.forget(q)
-				c.giveUp(n, asked)
-				return nil, errNoAnswerSince(asked)
-			}
-		case <-ctx.Done():
-			n.stream.forget(q)
-			if errors.Is(ctx.Err(), context.DeadlineExceeded) && n.stream.silentSince(asked) {
-				c.giveUp(n, asked)
-			}
-			return nil, status.FromContextError(ctx.Err()).Err()
-		}
-	}
-}
-
-// giveUp has the next calls pass over a node that has been silent since a moment.
-func (c *Client) giveUp(n *node, since time.Time) {
-	if time.Since(since) >= leastSilence {
-		n.pass(c.life)
-	}
 }
 
 // reasonNoAnswer is the DegradedReason of a verdict that [WithNoAnswer] gave.

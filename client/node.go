@@ -53,8 +53,7 @@ func newNode(addr string, conn *grpc.ClientConn) *node {
 	return n
 }
 
-// pass opens the breaker: calls under way at the node fail now, and none begins until a
-// probe is answered.
+// pass opens the breaker: no call begins at the node until a probe is answered.
 func (n *node) pass(life *life) {
 	if !n.silent.CompareAndSwap(false, true) {
 		return

@@ -35,7 +35,7 @@ const (
 // A check is sent at once if the stream is idle. Otherwise the checks that gather while
 // frames are under way share the next one. There is no timer: the frames grow with the load.
 // A frame that a later one has overtaken waits for something slow, as an owner that died, and
-// does not hold the others back.
+// does not hold the others back. Neither do slow frames hold back a check whose caller hurries it.
 type stream struct {
 	conn *grpc.ClientConn
 	wake chan struct{} // tells the sender that there may be something to send
@@ -46,6 +46,7 @@ type stream struct {
 	stop    context.CancelCauseFunc // of the stream under way; nil = none is; guarded by mu
 	waiting []*question             // not sent yet; guarded by mu
 	frames  map[uint64][]*question  // under way, by id; guarded by mu
+	urgent  bool                    // a check that waits was hurried; guarded by mu
 	last    uint64                  // id of the newest frame; guarded by mu
 	passed  uint64                  // the newest id that was answered; guarded by mu
 	heard   time.Time               // when the last answer came; guarded by mu
@@ -82,23 +83,23 @@ func (q *question) deliver(a answer) {
 }
 
 // unrepeatable reports whether the node may have counted a check that must not count twice.
-func (q *question) unrepeatable() bool {
-	return (q.request.GetReserve() || q.request.GetReport()) && q.sent.Load()
-}
+func (q *question) unrepeatable() bool { return q.countsEachTime() && q.sent.Load() }
+
+// countsEachTime reports whether the check is a reservation or a report, which must reach only one node.
+func (q *question) countsEachTime() bool { return q.request.GetReserve() || q.request.GetReport() }
 
 type answer struct {
 	response *weirv1.CheckResponse
 	err      error // a status
 }
 
-// ask adds a check to the next frame and returns where its answer will come.
-func (s *stream) ask(life *life, r *weirv1.CheckRequest, late lateHandler) *question {
-	q := &question{request: r, answer: make(chan answer, 1), late: late}
+// ask adds a check to the next frame.
+func (s *stream) ask(life *life, q *question) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.refusal != nil && time.Now().Before(s.retryAt) {
 		q.deliver(answer{err: s.refusal})
-		return q
+		return
 	}
 	s.waiting, s.refusal = append(s.waiting, q), nil
 	if s.stop == nil {
@@ -112,7 +113,17 @@ func (s *stream) ask(life *life, r *weirv1.CheckRequest, late lateHandler) *ques
 	} else if len(s.waiting) == 1 && s.free() {
 		s.notify()
 	}
-	return q
+}
+
+// hurry sends a check that still waits, however many frames are ahead of it, up to mostFrames.
+func (s *stream) hurry(q *question) {
+	if q.sent.Load() {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.urgent = len(s.waiting) > 0
+	s.notify()
 }
 
 // forget withdraws a check whose caller has stopped waiting, if it was not sent.
@@ -120,14 +131,18 @@ func (s *stream) forget(q *question) {
 	if q.closed.Swap(true) {
 		q.late((<-q.answer).response)
 	}
+	s.withdraw(q)
+}
+
+// withdraw removes a check that waits for a frame, and reports false if it does not.
+func (s *stream) withdraw(q *question) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for i, w := range s.waiting {
-		if w == q {
-			s.waiting = append(s.waiting[:i], s.waiting[i+1:]...)
-			return
-		}
+	i := slices.Index(s.waiting, q)
+	if i >= 0 {
+		s.waiting = slices.Delete(s.waiting, i, i+1)
 	}
+	return i >= 0
 }
 
 // silentSince reports whether the node has answered nothing since a moment.
@@ -144,8 +159,9 @@ func (s *stream) hear() {
 	s.heard = time.Now()
 }
 
-// giveUp fails the checks of the stream with err, and ends it. If a reservation is under way, the stream stays open
-// for its late answer, but not twice without any answer in between.
+// giveUp fails the checks that wait for a frame with err, and ends the stream. It does nothing while a caller waits for a
+// check that was sent. If a reservation is under way, the stream stays open for its late answer, but not twice without
+// any answer in between.
 func (s *stream) giveUp(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -153,9 +169,12 @@ func (s *stream) giveUp(err error) {
 	for _, questions := range s.frames {
 		sent = append(sent, questions...)
 	}
+	if slices.ContainsFunc(sent, func(q *question) bool { return !q.closed.Load() }) {
+		return
+	}
 	reserves := slices.ContainsFunc(sent, func(q *question) bool { return q.request.GetReserve() })
 	if reserves && !s.spared.After(s.heard) {
-		for _, q := range append(sent, s.waiting...) {
+		for _, q := range s.waiting {
 			q.deliver(answer{err: err})
 		}
 		s.spared, s.waiting = time.Now(), nil
@@ -191,7 +210,7 @@ func (s *stream) free() bool {
 			fresh++
 		}
 	}
-	return fresh < framesAhead && len(s.frames) < mostFrames
+	return (fresh < framesAhead || s.urgent) && len(s.frames) < mostFrames
 }
 
 // notify wakes the sender.
@@ -327,7 +346,7 @@ func (s *stream) next() (id uint64, requests []*weirv1.CheckRequest) {
 	frame := s.waiting[:n:n]
 	s.waiting = s.waiting[n:]
 	if len(s.waiting) == 0 {
-		s.waiting = nil
+		s.waiting, s.urgent = nil, false
 	}
 	requests = make([]*weirv1.CheckRequest, n)
 	for i, q := range frame {

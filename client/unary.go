@@ -2,62 +2,52 @@ package client
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strings"
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-// errGivenUp ends a unary check at a node that keeps silent.
-var errGivenUp = errors.New("given up")
+// lateTime is how long a unary call waits for the late answer to a reservation or a turn.
+const lateTime = 10 * time.Minute
 
-// askUnary has a node decide one request in a call of its own, which interceptors see with the caller's
-// context. It gives a silent node up as [Client.await] does.
-func (c *Client) askUnary(ctx context.Context, n *node, r *weirv1.CheckRequest, late lateHandler, last bool) (*weirv1.CheckResponse, error) {
-	asked, once := time.Now(), r.GetReserve() || r.GetReport()
-	call, stop := context.WithCancelCause(ctx)
-	defer stop(nil)
-	if once {
-		if err := n.ready(ctx); err != nil {
-			return nil, err
+// askUnary sends an attempt in a call of its own, which interceptors see with the values of the caller's context. The
+// call of a reservation or a turn goes on after ctx has ended.
+func (c *Client) askUnary(ctx context.Context, a *attempt) {
+	detached := a.request.GetReserve() || a.request.GetMaxWait() > 0
+	if detached {
+		ctx = context.WithoutCancel(ctx) // a deadline would replace the node's own
+	}
+	call, cancel := context.WithCancel(ctx)
+	if !detached {
+		a.cancel = cancel
+	}
+	a.sent.Store(true)
+	running := c.life.run(func(life context.Context) {
+		defer cancel()
+		defer context.AfterFunc(life, cancel)()
+		if detached {
+			defer time.AfterFunc(lateTime, cancel).Stop()
 		}
-	} else if deadline, ok := ctx.Deadline(); ok && !last {
-		patience := time.AfterFunc(patienceUntil(deadline), func() {
-			if n.stream.silentSince(asked) {
-				stop(errGivenUp)
-			}
-		})
-		defer patience.Stop()
+		var trailer metadata.MD
+		resp, err := weirv1.NewLimiterClient(a.node.conn).Check(call, a.request, grpc.Trailer(&trailer))
+		if err == nil {
+			a.node.stream.hear()
+		} else if undecided(err, trailer) {
+			a.sent.Store(false)
+		}
+		a.deliver(answer{resp, err})
+	})
+	if !running {
+		cancel()
+		a.sent.Store(false)
+		a.deliver(answer{err: errClosed})
 	}
-	var trailer metadata.MD
-	var resp *weirv1.CheckResponse
-	var err error
-	if r.GetReserve() || r.GetMaxWait() > 0 {
-		resp, trailer, err = c.askDetached(call, n, r, late)
-	} else {
-		resp, err = weirv1.NewLimiterClient(n.conn).Check(call, r, grpc.Trailer(&trailer))
-	}
-	switch {
-	case err == nil:
-		n.stream.hear()
-		return resp, nil
-	case errors.Is(context.Cause(call), errGivenUp):
-		c.giveUp(n, asked)
-		return nil, errNoAnswerSince(asked)
-	case status.Code(err) == codes.DeadlineExceeded && n.stream.silentSince(asked):
-		c.giveUp(n, asked)
-	}
-	if once && !undecided(err, trailer) {
-		return nil, unrepeated(err)
-	}
-	return nil, err
 }
 
 // oldRefusals are words of the errors with which nodes of release 6bfe06e refuse a check before they decide it.

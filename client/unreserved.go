@@ -8,17 +8,11 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/status"
 
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
-
-// lateTime is how long a unary call waits for the late answer to a reservation or a turn.
-const lateTime = 10 * time.Minute
 
 // A lateHandler gets the answer to a check whose caller has stopped waiting, or nil. It must not block.
 type lateHandler func(*weirv1.CheckResponse)
@@ -54,30 +48,6 @@ func (c *Client) releaseLate(resp *weirv1.CheckResponse) {
 			_, err := c.Release(ctx, permits...)
 			return err
 		})
-	}
-}
-
-// askDetached makes the unary call of a reservation or a turn, which goes on after ctx has ended.
-func (c *Client) askDetached(ctx context.Context, n *node, r *weirv1.CheckRequest, late lateHandler) (*weirv1.CheckResponse, metadata.MD, error) {
-	q := &question{answer: make(chan answer, 1), late: late}
-	var trailer metadata.MD
-	running := c.life.run(func(life context.Context) {
-		call, stop := context.WithCancel(context.WithoutCancel(ctx)) // a deadline would replace the node's own
-		defer stop()
-		defer context.AfterFunc(life, stop)()
-		defer time.AfterFunc(lateTime, stop).Stop()
-		resp, err := weirv1.NewLimiterClient(n.conn).Check(call, r, grpc.Trailer(&trailer))
-		q.deliver(answer{resp, err})
-	})
-	if !running {
-		return nil, nil, errClosed
-	}
-	select {
-	case a := <-q.answer:
-		return a.response, trailer, a.err
-	case <-ctx.Done():
-		n.stream.forget(q)
-		return nil, nil, status.FromContextError(ctx.Err()).Err()
 	}
 }
 

@@ -77,7 +77,7 @@ export class Batcher {
       const reserved: Json[] = (answer.responses ?? [answer]).filter((item: Json) => item.reservation);
       if (!together || reserved.length === checks.length) reserved.forEach((item) => this.abandon?.(readVerdict(item)));
     };
-    const call = this.abandon ? { route, body, expect, late } : { route, body, expect, again: body };
+    const call = this.abandon ? { route, body, expect, late } : { route, body, expect, again: body, together };
     const data = await this.cluster.call(call, deadline);
     const items: Json[] = data.responses ?? [data];
     if (items.length !== checks.length) {

@@ -1,7 +1,8 @@
 import { Account } from "./account.js";
 import { Backlog } from "./backlog.js";
 import { Batcher, verdictOf } from "./batch.js";
-import { Call, Cluster } from "./cluster.js";
+import type { Call } from "./call.js";
+import { Cluster } from "./cluster.js";
 import { BadRequest, Denied, errorLog, messageOf, Refused, Unavailable, UnknownOutcome, WeirError } from "./errors.js";
 import { askOf } from "./known.js";
 import { Local } from "./local.js";

@@ -1,41 +1,18 @@
 // Fail-over between nodes, back-off under overload, and retries.
 
-import { BadRequest, messageOf, Refused, Unavailable, UnknownOutcome, WeirError } from "./errors.js";
-import { checkedKey, Credentials, Node, NotSent, Reply, sleep, TIMED_OUT } from "./node.js";
-import { errorOf, OVERLOADED, reasonIn, reasonOf } from "./reason.js";
+import { Call, combined, denies, itemsOf, read } from "./call.js";
+import { messageOf, Refused, Unavailable, UnknownOutcome, WeirError } from "./errors.js";
+import { after, checkedKey, Credentials, Link, Node, NotSent, Reply, sleep, TIMED_OUT } from "./node.js";
+import { OVERLOADED, reasonIn, reasonOf } from "./reason.js";
 import type { Json } from "./verdict.js";
 
 const PAUSE = 100; // mean milliseconds for which an overloaded node gets no call
 const MAX_TIMEOUTS = 3; // in a row, after which a node is skipped for a second even if it answers probes
 const MAX_PROBES = 30; // after which calls try the node again
 const REPEAT_TIME = 15_000; // milliseconds of retries, which cover the replacement of a crashed owner
+const PATIENCE = 0.6; // the part of the time left for which a node may be silent before a call moves on
 /** The degraded reasons that another node may not have. */
 export const CUT_OFF = new Set(["unleased", "replica", "own_right", "open", "closed"]);
-
-export interface Call {
-  route: string;
-  body: string;
-  again?: string; // the body once the call may have arrived; undefined if it is not safe to repeat
-  expect?: string; // a field that the answer must have
-  sent?: boolean;
-  late?: (data: Json) => void; // gets an answer that comes after the call has timed out
-}
-
-const ERRORS: Record<number, typeof WeirError> =
-  { 400: BadRequest, 413: BadRequest, 401: Refused, 403: Refused, 409: WeirError };
-const NEWER_ROUTES = /^there is nothing at \/v1\/(pause|renew):/; // as older nodes refuse them
-
-/** Returns the JSON of an answer. It throws a plain Error if another node may do better. */
-function read({ status, body }: Reply, expect?: string): Json {
-  const data: Json | undefined = body.startsWith("{") ? JSON.parse(body) : undefined;
-  if (data && status === 200 && (!expect || expect in data)) return data;
-  if (!data?.detail) throw new Error(`status ${status}, and the answer is not a node's`);
-  if (NEWER_ROUTES.test(data.detail)) {
-    const detail = "the node runs v0.5.0 or earlier, which does not know this: finish the upgrade first";
-    throw errorOf(BadRequest, { detail });
-  }
-  throw errorOf(ERRORS[status] ?? Error, data);
-}
 
 /** Starts a pause of a node, and reports false if one is running. */
 function backOff(node: Node): boolean {
@@ -86,36 +63,7 @@ export class Cluster {
     const asked = performance.now();
     const key = await this.key();
     deadline += performance.now() - asked; // renewing a token must not count as a node's timeout
-    const nodes = this.nodes;
-    const failures = [];
-    for (const node of nodes) {
-      const now = performance.now();
-      if (!mayAsk(node, now, deadline)) {
-        failures.push(`${node.url}: skipped after timeouts or overload`);
-        continue;
-      }
-      if (node.pausedUntil > now) await sleep(node.pausedUntil - now + (Math.random() * PAUSE) / 4);
-      const sentBefore = call.sent;
-      try {
-        return await this.attempt(node, call, key, deadline, node === nodes[nodes.length - 1]);
-      } catch (error) {
-        if (error instanceof WeirError) throw error;
-        failures.push(`${node.url}: ${messageOf(error)}`);
-        node.timeouts = error === TIMED_OUT ? node.timeouts + 1 : 0;
-        this.demote(node);
-        if (node.timeouts >= MAX_TIMEOUTS) node.skippedUntil = Math.max(node.skippedUntil, performance.now() + 1000);
-        if (node.timeouts > 0 && performance.now() >= node.probedUntil) void probe(node, this.timeout);
-        if (error instanceof NotSent) {
-          call.sent = sentBefore;
-        } else if (reasonOf(error) === OVERLOADED) {
-          call.sent = sentBefore;
-          if (!backOff(node)) break; // only one call moves on, so that the load does not multiply
-        } else if (call.sent && call.again === undefined) {
-          throw new UnknownOutcome(`the call may have arrived and is not repeated: ${failures.pop()}`);
-        }
-      }
-    }
-    throw new Unavailable(`no node answered: ${failures.sort().join("; ")}`);
+    return new Failover(this, call, key, deadline).run();
   }
 
   /** Repeats a call that has its effect only once. */
@@ -131,33 +79,17 @@ export class Cluster {
     }
   }
 
-  private demote(node: Node): void {
-    this.nodes = [...this.nodes.filter((other) => other !== node), node];
+  /** Makes the next calls avoid a node that has failed. */
+  blame(node: Node, error: unknown): void {
+    node.timeouts = error === TIMED_OUT ? node.timeouts + 1 : 0;
+    this.demote(node);
+    if (node.timeouts >= MAX_TIMEOUTS) node.skippedUntil = Math.max(node.skippedUntil, performance.now() + 1000);
+    if (node.timeouts > 0 && performance.now() >= node.probedUntil) void probe(node, this.timeout);
   }
 
-  private async attempt(node: Node, call: Call, key: string, deadline: number, last: boolean): Promise<Json> {
-    const patience = last ? deadline : deadline - (deadline - performance.now()) * 0.4;
-    const kept = node.take();
-    const connection = kept ?? await node.connect(patience);
-    if (call.again === undefined && !last) await node.reach(patience); // such a call cannot move on once it is sent
-    const message = {
-      route: call.route, body: (call.sent && call.again) || call.body, key,
-      deadline: call.again === undefined ? deadline : patience,
-      late: call.late && ((reply: Reply) => call.late?.(read(reply, call.expect))),
-    };
-    call.sent = true;
-    let answer;
-    try {
-      answer = await connection.exchange(message);
-    } catch (error) {
-      node.disconnect(); // its other connections are probably broken too
-      const retried = kept && error !== TIMED_OUT && call.again !== undefined;
-      if (retried) return this.attempt(node, call, key, deadline, last);
-      throw error;
-    }
-    node.timeouts = 0;
-    const data = read(answer, call.expect);
-    for (const item of data.responses ?? [data]) {
+  /** Avoids a node whose answer shows that it is overloaded or cut off. */
+  heed(node: Node, data: Json): void {
+    for (const item of itemsOf(data)) {
       if (item.error && reasonIn(item.error) === OVERLOADED) {
         backOff(node);
         this.demote(node);
@@ -166,6 +98,164 @@ export class Cluster {
         this.demote(node);
       }
     }
-    return data;
+  }
+
+  private demote(node: Node): void {
+    this.nodes = [...this.nodes.filter((other) => other !== node), node];
+  }
+}
+
+interface Attempt {
+  node: Node;
+  kept: boolean; // the connection was idle before, so the node may have closed it
+  asked: number;
+  patience: number; // when the call may move on
+  reply?: Reply;
+  error?: unknown;
+}
+
+/**
+ * The attempts of one call. The call moves on if its node fails, or answers nothing at all for most of the time. In the
+ * second case the attempt stays open, so at most two are. The first allow decides, and a denial of the later attempt
+ * waits for the earlier one.
+ */
+class Failover {
+  private untried: Node[];
+  private readonly open: Attempt[] = []; // the earlier one comes first
+  private denial?: Json; // of the later attempt
+  private readonly failures: string[] = [];
+  private arrived: number; // how many attempts may have had an effect
+  private wake?: () => void;
+
+  constructor(
+    private readonly cluster: Cluster, private readonly call: Call, private readonly key: string,
+    private readonly deadline: number,
+  ) {
+    this.untried = [...cluster.nodes];
+    this.arrived = call.sent ? 1 : 0;
+  }
+
+  async run(): Promise<Json> {
+    try {
+      while (this.untried.length > 0 || this.open.length > 0) {
+        const ended = this.open.find(({ reply, error }) => reply ?? error);
+        if (ended) {
+          const data = this.end(ended);
+          if (data) return data;
+        } else if (this.movesOn()) {
+          await this.begin(this.untried.shift() as Node);
+        } else {
+          await this.listen();
+        }
+      }
+    } finally {
+      this.call.sent = this.arrived > 0;
+    }
+    if (this.denial) return this.denial;
+    throw new Unavailable(`no node answered: ${this.failures.sort().join("; ")}`);
+  }
+
+  /** Reports whether the call moves on when the patience of its open attempt ends. */
+  private mayRepeat(): boolean {
+    const silent = this.open.length === 1 && this.open[0].node.heard <= this.open[0].asked;
+    return silent && this.untried.length > 0 && this.call.again !== undefined;
+  }
+
+  private movesOn(): boolean {
+    return this.open.length === 0 || (this.mayRepeat() && performance.now() >= this.open[0].patience);
+  }
+
+  private async begin(node: Node): Promise<void> {
+    const { call, deadline, key } = this;
+    const now = performance.now();
+    if (!mayAsk(node, now, deadline)) {
+      this.failures.push(`${node.url}: skipped after timeouts or overload`);
+      return;
+    }
+    if (node.pausedUntil > now) await sleep(node.pausedUntil - now + (Math.random() * PAUSE) / 4);
+    const [asked, last] = [performance.now(), this.untried.length === 0 && this.open.length === 0];
+    const patience = last ? deadline : asked + PATIENCE * (deadline - asked);
+    const kept = node.take();
+    let link: Link;
+    try {
+      link = kept ?? await node.connect(patience);
+      if (call.again === undefined && !last) await node.reach(patience); // such a call cannot move on once it is sent
+    } catch (error) {
+      return this.blame(node, error);
+    }
+    const body = (this.arrived > 0 && call.again) || call.body;
+    const late = call.late && ((reply: Reply) => call.late?.(read(reply, call.expect)));
+    const attempt: Attempt = { node, kept: Boolean(kept), asked, patience };
+    this.open.push(attempt);
+    this.arrived++;
+    link.exchange({ route: call.route, body, key, deadline, late }).then((reply) => {
+      attempt.reply = reply;
+      node.timeouts = 0;
+      node.heard = performance.now();
+      this.wake?.();
+    }, (error) => {
+      attempt.error = error;
+      node.disconnect(); // its other connections are probably broken too
+      this.wake?.();
+    });
+  }
+
+  /** Waits until an attempt has ended, or the call may move on. Each attempt ends by the deadline. */
+  private async listen(): Promise<void> {
+    let timer;
+    await new Promise<void>((resolve) => {
+      this.wake = resolve;
+      if (this.mayRepeat()) timer = after(this.open[0].patience - performance.now(), resolve);
+    });
+    clearTimeout(timer);
+  }
+
+  /** Takes up the outcome of an attempt, and returns the answer of the call if that has come. */
+  private end(attempt: Attempt): Json | undefined {
+    const { node, reply } = attempt;
+    const place = this.open.indexOf(attempt);
+    this.open.splice(place, 1);
+    let data: Json;
+    try {
+      if (!reply) throw attempt.error;
+      data = read(reply, this.call.expect);
+    } catch (error) {
+      if (error instanceof WeirError) throw error;
+      if (!this.denial) this.failed(attempt, error);
+      return undefined;
+    }
+    this.cluster.heed(node, data);
+    if (place > 0) {
+      this.blame(this.open[0].node, TIMED_OUT);
+      if (denies(data)) {
+        this.denial = data;
+        this.untried = [];
+        return undefined;
+      }
+    }
+    return this.denial ? combined(this.call, data, this.denial) : data;
+  }
+
+  /** Decides how the call goes on after an attempt has failed. */
+  private failed({ node, kept, reply }: Attempt, error: unknown): void {
+    const repeatable = this.call.again !== undefined;
+    if (kept && repeatable && !reply && error !== TIMED_OUT) {
+      this.untried.unshift(node);
+      return;
+    }
+    this.blame(node, error);
+    if (error instanceof NotSent) {
+      this.arrived--;
+    } else if (reasonOf(error) === OVERLOADED) {
+      this.arrived--;
+      if (!backOff(node)) this.untried = []; // only one call moves on, so that the load does not multiply
+    } else if (!repeatable) {
+      throw new UnknownOutcome(`the call may have arrived and is not repeated: ${this.failures.pop()}`);
+    }
+  }
+
+  private blame(node: Node, error: unknown): void {
+    this.failures.push(`${node.url}: ${messageOf(error)}`);
+    this.cluster.blame(node, error);
   }
 }

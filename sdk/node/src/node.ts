@@ -68,6 +68,7 @@ export function sleep(time: number, signal?: AbortSignal): Promise<void> {
 export abstract class Node {
   pausedUntil = 0; // after it has refused a call for overload
   timeouts = 0; // in a row
+  heard = 0; // when it last answered a call
   skippedUntil = 0;
   probedUntil = 0; // a probe renews it, so that it runs out if the runtime ends the probe
   protected readonly parts: URL;

@@ -6,7 +6,8 @@ import threading
 import time
 from collections.abc import Callable, Sequence
 
-from ._cluster import Call, Cluster
+from ._call import Call
+from ._cluster import Cluster
 from ._errors import BadRequest, Refused, Unavailable, UnknownOutcome, WeirError
 from ._io import IO, Blocking, Job, Looping
 from ._reason import OVERLOADED, error_of, reason_in
@@ -45,7 +46,7 @@ async def decide(cluster: Cluster, io: IO, checks: Sequence[str], repeatable: bo
     else:
         route, expect = "POST /v1/check/batch", "responses"
         body = f'{{"together":{to_json(together)},"requests":[{",".join(checks)}]}}'
-    call = Call(route, body, body, expect) if repeatable else Call(route, body, None, expect, late=late)
+    call = Call(route, body, body if repeatable else None, expect, late=None if repeatable else late, together=together)
     data = await cluster.call(io, call, deadline)
     items = data.get("responses", (data,))
     if len(items) != len(checks):

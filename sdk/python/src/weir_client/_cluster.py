@@ -1,17 +1,18 @@
 """Fail-over between nodes, back-off under overload, and retries."""
 
 import contextlib
-import json
 import random
 import time
+from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from ._errors import BadRequest, Refused, Unavailable, UnknownOutcome, WeirError
+from ._call import Call, combined, denies, read
+from ._errors import Unavailable, UnknownOutcome, WeirError
 from ._http import Answer, Node
 from ._io import IO, MAX_WATCHES, Connection, Job
 from ._key import KeyFunction, present
-from ._reason import OVERLOADED, error_of, reason_in, reason_of
+from ._reason import OVERLOADED, reason_in, reason_of
 from ._verdict import Json
 
 PAUSE = 0.1  # mean seconds for which an overloaded node gets no call
@@ -20,36 +21,9 @@ MAX_PROBES = 30  # after which calls try the node again
 LATE_TIME = 600  # seconds for which a late answer is awaited
 REPEAT_TIME = 15  # seconds of retries, which cover the replacement of a crashed owner
 PROBE = "GET /healthz"
-NEWER_ROUTES = ("there is nothing at /v1/pause:", "there is nothing at /v1/renew:")  # as older nodes refuse them
+PATIENCE = 0.6  # the part of the time left for which a node may be silent before a call moves on
+SLICE = 0.005  # seconds for which each of two open attempts is read in turn
 CUT_OFF = {"unleased", "replica", "own_right", "open", "closed"}  # degraded reasons that another node may not have
-
-
-@dataclass
-class Call:
-    route: str
-    body: str
-    again: str | None  # the body once the call may have arrived; None if it is not safe to repeat
-    expect: str = ""  # a field that the answer must have
-    sent: bool = False
-    late: Callable[[Json], Job] | None = None  # gets an answer that comes after the call has timed out
-
-
-def read(answer: Answer, expect: str) -> Json:
-    """Returns the JSON of an answer. It raises OSError if another node may do better."""
-    try:
-        data = json.loads(answer.body.decode())
-    except ValueError:
-        data = None
-    if isinstance(data, dict):
-        if answer.status == 200 and (not expect or expect in data):
-            return data
-        if str(data.get("detail")).startswith(NEWER_ROUTES):
-            raise error_of(BadRequest, {
-                "detail": "the node runs v0.5.0 or earlier, which does not know this: finish the upgrade first"})
-        if "detail" in data:
-            kinds = {400: BadRequest, 413: BadRequest, 401: Refused, 403: Refused, 409: WeirError}
-            raise error_of(kinds.get(answer.status, OSError), data)
-    raise OSError(f"status {answer.status}, and the answer is not a node's")
 
 
 async def await_late(connection: Connection, expect: str, late: Callable[[Json], Job]) -> None:
@@ -72,27 +46,7 @@ class Cluster:
         left = deadline - time.monotonic() if deadline else self.timeout
         key = await present(self.key)
         deadline = time.monotonic() + left  # renewing a token must not count as a node's timeout
-        nodes, failures = self.nodes, []
-        for node in nodes:
-            if not await self.ready(io, node, deadline):
-                failures.append(f"{node.url}: skipped after timeouts or overload")
-                continue
-            sent_before = call.sent
-            try:
-                return await self.attempt(io, node, call, key, deadline, node is nodes[-1])
-            except OSError as error:
-                failures.append(f"{node.url}: {str(error) or 'timed out'}")
-                node.timeouts = node.timeouts + 1 if isinstance(error, TimeoutError) else 0
-                self.demote(node)
-                if node.timeouts:
-                    self.suspect(io, node)
-                if reason_of(error) == OVERLOADED:
-                    call.sent = sent_before
-                    if not self.back_off(node):  # only one call moves on, so that the load does not multiply
-                        break
-                elif call.sent and call.again is None:
-                    raise UnknownOutcome(f"the call may have arrived and is not repeated: {failures[-1]}") from error
-        raise Unavailable("no node answered: " + "; ".join(sorted(failures)))
+        return await Failover(self, io, call, key, deadline).run()
 
     async def persist(self, io: IO, call: Call, since: float) -> Json:
         """Repeats a call that has its effect only once, until REPEAT_TIME after since."""
@@ -133,11 +87,12 @@ class Cluster:
                 node.probed_until = deadline + 1
                 if silent:
                     node.skipped_until = node.probed_until
-                with contextlib.suppress(TimeoutError):
-                    await self.attempt(io, node, Call(PROBE, "", ""), "", deadline, True)
+                with contextlib.suppress(TimeoutError), contextlib.closing(await io.connect(node, deadline)) as link:
+                    link.send(node.message(PROBE, "", ""), deadline)
+                    await link.receive(deadline)
                     break
                 silent = True
-        except (OSError, WeirError):
+        except OSError:
             pass  # the node no longer makes calls wait
         finally:
             node.probed_until = 0
@@ -152,27 +107,8 @@ class Cluster:
         node.paused_until = now + PAUSE * random.uniform(0.5, 1.5)
         return True
 
-    async def attempt(self, io: IO, node: Node, call: Call, key: str, deadline: float, last: bool) -> Json:
-        patience = deadline if last else deadline - (deadline - time.monotonic()) * 0.4
-        kept = io.take(node)
-        connection = kept or await io.connect(node, patience)
-        message = node.message(call.route, call.again if call.sent and call.again else call.body, key)
-        call.sent = True
-        try:
-            answer = await connection.exchange(message, deadline if call.again is None else patience)
-        except BaseException as error:
-            if call.late and isinstance(error, TimeoutError) and len(io.watches) < MAX_WATCHES:
-                io.watch(await_late(connection, call.expect, call.late))
-            else:
-                connection.close()
-            io.disconnect(node)  # its other connections are probably broken too
-            if kept and call.again is not None and isinstance(error, ConnectionError):
-                return await self.attempt(io, node, call, key, deadline, last)
-            raise
-        io.keep(node, connection, answer.reusable)
-        if call.route != PROBE:
-            node.timeouts = 0
-        data = read(answer, call.expect)
+    def heed(self, node: Node, data: Json) -> None:
+        """Avoids a node whose answer shows that it is overloaded or cut off."""
         for item in data.get("responses", (data,)):
             if "error" in item and reason_in(item["error"]) == OVERLOADED:
                 self.back_off(node)
@@ -180,4 +116,140 @@ class Cluster:
             elif item.get("degraded_reason") in CUT_OFF and time.monotonic() >= self.next_detour:
                 self.next_detour = time.monotonic() + 1
                 self.demote(node)
-        return data
+
+
+@dataclass(slots=True)
+class Attempt:
+    node: Node
+    connection: Connection
+    kept: bool  # the connection was idle before, so the node may have closed it
+    asked: float
+    patience: float  # when the call may move on
+
+
+class Failover:
+    """The attempts of one call.
+
+    The call moves on if its node fails, or answers nothing at all for most of the time. In the second case the attempt
+    stays open, so at most two are. The first allow decides, and a denial of the later attempt waits for the earlier one.
+    """
+
+    def __init__(self, cluster: Cluster, io: IO, call: Call, key: str, deadline: float) -> None:
+        self.cluster, self.io, self.call, self.key, self.deadline = cluster, io, call, key, deadline
+        self.untried = deque(cluster.nodes)
+        self.open: list[Attempt] = []  # the earlier one comes first
+        self.denial: Json | None = None  # of the later attempt
+        self.failures: list[str] = []
+        self.arrived = int(call.sent)  # how many attempts may have had an effect
+
+    async def run(self) -> Json:
+        try:
+            while self.untried or self.open:
+                if self.moves_on():
+                    await self.begin(self.untried.popleft())
+                elif (data := await self.listen()) is not None:
+                    return data
+        finally:
+            self.call.sent = self.arrived > 0
+            for attempt in self.open:
+                attempt.connection.close()
+        if self.denial is not None:
+            return self.denial
+        raise Unavailable("no node answered: " + "; ".join(sorted(self.failures)))
+
+    def may_repeat(self) -> bool:
+        """Reports whether the call moves on when the patience of its open attempt ends."""
+        silent = len(self.open) == 1 and self.open[0].node.heard <= self.open[0].asked
+        return silent and bool(self.untried) and self.call.again is not None
+
+    def moves_on(self) -> bool:
+        return not self.open or (self.may_repeat() and time.monotonic() >= self.open[0].patience)
+
+    async def begin(self, node: Node) -> None:
+        if not await self.cluster.ready(self.io, node, self.deadline):
+            self.failures.append(f"{node.url}: skipped after timeouts or overload")
+            return
+        call, now = self.call, time.monotonic()
+        patience = now + PATIENCE * (self.deadline - now) if self.untried or self.open else self.deadline
+        kept = self.io.take(node)
+        try:
+            attempt = Attempt(node, kept or await self.io.connect(node, patience), bool(kept), now, patience)
+        except OSError as error:
+            return self.blame(node, error)
+        body = call.again if self.arrived and call.again else call.body
+        self.open.append(attempt)
+        self.arrived += 1
+        try:
+            attempt.connection.send(node.message(call.route, body, self.key), patience)
+        except OSError as error:
+            self.broke(attempt, error)
+
+    async def listen(self) -> Json | None:
+        """Reads the open attempts for a while, and returns the answer of the call if that has come."""
+        until = self.open[0].patience if self.may_repeat() else self.deadline
+        for attempt in tuple(self.open):
+            try:
+                answer = await attempt.connection.receive(until if len(self.open) == 1 else time.monotonic() + SLICE)
+            except TimeoutError:
+                continue
+            except OSError as error:
+                self.broke(attempt, error)
+                return None
+            return self.answered(attempt, answer)
+        if time.monotonic() >= self.deadline:
+            while self.open:
+                self.broke(self.open[0], TimeoutError())
+        return None
+
+    def answered(self, attempt: Attempt, answer: Answer) -> Json | None:
+        node, overtakes = attempt.node, attempt is not self.open[0]
+        self.open.remove(attempt)
+        self.io.keep(node, attempt.connection, answer.reusable)
+        node.timeouts, node.heard = 0, time.monotonic()
+        try:
+            data = read(answer, self.call.expect)
+        except OSError as error:
+            self.failed(node, error)
+            return None
+        self.cluster.heed(node, data)
+        if overtakes:
+            self.blame(self.open[0].node, TimeoutError())
+            if denies(data):
+                self.denial = data
+                self.untried.clear()
+                return None
+        return data if self.denial is None else combined(self.call, data, self.denial)
+
+    def broke(self, attempt: Attempt, error: OSError) -> None:
+        """Ends an attempt whose connection has failed, or whose time is over."""
+        call, node = self.call, attempt.node
+        self.open.remove(attempt)
+        if call.late and isinstance(error, TimeoutError) and len(self.io.watches) < MAX_WATCHES:
+            self.io.watch(await_late(attempt.connection, call.expect, call.late))
+        else:
+            attempt.connection.close()
+        self.io.disconnect(node)  # its other connections are probably broken too
+        if self.denial is not None:
+            return
+        if attempt.kept and call.again is not None and isinstance(error, ConnectionError):
+            self.untried.appendleft(node)
+        else:
+            self.failed(node, error)
+
+    def failed(self, node: Node, error: OSError) -> None:
+        """Decides how the call goes on after an attempt that was sent has failed."""
+        self.blame(node, error)
+        if reason_of(error) == OVERLOADED:
+            self.arrived -= 1
+            if not self.cluster.back_off(node):  # only one call moves on, so that the load does not multiply
+                self.untried.clear()
+        elif self.call.again is None:
+            raise UnknownOutcome(f"the call may have arrived and is not repeated: {self.failures[-1]}") from error
+
+    def blame(self, node: Node, error: OSError) -> None:
+        """Records a failure, and makes the next calls avoid its node."""
+        self.failures.append(f"{node.url}: {str(error) or 'timed out'}")
+        node.timeouts = node.timeouts + 1 if isinstance(error, TimeoutError) else 0
+        self.cluster.demote(node)
+        if node.timeouts:
+            self.cluster.suspect(self.io, node)

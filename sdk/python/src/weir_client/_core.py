@@ -13,7 +13,8 @@ from urllib.parse import quote, urlencode
 
 from ._backlog import Backlog
 from ._batch import Batcher, Result, decide
-from ._cluster import Call, Cluster
+from ._call import Call
+from ._cluster import Cluster
 from ._errors import BadRequest, Denied, Refused, Unavailable, UnknownOutcome, WeirError
 from ._io import IO, Blocking, Job, Looping
 from ._known import ask_of

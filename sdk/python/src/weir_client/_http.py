@@ -27,6 +27,7 @@ class Node:
         self.fields = f"Host: {parts.netloc}\r\nContent-Type: application/json\r\n"
         self.paused_until = 0.0  # after it has refused a call for overload
         self.timeouts = 0  # in a row
+        self.heard = 0.0  # when it last answered a call
         self.skipped_until = 0.0
         self.probed_until = 0.0  # a probe renews it, so that it runs out in a forked child
 

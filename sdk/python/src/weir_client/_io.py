@@ -47,12 +47,12 @@ class Connection(ABC):
     idle_since = 0.0
 
     @abstractmethod
-    async def exchange(self, message: bytes, deadline: float) -> Answer:
-        """Sends a request and reads its answer, or raises OSError."""
+    def send(self, message: bytes, deadline: float) -> None:
+        """Sends a request, or raises OSError."""
 
     @abstractmethod
     async def receive(self, deadline: float) -> Answer:
-        """Reads the rest of the answer. It can be called again after a TimeoutError."""
+        """Reads the answer, or raises OSError. It can be called again after a TimeoutError."""
 
     @abstractmethod
     def alive(self) -> bool:
@@ -130,11 +130,10 @@ class Socket(Connection):
         if timeout != self.sock.gettimeout():
             self.sock.settimeout(timeout)
 
-    async def exchange(self, message: bytes, deadline: float) -> Answer:
+    def send(self, message: bytes, deadline: float) -> None:
         self.answer = Answer()
         self.set_deadline(deadline)
         self.sock.sendall(message)
-        return await self.receive(deadline)
 
     async def receive(self, deadline: float) -> Answer:
         while True:
@@ -224,6 +223,8 @@ class Stream(Connection, asyncio.BufferedProtocol):
             self.connection_lost(error)
 
     def connection_lost(self, exc: Exception | None) -> None:
+        if isinstance(exc, TimeoutError):  # from receive, that would mean that the answer may still come
+            exc = ConnectionError("the connection has timed out")
         self.outcome = self.outcome or exc or ConnectionError("the connection was closed")
         self.notify()
 
@@ -231,10 +232,9 @@ class Stream(Connection, asyncio.BufferedProtocol):
         if self.wake and not self.wake.done():
             self.wake.set_result(None)
 
-    async def exchange(self, message: bytes, deadline: float) -> Answer:
+    def send(self, message: bytes, deadline: float) -> None:
         self.answer, self.outcome = Answer(), None
         self.transport.write(message)
-        return await self.receive(deadline)
 
     async def receive(self, deadline: float) -> Answer:
         if self.outcome is None:

@@ -6,7 +6,8 @@ import weakref
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from ._cluster import Call, Cluster
+from ._call import Call
+from ._cluster import Cluster
 from ._errors import PermitLost, WeirError
 from ._io import IO
 from ._request import to_json

@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable
 from email.utils import parsedate_to_datetime
 from typing import TypeVar
 
-from ._cluster import Call
+from ._call import Call
 from ._core import Core
 from ._errors import BadRequest, Denied, WeirError
 from ._reason import needs_upgrade

@@ -1,0 +1,59 @@
+"""One call to the nodes, and how its answers are read."""
+
+import json
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from ._errors import BadRequest, Refused, WeirError
+from ._http import Answer
+from ._io import Job
+from ._reason import error_of
+from ._verdict import Json
+
+NEWER_ROUTES = ("there is nothing at /v1/pause:", "there is nothing at /v1/renew:")  # as older nodes refuse them
+
+
+@dataclass
+class Call:
+    route: str
+    body: str
+    again: str | None  # the body once the call may have arrived; None if it is not safe to repeat
+    expect: str = ""  # a field that the answer must have
+    sent: bool = False
+    late: Callable[[Json], Job] | None = None  # gets an answer that comes after the call has timed out
+    together: bool = False  # whether it is a batch whose checks count all or none
+
+
+def read(answer: Answer, expect: str) -> Json:
+    """Returns the JSON of an answer. It raises OSError if another node may do better."""
+    try:
+        data = json.loads(answer.body.decode())
+    except ValueError:
+        data = None
+    if isinstance(data, dict):
+        if answer.status == 200 and (not expect or expect in data):
+            return data
+        if str(data.get("detail")).startswith(NEWER_ROUTES):
+            raise error_of(BadRequest, {
+                "detail": "the node runs v0.5.0 or earlier, which does not know this: finish the upgrade first"})
+        if "detail" in data:
+            kinds = {400: BadRequest, 413: BadRequest, 401: Refused, 403: Refused, 409: WeirError}
+            raise error_of(kinds.get(answer.status, OSError), data)
+    raise OSError(f"status {answer.status}, and the answer is not a node's")
+
+
+def items_of(data: Json) -> list[Json]:
+    return list(data.get("responses", (data,)))
+
+
+def denies(data: Json) -> bool:
+    """Reports whether an answer has a check that is denied or was not decided."""
+    return any("error" in item or item.get("allowed") is False for item in items_of(data))
+
+
+def combined(call: Call, earlier: Json, later: Json) -> Json:
+    """Returns the answer of the earlier attempt, with the allows of the later one."""
+    if call.together or "responses" not in earlier:
+        return earlier
+    pairs = zip(items_of(earlier), items_of(later))
+    return {"responses": [second if second.get("allowed") or "error" in first else first for first, second in pairs]}
