@@ -25,6 +25,10 @@ func (s *Store) adjust(status *Status, p *partition, now int64, c *Charge, take 
 		return
 	}
 	take = take && p.applies(p.Time(now), c)
+	if take && c.identified() {
+		_, counted := s.takes.Find(c.takeKey(), true)
+		take = !counted
+	}
 	if !take {
 		s.askAll(status, p, c.Bucket(), p.Time(now), c.Rule, 0, false)
 	} else if !s.adjustIn(status, p, c.Bucket(), p.Time(now), c) {
@@ -33,6 +37,9 @@ func (s *Store) adjust(status *Status, p *partition, now int64, c *Charge, take 
 	status.Allowed, status.RetryAfter = true, 0
 	if take {
 		p.bookApplied(status, p.Time(now), c)
+	}
+	if take && c.identified() { // an attempt of the check may still be on its way
+		s.remember(&Status{Allowed: true}, p, now, c)
 	}
 }
 

@@ -167,7 +167,7 @@ func (p *partition) openDeferred(now int64, t *Tally) {
 			p.cancel(now, &k, d.Reservation)
 		}
 	case d.Used < 0:
-		if due := p.books.Withdraw(now, &k, d.Reservation); due {
+		if due := p.books.Withdraw(now, &k, d.Reservation, -d.Used); due {
 			return
 		}
 		// A cancel has given the hits back, and so has the other node.

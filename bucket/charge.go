@@ -1,6 +1,8 @@
 package bucket
 
 import (
+	"time"
+
 	"github.com/weir-io/weir/bucket/internal/rules"
 	"github.com/weir-io/weir/bucket/internal/slots"
 	"github.com/weir-io/weir/bucket/limit"
@@ -18,6 +20,10 @@ type Charge struct {
 	OwnerOnly bool
 	Day       int32  // on which the ledger books it, as DayOf counts; 0 = it is not metered
 	Extra     *Extra // nil for most
+	// CheckID, unless it is 0, is the same in all attempts of one check and in its late report. The owner counts them once.
+	CheckID uint64
+	// CheckAge is how long ago the first attempt of that check was sent. It is 0 in the first attempt.
+	CheckAge time.Duration
 }
 
 // Bucket returns the name of the bucket that c charges.
@@ -26,10 +32,18 @@ func (c *Charge) Bucket() Hash { return c.Hash.Xor(c.Rule.Hash) }
 // charge asks the bucket of c, whose partition is locked, for n hits. If memory has no room
 // for the bucket, its rule's fail mode answers.
 func (s *Store) charge(status *Status, p *partition, now int64, c *Charge, n int64, take bool) {
-	if c.Intent != Ask {
+	switch {
+	case c.Intent != Ask:
 		s.adjust(status, p, now, c, take)
-		return
+	case c.identified():
+		s.askOnce(status, p, now, c, n, take)
+	default:
+		s.chargeAsked(status, p, now, c, n, take)
 	}
+}
+
+// chargeAsked is charge for hits that are asked for, whatever other attempts have taken.
+func (s *Store) chargeAsked(status *Status, p *partition, now int64, c *Charge, n int64, take bool) {
 	at := p.Time(now)
 	if id := c.opens(); id != 0 && p.books.Cancelled(at, new(c.booking()), id) {
 		*status = Status{Limit: c.Rule.Limit.Most()} // its caller has given up, so this is no denial of the limit

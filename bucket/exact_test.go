@@ -284,6 +284,57 @@ func TestCancelActsOnceInAnyOrder(t *testing.T) {
 	}
 }
 
+// A node that gets no answer from the owner takes the reservation again, at the owner or without it, and undoes the first take.
+func TestCancelGivesBackAReservationThatWasTakenTwice(t *testing.T) {
+	for _, steps := range []string{
+		"reserve again undo cancel", "reserve again cancel undo", "again reserve undo cancel",
+		"reserve deferred undo cancel", "reserve deferred cancel undo", "deferred reserve undo cancel", "deferred reserve cancel undo",
+	} {
+		b := newBooks(t).named()
+		var taken Status
+		for step := range strings.FieldsSeq(steps) {
+			switch step {
+			case "reserve":
+				taken = b.do(Ask, 30, &Extra{Reservation: 5})
+			case "again":
+				b.do(Ask, 30, &Extra{Reservation: 5})
+			case "deferred":
+				c := b.chargeOf(Ask, 30, nil)
+				tallies := []Tally{
+					{Hash: c.Hash, Rule: b.rule, Tally: limit.Tally{Cells: []limit.Cell{{At: b.now, Val: 30}}}},
+					{Hash: c.Hash, Rule: b.rule, Deferred: &Deferred{Day: c.Day, Used: 30}},
+					{Hash: c.Hash, Rule: b.rule, Base: 1, Deferred: &Deferred{Day: c.Day, Used: 30, Extra: Extra{Reservation: 5, Deferred: true}}},
+				}
+				if _, err := b.Heal(b.now, "a", b.now, &Chunk{Number: 1, Tallies: tallies}); err != nil {
+					t.Fatal(err)
+				}
+			case "undo":
+				b.Refund(b.now, b.chargeOf(Ask, 30, &Extra{Reservation: 5}), taken.Receipt)
+			case "cancel":
+				b.do(Return, 0, &Extra{Once: 5, Reservation: 5})
+			}
+		}
+		b.want(steps, "1/0 | 1/0")
+		if left := b.do(Ask, 0, nil).Remaining; left != 99 {
+			t.Errorf("%s: %d are left, want 99", steps, left)
+		}
+	}
+}
+
+func TestKeyedCallMarksItsRowWhileACopyMayHaveIt(t *testing.T) {
+	old, b := newBooks(t), newBooks(t)
+	old.do(Report, 5, &Extra{Once: 1})
+	b.now += int64(time.Minute)
+	b.SetHeader(0, Header{Time: b.now, ColdSince: b.now})
+	b.do(Report, 5, &Extra{Once: 1})
+	if _, err := b.Replay(b.now, 0, old.Store); err != nil {
+		t.Fatal(err)
+	}
+	if entries, _ := b.read(true); len(entries) != 1 || (entries[0].Used != 5 && !entries[0].Degraded) {
+		t.Errorf("got %+v, want 5 used or a mark", entries)
+	}
+}
+
 func TestReusedReservationIDMarksItsRow(t *testing.T) {
 	b := newBooks(t)
 	for _, want := range []bool{false, true} {

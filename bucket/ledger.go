@@ -91,9 +91,10 @@ func (s *Store) NoticeSent(number int, n *Notice, told int64) bool {
 // earlier owners. The caller repeats it several times a second. metered says whether a policy is metered.
 func (s *Store) TendLedger(now int64, metered bool) {
 	for i := range s.partitions {
-		s.ifServing(now, i, func(p *partition, now int64) {
+		s.ifServing(now, i, func(p *partition, at int64) {
+			p.beginRemembering(now)
 			if (metered || p.books.HasTenure()) && !s.ledgerClosed.Load() {
-				p.books.Tend(now)
+				p.books.Tend(at)
 			}
 		})
 	}

@@ -27,8 +27,13 @@ func (s *Store) Refund(now int64, c *Charge, receipt Receipt) (back bool, in Par
 // giveBack is Refund with the partition locked. by is the limit of the charge, nil for
 // what was taken under the lock that is still held.
 func (s *Store) giveBack(p *partition, now int64, c *Charge, by *Limit, receipt Receipt) bool {
+	if c.identified() && receipt != 0 {
+		if due := s.releaseTake(p, now, c); !due {
+			return false
+		}
+	}
 	if id := c.opens(); id != 0 {
-		if due := p.books.Withdraw(p.Time(now), new(c.booking()), id); !due {
+		if due := p.books.Withdraw(p.Time(now), new(c.booking()), id, c.Hits); !due {
 			return false
 		}
 	}

@@ -27,6 +27,9 @@ func (s *Store) SetState(partition int, to PartitionState) {
 	if to == Cut { // only then does the next owner get every change
 		p.books.HandOver()
 	}
+	if to == Shadow {
+		p.remembersSince = 0
+	}
 	if to != p.State() {
 		p.books.Leave()
 		p.links.Unlink()

@@ -7,6 +7,7 @@ import (
 	"github.com/weir-io/weir/bucket/internal/region"
 	"github.com/weir-io/weir/bucket/internal/rules"
 	"github.com/weir-io/weir/bucket/internal/slots"
+	"github.com/weir-io/weir/bucket/internal/takes"
 	"github.com/weir-io/weir/bucket/limit"
 )
 
@@ -15,6 +16,7 @@ type Config struct {
 	// Memory bounds the bytes of all buckets, logs and permits together. One percent of
 	// it is the reserve that new keys share if their domain has had its part of the rest.
 	// Too low, and new keys are decided by their fail mode. Memory that is not needed is not taken.
+	// The ids of checks get another 1/64 of it, and at most 12 MiB.
 	Memory int64
 	// Seed keys the hash that names permits. Anybody who knows it can guess them. Two
 	// stores with the same seed give the same names.
@@ -27,7 +29,9 @@ type partition struct {
 	slots.Table
 	books ledger.Books
 	links region.Links
-	_     [40]byte
+	// remembersSince is the caller's time since which no other store has served the partition, or 0 if that is not known yet.
+	remembersSince int64
+	_              [32]byte
 }
 
 // A Store keeps buckets in 1024 partitions. It is safe for concurrent use.
@@ -41,6 +45,7 @@ type Store struct {
 
 	budget, reserveBudget *limit.Budget
 	commons               *slots.Commons
+	takes                 *takes.Table  // its locks are taken after those of partitions
 	permits               atomic.Uint64 // counts what NewPermit has named
 	seed                  uint64
 	factors               atomic.Pointer[map[Signal]Factor] // nil before SetFactors
@@ -62,6 +67,7 @@ func NewStore(cfg Config) *Store {
 		budget: limit.NewBudget(cfg.Memory - reserve), reserveBudget: limit.NewBudget(reserve),
 	}
 	s.commons = slots.NewCommons(s.NewPermit)
+	s.takes = takes.New(cfg.Memory / 64)
 	s.importer, s.regions = slots.NewImporter(s.commons), region.NewExchange(s.commons.Rules)
 	recent := new(ledger.Recent)
 	prepare := func(p *partition, budget *limit.Budget, pool rules.Pool) {
@@ -87,6 +93,7 @@ func (s *Store) Clear(partition int) {
 	p := s.locked(partition)
 	defer p.Unlock()
 	p.Clear()
+	p.remembersSince = 0
 	p.books.Leave()
 	p.links.Unlink()
 }

@@ -44,6 +44,7 @@ func (a *Async) ask(ctx context.Context, k *asyncKey, r Request) (Verdict, error
 	switch {
 	case unanswered && (r.byCounts || k.reportable(one) || k.keepsDenial(one.hits, a.client.memory.now())):
 		// One slow answer is no outage.
+		r.sent = v.sent
 		return a.decideByCounts(k, &r, one), nil
 	case err == nil && v.DegradedReason != reasonNoAnswer:
 		a.learn(k, v, one.hits)
@@ -120,7 +121,11 @@ func (a *Async) check(ctx context.Context, r Request) (Verdict, error) {
 func (a *Async) decideByCounts(k *asyncKey, r *Request, one tally) Verdict {
 	now := a.client.memory.now()
 	v, denied := k.denial(one, now)
-	a.record(k, r, denied, now)
+	if !denied && r.sent.id != 0 {
+		a.reportSent(k, r.sent, one)
+	} else {
+		a.record(k, r, denied, now)
+	}
 	if denied {
 		return v
 	}

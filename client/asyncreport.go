@@ -188,3 +188,11 @@ func (a *Async) reportLater(f *flight) {
 	}
 	a.client.owe(&f.key.request, f.tally, charges, f.since)
 }
+
+// reportSent hands an admitted request whose check a node may have counted to the backlog, which reports it with the id
+// of that check. mu is held.
+func (a *Async) reportSent(k *asyncKey, sent sentCheck, one tally) {
+	alone := asyncKey{request: k.request}
+	alone.request.sent = sent
+	a.reportLater(&flight{key: &alone, tally: one, charges: k.charges, since: sent.at})
+}

@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -20,6 +21,9 @@ type failover struct {
 	client  *Client
 	request *weirv1.CheckRequest
 	late    lateHandler
+	began   time.Time
+	// unanswered is set once an attempt has ended without a verdict although its node may have counted it.
+	unanswered bool
 	// earlier is the attempt that is still open although the check has moved on, or nil.
 	earlier *attempt
 	// response is the verdict so far, or nil.
@@ -69,7 +73,8 @@ func (c *Client) ask(ctx context.Context, op string, r *weirv1.CheckRequest, lat
 		defer cancel()
 		ctx = bounded
 	}
-	f := &failover{client: c, request: r, late: late}
+	identify(r)
+	f := &failover{client: c, request: r, late: late, began: time.Now()}
 	err := c.do(ctx, op, f.try)
 	if f.earlier != nil {
 		f.awaitEarlier(ctx)
@@ -83,6 +88,9 @@ func (c *Client) ask(ctx context.Context, op string, r *weirv1.CheckRequest, lat
 	if errors.Is(ctx.Err(), context.Canceled) && errors.Is(err, ErrNoNode) {
 		return nil, fmt.Errorf("%s: %w", op, ctx.Err())
 	}
+	if f.unanswered && r.GetCheckId() != 0 {
+		err = maybeCounted{err, r.GetCheckId()}
+	}
 	return nil, err
 }
 
@@ -94,6 +102,9 @@ func (f *failover) try(ctx context.Context, n *node, last bool) error {
 			return err
 		}
 		got, decided := f.await(ctx, a, last)
+		if a != f.earlier {
+			f.ended(a, got.err)
+		}
 		switch {
 		case decided:
 			return nil
@@ -110,10 +121,21 @@ func (f *failover) try(ctx context.Context, n *node, last bool) error {
 	}
 }
 
+// ended records whether an attempt that has ended with err may have been counted.
+func (f *failover) ended(a *attempt, err error) {
+	if a.sent.Load() && (brokeOff(err) || a.outdated.Load()) {
+		f.unanswered = true
+	}
+}
+
 // begin sends the check to a node.
 func (f *failover) begin(ctx context.Context, n *node, last bool) (*attempt, error) {
 	a := &attempt{node: n, asked: time.Now()}
 	a.question = &question{request: f.request, answer: make(chan answer, 1), late: f.giveBack}
+	if isRepeat := f.unanswered || f.earlier != nil; isRepeat && f.request.GetCheckId() != 0 {
+		a.request = proto.CloneOf(f.request)
+		a.request.CheckAge = checkAge(f.began)
+	}
 	if !f.client.unary {
 		n.stream.ask(f.client.life, a.question)
 		return a, nil
@@ -195,6 +217,7 @@ func (f *failover) moveOn(a *attempt) bool {
 func (f *failover) accept(a *attempt, resp *weirv1.CheckResponse) error {
 	f.client.heard(a.node, a.request, resp)
 	if err := itemError(resp.GetError()); err != nil {
+		f.unanswered = f.unanswered || status.Code(err) == codes.DeadlineExceeded
 		return err
 	}
 	f.response = resp
@@ -208,6 +231,7 @@ func (f *failover) accept(a *attempt, resp *weirv1.CheckResponse) error {
 func (f *failover) hearEarlier(got answer) (decided bool) {
 	a, err := f.earlier, got.err
 	f.earlier = nil
+	f.ended(a, err)
 	if err == nil {
 		err = f.accept(a, got.response)
 	}
@@ -238,6 +262,7 @@ func (f *failover) awaitEarlier(ctx context.Context) {
 		f.hearEarlier(got)
 	case <-ctx.Done():
 		a.leave()
+		f.unanswered = true
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			f.suspect(a)
 		}

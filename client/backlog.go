@@ -60,7 +60,7 @@ type backlog struct {
 
 // forReport returns a copy of what identifies a request, which shares no memory with it.
 func (r *Request) forReport() Request {
-	own := Request{Domain: r.Domain, Attributes: slices.Clone(r.Attributes)}
+	own := Request{Domain: r.Domain, Attributes: slices.Clone(r.Attributes), sent: r.sent}
 	for i := range own.Attributes {
 		value := &own.Attributes[i].Value
 		*value = strings.Clone(*value) // it may be a part of all that an HTTP request sent
@@ -86,11 +86,15 @@ func (c *Client) owe(r *Request, t tally, charges []charge, at float64) *lateRep
 	}
 	text := string(appendKey(nil, r, false))
 	crowded := b.count >= maxLateReports/2 || b.size >= maxLateBytes/2
+	// The second half is kept for requests under a known limit.
+	full := b.count >= maxLateReports || b.size >= maxLateBytes || (crowded && len(charges) == 0)
+	if r.sent.id != 0 && !full { // it shares no report, unless there is no room
+		return b.push(&lateReport{tally: t, text: text, request: *r, at: r.sent.at, cost: cost})
+	}
 	report := b.latest[text]
 	joins := report != nil && !report.sent && report.cost+cost <= maxReportCost && (crowded || math.Abs(at-report.at) < 1)
 	if !joins {
-		// The second half is kept for requests under a known limit.
-		if full := b.count >= maxLateReports || b.size >= maxLateBytes; full || (crowded && len(charges) == 0) {
+		if full {
 			b.lost += int(t.requests)
 			return nil
 		}

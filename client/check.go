@@ -33,6 +33,7 @@ func (c *Client) Check(ctx context.Context, r Request) (Verdict, error) {
 	}
 	leftToAsync := r.byCounts && errors.Is(err, ErrNoNode)
 	if r.fallsBack && lacksAnswer(err) && !leftToAsync {
+		r.sent = sentCheckOf(err, asked)
 		return c.decideLocally(&r, err), nil
 	}
 	if err != nil && r.intent == reserve && (errors.Is(err, ErrNoNode) || errors.Is(err, ErrUnknownOutcome)) {
@@ -41,7 +42,11 @@ func (c *Client) Check(ctx context.Context, r Request) (Verdict, error) {
 		return v, err
 	}
 	if err != nil {
-		return c.unanswered(err)
+		v, failure := c.unanswered(err)
+		if r.byCounts {
+			v.sent = sentCheckOf(err, asked)
+		}
+		return v, failure
 	}
 	v := verdict(resp)
 	if v.Err != nil {
@@ -143,10 +148,11 @@ func (c *Client) batch(ctx context.Context, requests []Request, together bool) (
 		return verdicts, nil
 	}
 	asked := c.memory.now()
+	sender := newBatchSender(batch)
 	err := c.do(ctx, "check a batch", func(ctx context.Context, n *node, last bool) error {
 		var resp *weirv1.CheckBatchResponse
 		err := unary(func(ctx context.Context, conn *grpc.ClientConn) (err error) {
-			resp, err = weirv1.NewLimiterClient(conn).CheckBatch(ctx, batch)
+			resp, err = sender.send(ctx, conn)
 			return err
 		})(ctx, n, last)
 		if err != nil {

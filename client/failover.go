@@ -171,11 +171,14 @@ func (c *Client) once(ctx context.Context, op string, call func(context.Context,
 // unrepeated adds ErrUnknownOutcome to the error of a call that was sent, unless the error says
 // that the call had no effect. do asks no other node then.
 func unrepeated(err error) error {
-	if overloaded(err) {
-		return err
-	}
-	if code := status.Code(err); code == codes.Unavailable || code == codes.DeadlineExceeded || code == codes.Canceled {
+	if brokeOff(err) {
 		return fmt.Errorf("%w: %w", ErrUnknownOutcome, err)
 	}
 	return err
+}
+
+// brokeOff reports whether a call that was sent may have had its effect although it ended with err.
+func brokeOff(err error) bool {
+	code := status.Code(err)
+	return (code == codes.Unavailable && !overloaded(err)) || code == codes.DeadlineExceeded || code == codes.Canceled
 }

@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -35,10 +36,11 @@ func (c *Client) askUnary(ctx context.Context, a *attempt) {
 			defer time.AfterFunc(lateTime, cancel).Stop()
 		}
 		var trailer metadata.MD
-		resp, err := weirv1.NewLimiterClient(a.node.conn).Check(call, a.request, grpc.Trailer(&trailer))
+		var reached peer.Peer
+		resp, err := weirv1.NewLimiterClient(a.node.conn).Check(call, a.request, grpc.Trailer(&trailer), grpc.Peer(&reached))
 		if err == nil {
 			a.node.stream.hear()
-		} else if undecided(err, trailer) {
+		} else if undecided(err, trailer) || (reached.Addr == nil && !a.countsEachTime()) {
 			a.sent.Store(false)
 		}
 		a.deliver(answer{resp, err})

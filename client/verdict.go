@@ -57,6 +57,8 @@ type Request struct {
 	// requests and age are those of a report for several requests, and of a late one.
 	requests uint32
 	age      float64
+	// sent is set in a request without a verdict that a node may have counted, and in its late report.
+	sent sentCheck
 }
 
 // An intent says what is done with the hits of a request.
@@ -134,7 +136,7 @@ func (r *Request) proto() *weirv1.CheckRequest {
 		Report: r.intent == report, Refund: r.intent == refund || r.intent == withdraw,
 		Reserve: r.intent == reserve || r.intent == withdraw, ReservationId: r.reservationID,
 		AllowedLocally: r.local.allowed, DeniedLocally: r.local.denied,
-		Describe: r.remembered, Requests: r.requests, Age: r.age,
+		Describe: r.remembered, Requests: r.requests, Age: r.age, CheckId: r.sent.id,
 	}
 	p.MaxWait = r.maxWait.Seconds()
 	p.Attributes = make([]*weirv1.Attribute, 0, len(r.Attributes))
@@ -213,6 +215,8 @@ type Verdict struct {
 	charges []charge
 	// admission is set if [FailLocal] has admitted the request.
 	admission *localAdmission
+	// sent tells an [Async] of a check without an answer that a node may have counted.
+	sent sentCheck
 }
 
 // whyUnanswered returns what OnError is told of a verdict that [WithNoAnswer] gave.

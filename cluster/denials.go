@@ -64,6 +64,14 @@ func fingerprint(charges []bucket.Charge) (sum uint64) {
 	return sum
 }
 
+// askTheSame reports whether the charges of two checks differ only in their ids.
+func askTheSame(charges, others []bucket.Charge) bool {
+	return slices.EqualFunc(charges, others, func(a, b bucket.Charge) bool {
+		a.CheckID, a.CheckAge = b.CheckID, b.CheckAge
+		return a == b
+	})
+}
+
 // void ends the denials of the partitions in which charges may have made room.
 func (d *denials) void(now time.Duration, charges []bucket.Charge) {
 	for i := range charges {
@@ -83,8 +91,9 @@ func (d *denials) repeat(at reading, b *charge.Batch, places []int32) []int32 {
 	for _, i := range places {
 		it := &b.Items[i]
 		charges := b.Charges[it.First:it.End]
+		isRepeat := len(charges) > 0 && charges[0].CheckAge != 0 // the owner may have allowed its first attempt
 		known := d.slots[fingerprint(charges)%denialSlots].denial.Load()
-		if known == nil || it.Peek || !d.answers(known, at, charges) {
+		if known == nil || it.Peek || isRepeat || !d.answers(known, at, charges) {
 			rest = append(rest, i)
 			continue
 		}
@@ -111,7 +120,7 @@ func countDown(s bucket.Status, passed time.Duration) bucket.Status {
 // ends it. One item goes to the owners after half of charge.RepeatTime; otherwise all would go there when the denial ends.
 func (d *denials) answers(known *denial, at reading, charges []bucket.Charge) bool {
 	age := max(at.mono-known.asked.mono, time.Duration(at.now-known.asked.now))
-	if age >= known.holds || at.epoch != known.asked.epoch || !slices.Equal(charges, known.charges) {
+	if age >= known.holds || at.epoch != known.asked.epoch || !askTheSame(charges, known.charges) {
 		return false
 	}
 	for i := range charges {
@@ -136,7 +145,7 @@ func (d *denials) record(asked reading, answered int64, b *charge.Batch, places 
 		if old != nil && old.asked.mono >= asked.mono {
 			continue
 		}
-		renews := old != nil && old.renewing.Load() && asked.mono-old.asked.mono < charge.RepeatTime && slices.Equal(charges, old.charges)
+		renews := old != nil && old.renewing.Load() && asked.mono-old.asked.mono < charge.RepeatTime && askTheSame(charges, old.charges)
 		if !renews && !slot.countDenial(item, asked.mono) {
 			continue
 		}

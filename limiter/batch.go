@@ -64,6 +64,10 @@ type Request struct {
 	IdempotencyKey string
 	// ReservationID, if not empty, names a reservation. The same request with the intent Return cancels it.
 	ReservationID string
+	// CheckID, unless it is 0, is the same in all attempts of one check and in its late report, which then count once.
+	CheckID uint64
+	// CheckAge is set in a repeat of that check. It is the seconds since its first attempt was sent.
+	CheckAge float64
 	// MaxWait, if above 0, is how long the caller would wait for a turn at token and leaky buckets.
 	MaxWait time.Duration
 	// Inline is the only limit that is asked, instead of those of policies; nil for none.

@@ -59,7 +59,7 @@ func (l *Limiter) findHash(ctx context.Context, b *Batch, p *policy.CompiledPoli
 	limits := yielding(p.Limits, func(*bucket.Rule) bool { return true }) // the key may have the numbers of a client's record
 	b.begin(l.policies().Version, l.clock.Now())
 	b.choice.Winners = []policy.Winner{{Policy: p, Limits: limits, Hash: key, Shadow: p.Mode == document.Shadow}}
-	return b.charge(&Request{Domain: p.Domain}, nil, true, false)
+	return b.charge(&Request{Domain: p.Domain}, nil, checkID{}, true, false)
 }
 
 // yielding returns limits of which some leave a bucket the numbers that it has.

@@ -32,7 +32,7 @@ func (l *Limiter) InspectClients(ctx context.Context, domain string, keys []Clie
 			if err := byName(snapshot, b.facts, &r, keys[i].Policy, &b.choice); err != nil {
 				continue // the policy has just changed
 			}
-			if err := b.charge(&r, nil, true, false); err == nil && len(b.decision.Items) > len(asked) {
+			if err := b.charge(&r, nil, checkID{}, true, false); err == nil && len(b.decision.Items) > len(asked) {
 				asked = append(asked, i)
 			}
 		}

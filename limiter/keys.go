@@ -84,7 +84,7 @@ func (l *Limiter) findForReset(ctx context.Context, b *Batch, r *Request, policy
 	if err := b.inline(l, snapshot, inline); err != nil {
 		return err
 	}
-	if err := b.charge(inline, nil, true, false); err != nil {
+	if err := b.charge(inline, nil, checkID{}, true, false); err != nil {
 		return err
 	}
 	return nil
@@ -177,7 +177,7 @@ func (l *Limiter) find(ctx context.Context, b *Batch, snapshot *policy.Snapshot,
 	} else if err := byName(snapshot, b.facts, r, policyName, &b.choice); err != nil {
 		return err
 	}
-	if err := b.charge(r, nil, true, false); err != nil {
+	if err := b.charge(r, nil, checkID{}, true, false); err != nil {
 		return err
 	}
 	return nil

@@ -278,7 +278,7 @@ func (b *Batch) choose(l *Limiter, snapshot *policy.Snapshot, i int, join bool) 
 		case b.choice.Exempt || b.choice.Access == policy.Allow:
 			v.Reason = Exempt
 		}
-		v.Err = b.charge(r, b.extra(l, op, &v.issuer), r.Peek, join)
+		v.Err = b.charge(r, b.extra(l, op, &v.issuer), b.identify(l, r), r.Peek, join)
 	}
 	if v.Err == nil && r.MaxWait > 0 {
 		b.allowWait(issuer{snapshot: snapshot, request: r, issued: b.At}, v)
@@ -292,7 +292,7 @@ func (b *Batch) choose(l *Limiter, snapshot *policy.Snapshot, i int, join bool) 
 // charge appends the charges of the winners of b.choice. Fields are set in place, and
 // those that the decision sets are left as they are: copying would cost as much as
 // hashing the key. It is an error if the request does not say what it costs a limit.
-func (b *Batch) charge(r *Request, extra *bucket.Extra, peek, join bool) *Error {
+func (b *Batch) charge(r *Request, extra *bucket.Extra, check checkID, peek, join bool) *Error {
 	first, asked := len(b.limits), r.hits()
 	for i := range b.choice.Winners {
 		w := &b.choice.Winners[i]
@@ -326,6 +326,7 @@ func (b *Batch) charge(r *Request, extra *bucket.Extra, peek, join bool) *Error 
 				s.day, b.unnamed = b.dayOf(r, s.Limit.Zone), b.unnamed || r.Reserve
 			}
 			c.Day, c.Extra, c.Leave = s.day, extra, w.Leave
+			c.CheckID, c.CheckAge = check.id, check.age
 			if extra != nil && r.Reserve && !settles(s.Limit) {
 				c.Extra = nil
 			}

@@ -61,6 +61,10 @@ const (
 	hasReserve
 	hasMaxWait
 	hasKey
+	hasCheckID
+	hasCheckAge
+
+	hasCheck = hasCheckID | hasCheckAge
 )
 
 // operations has the fields that each operation allows, and the peer protocol that all members must speak for it.
@@ -69,15 +73,15 @@ var operations = [...]struct {
 	protocol uint32
 	tooEarly *Error // refuses the operation before that protocol
 }{
-	opTake:           {},
-	opBook:           {allows: hasMaxWait},
+	opTake:           {allows: hasCheck},
+	opBook:           {allows: hasMaxWait | hasCheck},
 	opReserve:        {allows: hasReserve | hasMaxWait},
-	opPeek:           {allows: hasPeek | hasMaxWait},
-	opTell:           {allows: hasPeek | hasMaxWait},
+	opPeek:           {allows: hasPeek | hasMaxWait | hasCheck},
+	opTell:           {allows: hasPeek | hasMaxWait | hasCheck},
 	opReserveNothing: {allows: hasPeek | hasReserve | hasMaxWait},
 	opReport:         {allows: hasKey | hasRequests},
-	opReportLate:     {allows: hasKey | hasRequests | hasAge | hasQuiet, protocol: format.LateReports, tooEarly: errLateTooEarly},
 	opRefund:         {allows: hasKey | hasRequests},
+	opReportLate:     {allows: hasKey | hasRequests | hasAge | hasQuiet | hasCheck, protocol: format.LateReports, tooEarly: errLateTooEarly},
 	// A cancel repeats the request of its reservation.
 	opCancel: {allows: hasIDWithoutReserve | hasReserve | hasMaxWait | hasRequests, protocol: format.Reservations, tooEarly: errNoCancel},
 }
@@ -94,6 +98,8 @@ var misplaced = [...]struct {
 	{hasPeek | hasReserve, errExclusive},
 	{hasMaxWait, errMisplacedMaxWait},
 	{hasKey, invalid("idempotency_key", "only a report or a refund can have one: set report or refund, or leave it out")},
+	{hasCheckID, invalid("check_id", "only a check without reserve, or the late report of one request, can have one: leave it out")},
+	{hasCheckAge, invalid("check_age", "needs a check_id, and is a number of seconds from 0 on")},
 }
 
 var (
@@ -112,7 +118,9 @@ func (r *Request) fields() fields {
 		hasPeek.when(r.Peek) |
 		hasReserve.when(r.Reserve) |
 		hasMaxWait.when(r.MaxWait > 0) |
-		hasKey.when(keyed)
+		hasKey.when(keyed) |
+		hasCheckID.when(r.CheckID != 0) |
+		hasCheckAge.when(r.CheckAge != 0)
 }
 
 func (f fields) when(set bool) fields {
@@ -125,7 +133,7 @@ func (f fields) when(set bool) fields {
 // check reports which field of r does not suit the operation, or nil if all do.
 func (op operation) check(r *Request) *Error {
 	set := r.fields()
-	if set == 0 {
+	if set&^hasCheckID == 0 && op == opTake {
 		return nil
 	}
 	if !(r.Age >= 0 && r.Age <= maxAge.Seconds()) {
@@ -134,6 +142,12 @@ func (op operation) check(r *Request) *Error {
 	wrong := set &^ operations[op].allows
 	if set&hasKey == 0 {
 		wrong |= set & hasAge // a late report needs a key
+	}
+	if r.Requests > 1 {
+		wrong |= set & hasCheckID
+	}
+	if r.CheckID == 0 || !(r.CheckAge >= 0) {
+		wrong |= set & hasCheckAge
 	}
 	for _, m := range misplaced {
 		if wrong&m.fields != 0 {

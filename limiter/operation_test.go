@@ -80,3 +80,40 @@ func describeCharge(c *bucket.Charge, peek bool) string {
 	}
 	return text
 }
+
+func TestCheckIDReachesOnlyLastingLimits(t *testing.T) {
+	const short = "{algorithm: token_bucket, rate: 10/m}"
+	for limits, want := range map[string]int64{
+		short:                                             2,
+		"{algorithm: token_bucket, rate: 10/h}":           1,
+		"{algorithm: concurrency, permits: 10}":           1,
+		short + ", {algorithm: fixed_window, rate: 10/d}": 1,
+	} {
+		w, r := newWorld(t, oneLimit(limits)), request("d", "user", "ann")
+		r.CheckID = 7
+		w.check(t, r)
+		r.CheckAge = 0.3
+		if got := 10 - w.check(t, r).Limits[0].Remaining; got != want {
+			t.Errorf("%s: two attempts took %d hits, want %d", limits, got, want)
+		}
+	}
+}
+
+func TestMisplacedCheckIDs(t *testing.T) {
+	w := newWorld(t, oneLimit("{algorithm: token_bucket, rate: 10/h}"))
+	for _, tt := range []struct {
+		field string
+		r     limiter.Request
+	}{
+		{"check_id", limiter.Request{CheckID: 7, Reserve: true}},
+		{"check_id", limiter.Request{CheckID: 7, Intent: bucket.Report}},
+		{"check_id", limiter.Request{CheckID: 7, Age: 1, IdempotencyKey: "k", Requests: 2}},
+		{"check_age", limiter.Request{CheckAge: 1}},
+		{"check_age", limiter.Request{CheckID: 7, CheckAge: -1}},
+	} {
+		tt.r.Domain = "d"
+		if v := w.check(t, tt.r); v.Err == nil || v.Err.Field != tt.field {
+			t.Errorf("%+v: got %v, want an error about %s", tt.r, v.Err, tt.field)
+		}
+	}
+}

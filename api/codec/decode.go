@@ -36,6 +36,8 @@ const (
 	double14 = 14<<3 | uint64(protowire.Fixed64Type)
 	double5  = 5<<3 | uint64(protowire.Fixed64Type)
 	double17 = 17<<3 | uint64(protowire.Fixed64Type)
+	fixed19  = 19<<3 | uint64(protowire.Fixed64Type)
+	double20 = 20<<3 | uint64(protowire.Fixed64Type)
 	bytes9   = 9<<3 | uint64(protowire.BytesType)
 	bytes12  = 12<<3 | uint64(protowire.BytesType)
 	bytes8   = 8<<3 | uint64(protowire.BytesType)
@@ -176,6 +178,18 @@ func (f *Frame) decodeRequest(b []byte, r *limiter.Request) bool {
 				return false
 			}
 			r.Age, b = math.Float64frombits(v), rest[n:]
+		case fixed19:
+			v, n := protowire.ConsumeFixed64(rest)
+			if n < 0 {
+				return false
+			}
+			r.CheckID, b = v, rest[n:]
+		case double20:
+			v, n := protowire.ConsumeFixed64(rest)
+			if n < 0 {
+				return false
+			}
+			r.CheckAge, b = math.Float64frombits(v), rest[n:]
 		case bytes9:
 			raw, n := protowire.ConsumeBytes(rest)
 			if n < 0 {

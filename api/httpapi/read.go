@@ -51,7 +51,7 @@ func unknownField(name, of string) *limiter.Error {
 var fieldsOfCheck = [...]string{
 	"domain", "attributes", "hits", "peek", "report", "refund", "reserve", "limit", "idempotency_key", "free", "reservation_id",
 	"describe", "age", "requests",
-	"max_wait", "quiet",
+	"max_wait", "quiet", "check_id", "check_age",
 }
 
 // readCheck reads a body into r, whose attributes are appended to r.Attributes[:0]. Strings
@@ -116,6 +116,10 @@ func readOne(in *reader, r *limiter.Request) *limiter.Error {
 			r.Describe, err = in.bool(name)
 		case "age":
 			r.Age, err = in.number(name, false)
+		case "check_id":
+			r.CheckID, err = in.checkID()
+		case "check_age":
+			r.CheckAge, err = in.number(name, false)
 		case "quiet":
 			r.Quiet, err = in.bool(name)
 		case "requests":

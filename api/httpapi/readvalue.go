@@ -80,3 +80,13 @@ func (r *reader) hits() (int64, *limiter.Error) {
 	}
 	return int64(n), nil
 }
+
+// checkID reads the id of a check.
+func (r *reader) checkID() (uint64, *limiter.Error) {
+	digits, failed := r.string("check_id")
+	id, err := strconv.ParseUint(digits, 16, 64)
+	if failed != nil || err != nil || len(digits) != 16 {
+		return 0, bad("check_id", "is not a string of 16 hexadecimal digits: give 64 random bits")
+	}
+	return id, nil
+}

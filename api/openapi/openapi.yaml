@@ -952,6 +952,8 @@ components:
         requests: {type: integer, format: int64, minimum: 0, maximum: 4294967295, description: "For how many requests a report or refund stands; hits is their sum."}
         quiet: {type: boolean, description: "With age: send no notice for the shares of quotas that these hits reach."}
         max_wait: {type: number, minimum: 0, description: "Seconds that the caller would wait for a turn; more than 600 count as 600."}
+        check_id: {type: string, pattern: "^[0-9a-fA-F]{16}$", description: "Random, and the same in all attempts of one check and in its late report, which then count once."}
+        check_age: {type: number, minimum: 0, description: "With check_id, in a repeat: the seconds since the first attempt was sent."}
         limit: {$ref: "#/components/schemas/InlineLimit"}
     InlineLimit:
       description: A limit that applies in place of policies. It needs the setting inline_limits.

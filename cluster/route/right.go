@@ -81,6 +81,9 @@ func (s *Stores) deferAll(m *Moment, r *request, allowed bool) (ok bool) {
 			if status.Unnamed, ok = s.Overlay.Defer(m.Now, c, 0, 0); !ok {
 				return false
 			}
+			if c.CheckID != 0 && c.Day != 0 { // the owner will not get the id, and may have counted the check
+				s.Overlay.Defer(m.Now, &bucket.Charge{Hash: c.Hash, Rule: c.Rule, Day: c.Day}, 0, 0)
+			}
 		case c.Day == 0:
 		case !allowed && !status.Allowed && status.Degraded != bucket.Closed && !c.Shadow:
 			status.Unnamed, _ = s.Overlay.Defer(m.Now, c, 0, 1)

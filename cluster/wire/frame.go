@@ -200,6 +200,12 @@ func (e *Encoder) sizeCharge(c *bucket.Charge, receipt bucket.Receipt) int {
 	if c.OwnerOnly {
 		size += 3
 	}
+	if c.CheckID != 0 {
+		size += 10
+	}
+	if c.CheckAge != 0 {
+		size += 2 + protowire.SizeVarint(micros(c.CheckAge))
+	}
 	if c.Day != 0 {
 		size += 1 + protowire.SizeVarint(uint64(c.Day))
 	}
@@ -276,6 +282,12 @@ func (e *Encoder) appendCharge(b []byte, c *bucket.Charge, receipt bucket.Receip
 	}
 	if c.OwnerOnly {
 		b = append(protowire.AppendTag(b, 25, protowire.VarintType), 1)
+	}
+	if c.CheckID != 0 {
+		b = protowire.AppendFixed64(protowire.AppendTag(b, 26, protowire.Fixed64Type), c.CheckID)
+	}
+	if c.CheckAge != 0 {
+		b = protowire.AppendVarint(protowire.AppendTag(b, 27, protowire.VarintType), micros(c.CheckAge))
 	}
 	return b
 }
@@ -473,6 +485,10 @@ func (f *Frame) readCharge(b []byte) error {
 			extra.Skipped = time.Duration(min(v.n, uint64(bucket.MaxPeriod)))
 		case num == 25:
 			c.OwnerOnly = v.n != 0
+		case num == 26:
+			c.CheckID = v.n
+		case num == 27:
+			c.CheckAge = min(duration(v.n), bucket.MaxPeriod)
 		}
 	}
 	if extra != (bucket.Extra{}) {

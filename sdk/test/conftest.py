@@ -74,7 +74,7 @@ class Relay(BaseHTTPRequestHandler):
             return self.answer(400, b'{"field":"max_wait","detail":"is not a field of a check"}')
         if fault == "no route":
             return self.answer(404, b'{"detail":"there is nothing at %s: see the paths"}' % self.path.encode())
-        if fault in ("no describe", "no age"):
+        if fault in ("no describe", "no age", "no check_id"):
             return self.answer(400, b'{"field":"%s","detail":"is not a field of a check"}' % fault[3:].encode())
         if fault == "drips":
             return self.answer(200, b" " * 7000, 0.02)

@@ -69,15 +69,19 @@ def stage():
             cable.cut()
 
 
-def local_client(cable, kind=Client):
+def urls(*cables):
+    return ",".join(f"http://{cable.address}" for cable in cables)
+
+
+def local_client(cable, kind=Client, others=(), timeout=10):
     errors = []
-    weir = kind(f"http://{cable.address}", domain="outage", timeout=10, no_answer="local", on_error=errors.append)
+    weir = kind(urls(cable, *others), domain="outage", timeout=timeout, no_answer="local", on_error=errors.append)
     return weir, errors
 
 
 @contextlib.contextmanager
-def python(cables, kind=Client):
-    weir, _ = local_client(cables["http"], kind)
+def python(cables, kind=Client, **options):
+    weir, _ = local_client(cables["http"], kind, **options)
     loop = asyncio.new_event_loop()
     threading.Thread(target=loop.run_forever, daemon=True).start()
 
@@ -105,8 +109,8 @@ def python(cables, kind=Client):
 
 
 @contextlib.contextmanager
-def node_js(cables, package="weir-client"):
-    command = ["node", "testdata/no-answer.cjs", package, f"http://{cables['http'].address}"]
+def node_js(cables, package="weir-client", others=(), timeout=10):
+    command = ["node", "testdata/no-answer.cjs", package, urls(cables["http"], *others), str(timeout)]
     with running(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
         def decide(**request):
             print(json.dumps(request), file=process.stdin, flush=True)

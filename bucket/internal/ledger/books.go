@@ -90,7 +90,7 @@ func (b *Books) Taken(status *limit.Status, now int64, k *Booking, hits int64) {
 	if status.Degraded != limit.Memory {
 		b.notice(status, now, k, hits)
 	} else if hits != 0 && b.Knows(k.Bucket, k.Rule, now) {
-		b.doubt(now, k) // the hits have no receipt by which they would be given back
+		b.Doubt(now, k) // the hits have no receipt by which they would be given back
 	}
 }
 
@@ -149,14 +149,14 @@ func (b *Books) Deferred(now int64, k *Booking, used, denied int64) {
 	k.Admitted = UnknownTime
 	b.book(now, k, record.Used, max(used, 0)) // a stranger gets the other records only while it has hits
 	b.book(now, k, record.Denied, denied)
-	b.doubt(now, k)
+	b.Doubt(now, k)
 	if used < 0 {
 		b.Returned(now, k, -used)
 	}
 }
 
-// doubt marks the day and the month of a booking as degraded.
-func (b *Books) doubt(now int64, k *Booking) { b.book(now, k, record.Doubts, 1) }
+// Doubt marks the day and the month of a booking as degraded.
+func (b *Books) Doubt(now int64, k *Booking) { b.book(now, k, record.Doubts, 1) }
 
 // refundable returns what the account of a booking has used in its month and the one before.
 func (b *Books) refundable(now int64, k *Booking) (hits int64) {

@@ -39,6 +39,9 @@ func (b *Books) appliedTime(now int64) int64 {
 
 // Reserve records that an estimate was taken, and sets the status's Tracked if the record will tell a first settlement
 // from a later one. That is of no use for a limit that is not metered and forgets its hits before an applied record does.
+//
+// A node that gets no answer asks again by another way, so a reservation can be taken twice. Its record then has both
+// takes: Withdraw removes one, and Cancel gives back all that are left.
 func (b *Books) Reserve(status *limit.Status, now int64, k *Booking, id uint64, hits int64) {
 	e, domain, share := record.Estimate{Day: k.Day, Hits: hits, At: now}, otherReservations, int64(64)
 	if k.Day != 0 {
@@ -54,23 +57,26 @@ func (b *Books) Reserve(status *limit.Status, now int64, k *Booking, id uint64, 
 	}
 	bytes, memory := b.table.Share(domain)
 	r := record.ReservationOf(b.table, k.Bucket, id)
-	_, reused := r.Estimate(now)
+	earlier, reused := r.Estimate(now)
+	if reused && earlier.Day == e.Day {
+		e.Hits += earlier.Hits
+	}
 	status.Tracked = bytes < memory/share && r.Open(domain, e)
 	if (reused || !status.Tracked) && k.Day != 0 {
-		b.doubt(now, k) // the row cannot say what is unsettled
+		b.Doubt(now, k) // the row cannot say what is unsettled
 	}
 }
 
 // ReserveDeferred is Reserve for an estimate that another node has admitted without the owner. counted says whether the
-// bucket gets those hits. It does nothing if the settlement came first. If the reservation is open, an earlier owner has
-// taken the same request without answering, and a cancel gives back both.
+// bucket gets those hits. It does nothing if the settlement came first.
 func (b *Books) ReserveDeferred(now int64, k *Booking, id uint64, hits int64, counted bool) {
 	r := record.ReservationOf(b.table, k.Bucket, id)
 	earlier, open := r.Estimate(now)
-	if open {
-		hits += earlier.Hits
-	} else if r.Holds(now) && !b.applied(now, k, givenBack(id)) {
+	if !open && r.Holds(now) && !b.applied(now, k, givenBack(id)) {
 		return
+	}
+	if open && earlier.Day != k.Day { // Reserve adds only the takes of one day
+		hits += earlier.Hits
 	}
 	var status limit.Status
 	if counted {
@@ -98,10 +104,14 @@ func (b *Books) OpenEstimates(now int64) (hits map[rules.Hash]int64) {
 	return hits
 }
 
-// Withdraw forgets a reservation whose take is to be given back. It reports false if Cancel has given that back.
-func (b *Books) Withdraw(now int64, k *Booking, id uint64) bool {
+// Withdraw removes a take that is to be given back from its reservation. It reports false if Cancel has given it back.
+func (b *Books) Withdraw(now int64, k *Booking, id uint64, hits int64) bool {
 	r := record.ReservationOf(b.table, k.Bucket, id)
-	r.Close()
+	if e, open := r.Estimate(now); open && e.Hits > hits {
+		r.SetHits(e.Hits - hits)
+	} else {
+		r.Close()
+	}
 	return !b.applied(now, k, givenBack(id))
 }
 
@@ -116,7 +126,7 @@ func (b *Books) Cancel(now int64, k *Booking, id uint64) record.Estimate {
 	e, open := r.Estimate(now)
 	if !open {
 		if k.Day != 0 && b.copyMayCome(now) { // the copy may have the estimate
-			b.doubt(now, k)
+			b.Doubt(now, k)
 		}
 		return record.Estimate{}
 	}
@@ -195,10 +205,16 @@ func (b *Books) Once(now int64, k *Booking, c Claim) (first bool) {
 		return false
 	}
 	room := b.applyUntracked(now, k, c) || b.apply(now, k, c.Number)
-	if k.Day != 0 && (!sure || !room && c.Reservation == 0) {
-		b.doubt(now, k)
+	forgettable := !room && c.Reservation == 0
+	if k.Day != 0 && (!sure || forgettable || b.copyMayHave(now, c)) {
+		b.Doubt(now, k)
 	}
 	return true
+}
+
+// copyMayHave reports whether a copy may yet come in which an earlier call with the same claim has had its effect.
+func (b *Books) copyMayHave(now int64, c Claim) bool {
+	return c.Reservation == 0 && b.copyMayCome(now) && c.Issued <= b.table.Cold().Since+lossMargin
 }
 
 // applyUntracked remembers a metered settlement whose reservation has no record, for as long as one that has can be

@@ -73,6 +73,9 @@ func (r *Reservation) Open(domain uint64, e Estimate) bool {
 	})
 }
 
+// SetHits replaces the hits of the estimate.
+func (r *Reservation) SetHits(hits int64) { r.edit(func(s *slots.Slot) { s.State.B = hits }) }
+
 // Close frees the record, if it exists.
 func (r *Reservation) Close() { r.edit((*slots.Slot).Discard) }
 

@@ -396,7 +396,12 @@ type CheckRequest struct {
 	// book a turn, and the verdict's wait is the time until it. Nodes of v0.5.0 and earlier ignore this field.
 	MaxWait float64 `protobuf:"fixed64,17,opt,name=max_wait,json=maxWait,proto3" json:"max_wait,omitempty"`
 	// With age: the shares of quotas that the hits reach count as told, so no notice is sent. It is for importing use.
-	Quiet         bool `protobuf:"varint,18,opt,name=quiet,proto3" json:"quiet,omitempty"`
+	Quiet bool `protobuf:"varint,18,opt,name=quiet,proto3" json:"quiet,omitempty"`
+	// A random number that is the same in all attempts of one check, and in its late report. They then count once. An end
+	// user must not be able to choose it. Nodes of v0.6.0 and earlier ignore this field.
+	CheckId uint64 `protobuf:"fixed64,19,opt,name=check_id,json=checkId,proto3" json:"check_id,omitempty"`
+	// With check_id, in a repeat: the seconds since the first attempt was sent. A late report says that by its age.
+	CheckAge      float64 `protobuf:"fixed64,20,opt,name=check_age,json=checkAge,proto3" json:"check_age,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -548,6 +553,20 @@ func (x *CheckRequest) GetQuiet() bool {
 		return x.Quiet
 	}
 	return false
+}
+
+func (x *CheckRequest) GetCheckId() uint64 {
+	if x != nil {
+		return x.CheckId
+	}
+	return 0
+}
+
+func (x *CheckRequest) GetCheckAge() float64 {
+	if x != nil {
+		return x.CheckAge
+	}
+	return 0
 }
 
 // A limit that a request brings along. Its bucket is told apart by domain, name and key.
@@ -2611,7 +2630,7 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\x15weir/v1/limiter.proto\x12\aweir.v1\"3\n" +
 	"\tAttribute\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value\"\x93\x04\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\"\xcb\x04\n" +
 	"\fCheckRequest\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x122\n" +
 	"\n" +
@@ -2632,7 +2651,9 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\x03age\x18\x0e \x01(\x01R\x03age\x12\x1a\n" +
 	"\brequests\x18\x0f \x01(\rR\brequests\x12\x19\n" +
 	"\bmax_wait\x18\x11 \x01(\x01R\amaxWait\x12\x14\n" +
-	"\x05quiet\x18\x12 \x01(\bR\x05quiet\"\xa9\x01\n" +
+	"\x05quiet\x18\x12 \x01(\bR\x05quiet\x12\x19\n" +
+	"\bcheck_id\x18\x13 \x01(\x06R\acheckId\x12\x1b\n" +
+	"\tcheck_age\x18\x14 \x01(\x01R\bcheckAge\"\xa9\x01\n" +
 	"\vInlineLimit\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x120\n" +

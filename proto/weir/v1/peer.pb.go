@@ -1508,9 +1508,13 @@ type ItemCharge struct {
 	// With unused: that of the answer that booked the turn.
 	SkippedNanos uint64 `protobuf:"varint,22,opt,name=skipped_nanos,json=skippedNanos,proto3" json:"skipped_nanos,omitempty"`
 	// Only the owner may allow the charge. It is a part of a request that borrows from a cap.
-	OwnerOnly     bool `protobuf:"varint,25,opt,name=owner_only,json=ownerOnly,proto3" json:"owner_only,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	OwnerOnly bool `protobuf:"varint,25,opt,name=owner_only,json=ownerOnly,proto3" json:"owner_only,omitempty"`
+	// Further charges of the bucket with the same id share this one's hits; 0 = none.
+	CheckId uint64 `protobuf:"fixed64,26,opt,name=check_id,json=checkId,proto3" json:"check_id,omitempty"`
+	// With check_id: how long ago the first attempt of the check was sent; 0 if this is that attempt.
+	CheckAgeMicros uint64 `protobuf:"varint,27,opt,name=check_age_micros,json=checkAgeMicros,proto3" json:"check_age_micros,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ItemCharge) Reset() {
@@ -1688,6 +1692,20 @@ func (x *ItemCharge) GetOwnerOnly() bool {
 		return x.OwnerOnly
 	}
 	return false
+}
+
+func (x *ItemCharge) GetCheckId() uint64 {
+	if x != nil {
+		return x.CheckId
+	}
+	return 0
+}
+
+func (x *ItemCharge) GetCheckAgeMicros() uint64 {
+	if x != nil {
+		return x.CheckAgeMicros
+	}
+	return 0
 }
 
 // Answers to items of one frame; a frame's answers may come in several parts.
@@ -2457,7 +2475,7 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"KIND_RESET\x10\x04\x12\x10\n" +
 	"\fKIND_RELEASE\x10\x05\x12\x11\n" +
 	"\rKIND_WITHDRAW\x10\x06\x12\x0f\n" +
-	"\vKIND_CANCEL\x10\a\"\xb5\x04\n" +
+	"\vKIND_CANCEL\x10\a\"\xfa\x04\n" +
 	"\n" +
 	"ItemCharge\x12\x17\n" +
 	"\ahash_hi\x18\x01 \x01(\x06R\x06hashHi\x12\x17\n" +
@@ -2482,7 +2500,9 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"\x06unused\x18\x15 \x01(\bR\x06unused\x12#\n" +
 	"\rskipped_nanos\x18\x16 \x01(\x04R\fskippedNanos\x12\x1d\n" +
 	"\n" +
-	"owner_only\x18\x19 \x01(\bR\townerOnly\"i\n" +
+	"owner_only\x18\x19 \x01(\bR\townerOnly\x12\x19\n" +
+	"\bcheck_id\x18\x1a \x01(\x06R\acheckId\x12(\n" +
+	"\x10check_age_micros\x18\x1b \x01(\x04R\x0echeckAgeMicros\"i\n" +
 	"\x0eFramesResponse\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12)\n" +

@@ -1,6 +1,7 @@
 // The late reports of what a client has admitted without a node. Times are in seconds.
 
 import type { Batcher, Result } from "./batch.js";
+import type { Sent } from "./check-id.js";
 import { BadRequest, WeirError } from "./errors.js";
 import type { Ask } from "./known.js";
 import type { Charge } from "./memory.js";
@@ -26,6 +27,8 @@ export class Report {
   cost = 0;
   /** A node may have counted it, so it must not change any more. */
   sent = false;
+  /** It is the id of the only request, if a node may have counted that. */
+  checkId = "";
   private readonly key = newId();
 
   constructor(readonly text: string, readonly at: number, private readonly refund = false) {}
@@ -57,13 +60,16 @@ export class Backlog {
   ) {}
 
   /** Returns the report that has the request, or undefined if there is no room. */
-  add(ask: Ask, charges: Charge[], at: number): Report | undefined {
+  add(ask: Ask, charges: Charge[], at: number, sent?: Sent): Report | undefined {
     const text = encode(ask.domain, ask.limit ?? Object.fromEntries(ask.attributes)).slice(1);
     const cost = Math.max(ask.hits, 1, ...charges.map(({ limit }) => limit.cost(ask)));
     const filled = Math.max(this.reports.size / MAX_REPORTS, this.size / MAX_SIZE);
     let report = this.latest.get(text);
     const apart = report && filled < 0.5 && Math.abs(at - report.at) >= 1;
-    if (!report || report.sent || apart || report.cost + cost > MAX_COST) {
+    if (sent && filled < (charges.length > 0 ? 1 : 0.5)) { // it shares no report, unless there is no room
+      report = this.push(new Report(text, sent.at));
+      report.checkId = sent.id;
+    } else if (!report || report.sent || apart || report.cost + cost > MAX_COST) {
       if (filled >= (charges.length > 0 ? 1 : 0.5)) { // the second half is kept for requests under a known limit
         this.lost++;
         return undefined;
@@ -138,7 +144,8 @@ export class Backlog {
     let results: Result[];
     try {
       const deadline = performance.now() + Math.max(this.timeout, TIMEOUT);
-      results = await this.batcher.send(reports.map((report) => report.json(seconds())), false, deadline);
+      const ids = reports.map((report) => report.checkId);
+      results = await this.batcher.send(reports.map((report) => report.json(seconds())), false, deadline, ids);
     } catch (error) {
       if (!(error instanceof BadRequest)) return false; // the checks themselves report that
       // One malformed report can make a node refuse the batch, which then has had no effect.

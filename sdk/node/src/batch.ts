@@ -1,5 +1,7 @@
 // Concurrent checks share one call.
 
+import { Call, itemsOf } from "./call.js";
+import { newCheckId, sentChecks, withIds } from "./check-id.js";
 import { Cluster } from "./cluster.js";
 import { BadRequest, Refused, Unavailable, UnknownOutcome, WeirError } from "./errors.js";
 import { errorOf, OVERLOADED, reasonIn } from "./reason.js";
@@ -8,6 +10,7 @@ import { Json, readDescribed, readVerdict, Verdict } from "./verdict.js";
 const MAX_CHECKS = 256;
 const MAX_LENGTH = 256 << 10; // characters, each of up to three bytes; a node reads 1 MiB
 const BUSY = 4; // calls in flight, from which on a new batch waits a millisecond for more checks
+const DEADLINE_EXCEEDED = 4; // the code of an item's error after which its hits may count
 const GRPC_ERRORS: Record<number, typeof WeirError> = { 3: BadRequest, 8: BadRequest, 7: Refused, 16: Refused };
 
 export type Result = Verdict | WeirError;
@@ -17,6 +20,8 @@ interface Batch {
   length: number;
   results: Promise<Result[]>;
 }
+
+export const lacksAnswer = (result: unknown): result is WeirError => result instanceof Unavailable || result instanceof Refused;
 
 export function verdictOf(result: Result): Verdict {
   if (result instanceof WeirError) throw result;
@@ -37,7 +42,15 @@ export class Batcher {
 
   async check(check: string): Promise<Verdict> {
     const { results, place } = this.join(check);
-    return verdictOf((await results)[place]);
+    try {
+      return verdictOf((await results)[place]);
+    } catch (error) {
+      const sent = sentChecks.get(error as object);
+      if (!sent || sent.length === 1) throw error;
+      const own = new ((error as WeirError).constructor as typeof WeirError)((error as WeirError).message);
+      sentChecks.set(own, [sent[place]]);
+      throw own;
+    }
   }
 
   /** Adds a check to the next call, and returns its place in that call's results. */
@@ -69,21 +82,35 @@ export class Batcher {
     }
   }
 
-  /** Sends checks in one call. */
-  async send(checks: string[], together: boolean, deadline?: number): Promise<Result[]> {
-    const [route, body, expect] = checks.length === 1 ? ["POST /v1/check", checks[0], "allowed"] :
-      ["POST /v1/check/batch", `{"together":${together},"requests":[${checks.join()}]}`, "responses"];
+  /** Sends checks in one call. Those that are safe to repeat get new ids, unless they have some. */
+  async send(
+    checks: string[], together: boolean, deadline?: number, ids = this.abandon ? [] : checks.map(newCheckId),
+  ): Promise<Result[]> {
+    const [route, expect] = checks.length === 1 ? ["POST /v1/check", "allowed"] : ["POST /v1/check/batch", "responses"];
+    const join = (parts: string[]) => (parts.length === 1 ? parts[0] : `{"together":${together},"requests":[${parts.join()}]}`);
+    const [body, at] = [join(checks), performance.now() / 1000];
     const late = (answer: Json) => {
       const reserved: Json[] = (answer.responses ?? [answer]).filter((item: Json) => item.reservation);
       if (!together || reserved.length === checks.length) reserved.forEach((item) => this.abandon?.(readVerdict(item)));
     };
-    const call = this.abandon ? { route, body, expect, late } : { route, body, expect, again: body, together };
-    const data = await this.cluster.call(call, deadline);
-    const items: Json[] = data.responses ?? [data];
+    const call: Call = this.abandon ? { route, body, expect, late } :
+      { route, body, expect, again: body, together, identified: (age) => join(withIds(checks, ids, age)) };
+    let items: Json[];
+    try {
+      items = itemsOf(await this.cluster.call(call, deadline));
+    } catch (error) {
+      if (call.unanswered && lacksAnswer(error)) sentChecks.set(error, ids.map((id) => ({ id, at })));
+      throw error;
+    }
     if (items.length !== checks.length) {
       throw new UnknownOutcome(`got ${items.length} verdicts for ${checks.length} checks`);
     }
-    return items.map((item) => (item.error ? this.errorOf(item.error) : readDescribed(item)));
+    const results = items.map((item) => (item.error ? this.errorOf(item.error) : readDescribed(item)));
+    if (results.some(lacksAnswer)) {
+      const sent = ids.map((id, i) => (call.unanswered || items[i].error?.code === DEADLINE_EXCEEDED ? { id, at } : undefined));
+      for (const error of results.filter(lacksAnswer)) sentChecks.set(error, sent);
+    }
+    return results;
   }
 
   private errorOf(problem: Json): WeirError {

@@ -13,6 +13,9 @@ export interface Call {
   sent?: boolean;
   late?: (data: Json) => void; // gets an answer that comes after the call has timed out
   together?: boolean; // whether it is a batch whose checks count all or none
+  /** Returns the body with the ids of its checks. It gets the seconds since an attempt that may have counted, or 0. */
+  identified?: (age: number) => string;
+  unanswered?: boolean; // whether an attempt may have counted although it brought no answer
 }
 
 const ERRORS: Record<number, typeof WeirError> =

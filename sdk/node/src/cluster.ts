@@ -3,13 +3,14 @@
 import { Call, combined, denies, itemsOf, read } from "./call.js";
 import { messageOf, Refused, Unavailable, UnknownOutcome, WeirError } from "./errors.js";
 import { after, checkedKey, Credentials, Link, Node, NotSent, Reply, sleep, TIMED_OUT } from "./node.js";
-import { OVERLOADED, reasonIn, reasonOf } from "./reason.js";
+import { needsUpgrade, OVERLOADED, reasonIn, reasonOf } from "./reason.js";
 import type { Json } from "./verdict.js";
 
 const PAUSE = 100; // mean milliseconds for which an overloaded node gets no call
 const MAX_TIMEOUTS = 3; // in a row, after which a node is skipped for a second even if it answers probes
 const MAX_PROBES = 30; // after which calls try the node again
 const REPEAT_TIME = 15_000; // milliseconds of retries, which cover the replacement of a crashed owner
+const NO_IDS_TIME = 60_000; // milliseconds for which a node of v0.6.0 or earlier gets no ids of checks
 const PATIENCE = 0.6; // the part of the time left for which a node may be silent before a call moves on
 /** The degraded reasons that another node may not have. */
 export const CUT_OFF = new Set(["unleased", "replica", "own_right", "open", "closed"]);
@@ -120,6 +121,7 @@ interface Attempt {
  * waits for the earlier one.
  */
 class Failover {
+  private readonly began = performance.now();
   private untried: Node[];
   private readonly open: Attempt[] = []; // the earlier one comes first
   private denial?: Json; // of the later attempt
@@ -150,6 +152,7 @@ class Failover {
       }
     } finally {
       this.call.sent = this.arrived > 0;
+      this.call.unanswered ||= this.open.length > 0;
     }
     if (this.denial) return this.denial;
     throw new Unavailable(`no node answered: ${this.failures.sort().join("; ")}`);
@@ -183,7 +186,7 @@ class Failover {
     } catch (error) {
       return this.blame(node, error);
     }
-    const body = (this.arrived > 0 && call.again) || call.body;
+    const body = this.bodyFor(node);
     const late = call.late && ((reply: Reply) => call.late?.(read(reply, call.expect)));
     const attempt: Attempt = { node, kept: Boolean(kept), asked, patience };
     this.open.push(attempt);
@@ -198,6 +201,13 @@ class Failover {
       node.disconnect(); // its other connections are probably broken too
       this.wake?.();
     });
+  }
+
+  private bodyFor(node: Node): string {
+    const { call } = this;
+    const now = performance.now();
+    if (!call.identified || now < node.noIdsUntil) return (this.arrived > 0 && call.again) || call.body;
+    return call.identified(call.unanswered || this.open.length > 0 ? Math.max(now - this.began, 1) / 1000 : 0);
   }
 
   /** Waits until an attempt has ended, or the call may move on. Each attempt ends by the deadline. */
@@ -220,7 +230,15 @@ class Failover {
       if (!reply) throw attempt.error;
       data = read(reply, this.call.expect);
     } catch (error) {
+      if (needsUpgrade(error, "check_id")) {
+        node.noIdsUntil = performance.now() + NO_IDS_TIME;
+        this.arrived--;
+        this.untried.unshift(node);
+        return undefined;
+      }
       if (error instanceof WeirError) throw error;
+      const refused = error instanceof NotSent || reply?.status === 503;
+      this.call.unanswered ||= !refused;
       if (!this.denial) this.failed(attempt, error);
       return undefined;
     }

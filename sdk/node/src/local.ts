@@ -2,9 +2,10 @@
 
 import type { Costs } from "./account.js";
 import { Backlog, Report, seconds } from "./backlog.js";
-import type { Result } from "./batch.js";
+import { lacksAnswer, Result } from "./batch.js";
+import { Sent, sentChecks } from "./check-id.js";
 import type { Count } from "./count.js";
-import { Refused, Unavailable, WeirError } from "./errors.js";
+import { WeirError } from "./errors.js";
 import type { Ask, KnownPolicy } from "./known.js";
 import { Charge, Memory } from "./memory.js";
 import { needsUpgrade } from "./reason.js";
@@ -16,8 +17,6 @@ const UNDESCRIBED_TIME = 60; // seconds for which checks ask for no description 
 /** Sends requests with further flags. */
 type Send = (more: Json) => Promise<Result[]>;
 
-const lacksAnswer = (result: unknown): result is WeirError => result instanceof Unavailable || result instanceof Refused;
-
 /** A request that was admitted without a node. A settlement changes what is reported of it. */
 class Admitted {
   private ask: Ask;
@@ -25,10 +24,10 @@ class Admitted {
 
   constructor(
     private readonly backlog: Backlog, private readonly estimate: Ask, private readonly charges: Charge[],
-    private readonly at: number,
+    private readonly at: number, sent?: Sent,
   ) {
     this.ask = estimate;
-    this.owe();
+    this.owe(sent);
   }
 
   settle(costs: Costs): void {
@@ -39,9 +38,9 @@ class Admitted {
     this.owe();
   }
 
-  private owe(): void {
+  private owe(sent?: Sent): void {
     const onlyPermits = this.charges.length > 0 && this.charges.every(({ limit }) => limit.algorithm === "concurrency");
-    if (!onlyPermits) this.report = this.backlog.add(this.ask, this.charges, this.at);
+    if (!onlyPermits) this.report = this.backlog.add(this.ask, this.charges, this.at, sent);
   }
 
   /** Returns the request that would have had some costs. */
@@ -111,7 +110,8 @@ export class Local {
     this.onError(new Kind(`requests are limited by the last verdicts: ${cause.message}`));
     const unanswered = [...results.keys()].filter((i) => lacksAnswer(results[i]));
     for (const group of together ? [unanswered] : unanswered.map((i) => [i])) {
-      this.decide(group.map((i) => asks[i])).forEach((verdict, j) => (results[group[j]] = verdict));
+      const sent = group.map((i) => sentChecks.get(results[i])?.[i]);
+      this.decide(group.map((i) => asks[i]), sent).forEach((verdict, j) => (results[group[j]] = verdict));
     }
     return results;
   }
@@ -136,7 +136,7 @@ export class Local {
   }
 
   /** Takes the hits of all requests or of none. */
-  private decide(asks: Ask[]): Verdict[] {
+  private decide(asks: Ask[], sent: (Sent | undefined)[]): Verdict[] {
     const now = seconds();
     const sums = new Map<Count, number>(); // the costs of requests that meet one count add up
     const parts = asks.map((ask) => {
@@ -150,12 +150,12 @@ export class Local {
       return { ask, charges, waits, uncounted: withoutCounts(policies, charges) };
     });
     const taken = parts.every(({ ask, waits, uncounted }) => ask.peek || (uncounted?.allowed ?? !waits.some(Boolean)));
-    return parts.map(({ ask, charges, waits, uncounted }) => {
+    return parts.map(({ ask, charges, waits, uncounted }, i) => {
       const counts = taken && !ask.peek;
       if (counts) for (const { limit, count } of charges) count.take(limit.cost(ask), now);
       const verdict = uncounted ? readVerdict({ ...MARKED, ...uncounted }) : byCounts(charges, waits, now);
       verdict.local = true;
-      if (counts) admitted.set(verdict, new Admitted(this.backlog, ask, charges, now));
+      if (counts) admitted.set(verdict, new Admitted(this.backlog, ask, charges, now, sent[i]));
       return verdict;
     });
   }

@@ -69,6 +69,7 @@ export abstract class Node {
   pausedUntil = 0; // after it has refused a call for overload
   timeouts = 0; // in a row
   heard = 0; // when it last answered a call
+  noIdsUntil = 0; // after it has refused the id of a check
   skippedUntil = 0;
   probedUntil = 0; // a probe renews it, so that it runs out if the runtime ends the probe
   protected readonly parts: URL;

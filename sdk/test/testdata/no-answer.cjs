@@ -4,7 +4,8 @@
 const { createInterface } = require("node:readline");
 const { Client, Denied, Limit } = require(process.argv[2]);
 
-const weir = new Client({ nodes: process.argv[3], domain: "outage", timeout: 10000, noAnswer: "local", onError() {} });
+const timeout = 1000 * process.argv[4];
+const weir = new Client({ nodes: process.argv[3], domain: "outage", timeout, noAnswer: "local", onError() {} });
 
 async function decide({ client, path, tokens, cost, per_hour: perHour, wait }) {
   if (wait) return weir.wait({ client, path });

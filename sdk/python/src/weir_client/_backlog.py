@@ -9,6 +9,7 @@ from collections import OrderedDict
 from collections.abc import Callable, Sequence
 
 from ._batch import Result, decide
+from ._check_id import Sent
 from ._cluster import Cluster
 from ._errors import BadRequest, WeirError
 from ._io import IO
@@ -32,6 +33,7 @@ class Report:
     def __init__(self, text: str, at: float, refund: bool = False) -> None:
         self.text, self.at, self.refund, self.key = text, at, refund, os.urandom(16).hex()
         self.requests, self.hits, self.cost = 0, 0, 0.0
+        self.check_id = ""  # of its only request, if a node may have counted that
         self.sent = False  # a node may have counted it, so it must not change any more
 
     def json(self, now: float) -> str:
@@ -54,14 +56,17 @@ class Backlog:
         self.latest: dict[str, Report] = {}  # by their texts
         self.size, self.lost, self.sending = 0, 0, False
 
-    def add(self, ask: Ask, charges: Sequence[Charge], at: float) -> Report | None:
+    def add(self, ask: Ask, charges: Sequence[Charge], at: float, sent: Sent | None = None) -> Report | None:
         """Returns the report that has the request, or None if there is no room."""
         text = encode(ask.domain, ask.limit or ask.attributes, 1, {}).replace(',"hits":1', "", 1)[1:]
         cost = max([ask.hits, 1, *(charge.limit.cost(ask) for charge in charges)])
         with self.lock:
             filled, report = max(len(self.reports) / MAX_REPORTS, self.size / MAX_SIZE), self.latest.get(text)
             apart = report and filled < 0.5 and abs(at - report.at) >= 1
-            if not report or report.sent or apart or report.cost + cost > MAX_COST:
+            if sent and filled < (1 if charges else 0.5):  # it shares no report, unless there is no room
+                report = self.push(Report(text, sent.at))
+                report.check_id = sent.id
+            elif not report or report.sent or apart or report.cost + cost > MAX_COST:
                 if filled >= (1 if charges else 0.5):  # the second half is kept for requests under a known limit
                     self.lost += 1
                     return None
@@ -138,7 +143,8 @@ class Backlog:
         reports, now = self.oldest(), time.monotonic()
         checks, deadline = [report.json(now) for report in reports], now + max(self.cluster.timeout, TIMEOUT)
         try:
-            results = await decide(self.cluster, io, checks, True, deadline) if checks else []
+            ids = [report.check_id for report in reports]
+            results = await decide(self.cluster, io, checks, True, deadline, ids=ids) if checks else []
         except BadRequest as error:  # one malformed report can make a node refuse the batch, which has had no effect
             place = re.match(r"requests\[(\d+)\]", str(error))
             reports, results = [reports[int(place[1]) if place else 0]], [error]

@@ -7,6 +7,7 @@ import time
 from collections.abc import Callable, Sequence
 
 from ._call import Call
+from ._check_id import Sent, new_ids, remember_sent, sent_in, with_ids
 from ._cluster import Cluster
 from ._errors import BadRequest, Refused, Unavailable, UnknownOutcome, WeirError
 from ._io import IO, Blocking, Job, Looping
@@ -18,6 +19,7 @@ MAX_CHECKS = 256
 MAX_BYTES = 512 << 10  # a node reads 1 MiB
 BUSY = 4  # calls in flight, from which on a new batch waits for more checks
 LINGER = 0.001  # seconds of that wait
+DEADLINE_EXCEEDED = 4  # the code of an item's error after which its hits may count
 
 Result = Verdict | WeirError
 
@@ -32,8 +34,12 @@ def read_item(item: Json, repeatable: bool) -> Result:
 
 
 async def decide(cluster: Cluster, io: IO, checks: Sequence[str], repeatable: bool, deadline: float = 0,
-                 together: bool = False, abandon: Callable[[Verdict], Job] | None = None) -> list[Result]:
-    """Sends checks in one call. abandon gets the reservations of an answer that comes too late."""
+                 together: bool = False, abandon: Callable[[Verdict], Job] | None = None,
+                 ids: Sequence[str] | None = None) -> list[Result]:
+    """Sends checks in one call. abandon gets the reservations of an answer that comes too late.
+
+    Checks that are safe to repeat get new ids, unless ids has theirs.
+    """
 
     async def late(data: Json) -> None:
         verdicts = [read_verdict(item) for item in data.get("responses", (data,)) if item.get("reservation")]
@@ -41,17 +47,32 @@ async def decide(cluster: Cluster, io: IO, checks: Sequence[str], repeatable: bo
             for verdict in verdicts:
                 await abandon(verdict)
 
-    if len(checks) == 1:
-        route, body, expect = "POST /v1/check", checks[0], "allowed"
+    def join(parts: Sequence[str]) -> str:
+        return parts[0] if len(parts) == 1 else f'{{"together":{to_json(together)},"requests":[{",".join(parts)}]}}'
+
+    route, expect = ("POST /v1/check", "allowed") if len(checks) == 1 else ("POST /v1/check/batch", "responses")
+    body, began = join(checks), time.monotonic()
+    if repeatable:
+        own = new_ids(len(checks)) if ids is None else ids
+        call = Call(route, body, body, expect, together=together,
+                    identified=lambda age: join(with_ids(checks, own, age)))
     else:
-        route, expect = "POST /v1/check/batch", "responses"
-        body = f'{{"together":{to_json(together)},"requests":[{",".join(checks)}]}}'
-    call = Call(route, body, body if repeatable else None, expect, late=None if repeatable else late, together=together)
-    data = await cluster.call(io, call, deadline)
+        own, call = [], Call(route, body, None, expect, late=late)
+    try:
+        data = await cluster.call(io, call, deadline)
+    except WeirError as error:
+        remember_sent(error, [Sent(one, began) for one in own] if call.unanswered else ())
+        raise
     items = data.get("responses", (data,))
     if len(items) != len(checks):
         raise UnknownOutcome(f"got {len(items)} verdicts for {len(checks)} checks")
-    return [read_item(item, repeatable) for item in items]
+    results = [read_item(item, repeatable) for item in items]
+    if errors := [result for result in results if isinstance(result, WeirError)]:
+        counted = [call.unanswered or item.get("error", {}).get("code") == DEADLINE_EXCEEDED for item in items]
+        sent = [Sent(one, began) if may_count else None for one, may_count in zip(own, counted)]
+        for result in errors:
+            remember_sent(result, sent)
+    return results
 
 
 class Batch:
@@ -63,7 +84,11 @@ class Batch:
         self.wakers: list[Callable[[], object]] = []
 
     def result(self, place: int) -> Result:
-        return self.results[place] if self.results else UnknownOutcome("the call was interrupted")
+        result = self.results[place] if self.results else UnknownOutcome("the call was interrupted")
+        if isinstance(result, WeirError):
+            result = copy.copy(result)  # each caller gets its own traceback
+            remember_sent(result, [sent_in(result, place)])
+        return result
 
 
 class Batcher:
@@ -89,7 +114,7 @@ class Batcher:
             [result] = await decide(self.cluster, self.io, [check], repeatable, batch.deadline, abandon=self.abandon)
             if isinstance(result, Verdict):
                 return result
-        raise copy.copy(result)  # each caller gets its own traceback
+        raise result
 
     async def alone(self, check: str, repeatable: bool) -> Verdict:
         """Sends a thread's check at once. No other could join a batch that does not wait."""

@@ -22,6 +22,9 @@ class Call:
     sent: bool = False
     late: Callable[[Json], Job] | None = None  # gets an answer that comes after the call has timed out
     together: bool = False  # whether it is a batch whose checks count all or none
+    # It returns the body with the ids of its checks. It gets the seconds since an attempt that may have counted, or 0.
+    identified: Callable[[float], str] | None = None
+    unanswered: bool = False  # whether an attempt may have counted although it brought no answer
 
 
 def read(answer: Answer, expect: str) -> Json:

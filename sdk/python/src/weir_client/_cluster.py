@@ -8,11 +8,11 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from ._call import Call, combined, denies, read
-from ._errors import Unavailable, UnknownOutcome, WeirError
+from ._errors import BadRequest, Unavailable, UnknownOutcome, WeirError
 from ._http import Answer, Node
 from ._io import IO, MAX_WATCHES, Connection, Job
 from ._key import KeyFunction, present
-from ._reason import OVERLOADED, reason_in, reason_of
+from ._reason import OVERLOADED, needs_upgrade, reason_in, reason_of
 from ._verdict import Json
 
 PAUSE = 0.1  # mean seconds for which an overloaded node gets no call
@@ -22,6 +22,7 @@ LATE_TIME = 600  # seconds for which a late answer is awaited
 REPEAT_TIME = 15  # seconds of retries, which cover the replacement of a crashed owner
 PROBE = "GET /healthz"
 PATIENCE = 0.6  # the part of the time left for which a node may be silent before a call moves on
+NO_IDS_TIME = 60  # seconds for which a node of v0.6.0 or earlier gets no ids of checks
 SLICE = 0.005  # seconds for which each of two open attempts is read in turn
 CUT_OFF = {"unleased", "replica", "own_right", "open", "closed"}  # degraded reasons that another node may not have
 
@@ -131,11 +132,13 @@ class Failover:
     """The attempts of one call.
 
     The call moves on if its node fails, or answers nothing at all for most of the time. In the second case the attempt
-    stays open, so at most two are. The first allow decides, and a denial of the later attempt waits for the earlier one.
+    stays open, so at most two are. The first allow decides, and a denial of the later attempt waits for the earlier
+    one.
     """
 
     def __init__(self, cluster: Cluster, io: IO, call: Call, key: str, deadline: float) -> None:
         self.cluster, self.io, self.call, self.key, self.deadline = cluster, io, call, key, deadline
+        self.began = time.monotonic()
         self.untried = deque(cluster.nodes)
         self.open: list[Attempt] = []  # the earlier one comes first
         self.denial: Json | None = None  # of the later attempt
@@ -151,6 +154,7 @@ class Failover:
                     return data
         finally:
             self.call.sent = self.arrived > 0
+            self.call.unanswered |= bool(self.open)
             for attempt in self.open:
                 attempt.connection.close()
         if self.denial is not None:
@@ -177,6 +181,8 @@ class Failover:
         except OSError as error:
             return self.blame(node, error)
         body = call.again if self.arrived and call.again else call.body
+        if call.identified and now >= node.no_ids_until:
+            body = call.identified(max(time.monotonic() - self.began, 0.001) if call.unanswered or self.open else 0)
         self.open.append(attempt)
         self.arrived += 1
         try:
@@ -208,7 +214,15 @@ class Failover:
         node.timeouts, node.heard = 0, time.monotonic()
         try:
             data = read(answer, self.call.expect)
+        except BadRequest as error:
+            if not needs_upgrade(error, "check_id"):
+                raise
+            node.no_ids_until = time.monotonic() + NO_IDS_TIME
+            self.arrived -= 1
+            self.untried.appendleft(node)
+            return None
         except OSError as error:
+            self.call.unanswered |= answer.status != 503  # with that status, nodes refuse a call
             self.failed(node, error)
             return None
         self.cluster.heed(node, data)
@@ -223,6 +237,7 @@ class Failover:
     def broke(self, attempt: Attempt, error: OSError) -> None:
         """Ends an attempt whose connection has failed, or whose time is over."""
         call, node = self.call, attempt.node
+        call.unanswered = True
         self.open.remove(attempt)
         if call.late and isinstance(error, TimeoutError) and len(self.io.watches) < MAX_WATCHES:
             self.io.watch(await_late(attempt.connection, call.expect, call.late))

@@ -9,6 +9,7 @@ from decimal import Decimal
 
 from ._backlog import Backlog, Report
 from ._batch import Result
+from ._check_id import Sent, sent_in
 from ._errors import BadRequest, Refused, Unavailable
 from ._io import IO
 from ._known import Ask, KnownPolicy
@@ -25,13 +26,13 @@ Send = Callable[[Json], Awaitable[Sequence[Result]]]  # it sends requests with f
 class Admitted:
     """A request that was admitted without a node. A settlement changes what is reported of it."""
 
-    def __init__(self, local: "Local", ask: Ask, charges: Sequence[Charge], at: float) -> None:
+    def __init__(self, local: "Local", ask: Ask, charges: Sequence[Charge], at: float, sent: Sent | None) -> None:
         self.local, self.estimate, self.ask, self.charges, self.at = local, ask, ask, charges, at
-        self.report = self.owe()
+        self.report = self.owe(sent)
 
-    def owe(self) -> Report | None:
+    def owe(self, sent: Sent | None = None) -> Report | None:
         only_permits = self.charges and all(charge.limit.algorithm == "concurrency" for charge in self.charges)
-        return None if only_permits else self.local.backlog.add(self.ask, self.charges, self.at)
+        return None if only_permits else self.local.backlog.add(self.ask, self.charges, self.at, sent)
 
     def settle(self, cost: Json) -> None:
         with self.local.lock:
@@ -100,7 +101,8 @@ class Local:
         for group in [list(errors)] if together and errors else [[i] for i in errors]:
             cause = errors[group[0]]
             self.backlog.report(type(cause)(f"requests are limited by the last verdicts: {cause}"))
-            for i, verdict in zip(group, self.decide([asks[i] for i in group])):
+            sent = [sent_in(errors[i], i) for i in group]
+            for i, verdict in zip(group, self.decide([asks[i] for i in group], sent)):
                 results[i] = verdict
         self.backlog.send_soon(io)
         return results
@@ -129,7 +131,7 @@ class Local:
         with self.lock:
             self.memory.forget(ask)
 
-    def decide(self, asks: Sequence[Ask]) -> list[Verdict]:
+    def decide(self, asks: Sequence[Ask], sent: Sequence[Sent | None]) -> list[Verdict]:
         """Takes the hits of all requests or of none."""
         with self.lock:
             now = time.monotonic()
@@ -140,12 +142,12 @@ class Local:
             fit = [not any(own) if verdict is None else verdict.allowed for verdict, own in zip(uncounted, waits)]
             taken = all(fits or ask.peek for fits, ask in zip(fit, asks))
             verdicts = []
-            for ask, charges, verdict, own in zip(asks, charged, uncounted, waits):
+            for ask, charges, verdict, own, check in zip(asks, charged, uncounted, waits, sent):
                 counts = taken and not ask.peek
                 for _, limit, count in charges if counts else ():
                     count.take(limit.cost(ask), now)
                 verdict = by_counts(charges, own, now) if verdict is None else verdict
-                verdict.local, verdict._admitted = True, Admitted(self, ask, charges, now) if counts else None
+                verdict.local, verdict._admitted = True, Admitted(self, ask, charges, now, check) if counts else None
                 verdicts.append(verdict)
             return verdicts
 

@@ -1,0 +1,105 @@
+package bucket
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+// attempt returns a charge of 10 hits of check 5.
+func (b *testBooks) attempt(intent Intent, age time.Duration, extra *Extra) []Charge {
+	c := b.chargeOf(intent, 10, extra)
+	c.CheckID, c.CheckAge = 5, age
+	return []Charge{*c}
+}
+
+func TestAttemptsOfACheckCountOnce(t *testing.T) {
+	for _, tt := range []struct {
+		steps  string
+		used   int64
+		marked bool
+	}{
+		{"first repeat", 10, false},
+		{"repeat first", 10, false},
+		{"first repeat report report", 10, false},
+		{"report first repeat", 10, false},
+		{"first undo", 0, false},
+		{"first undo repeat", 10, false},
+		{"first undo report", 10, false},
+		{"first repeat undo", 10, false},
+		{"first report undo", 10, false},
+		{"first repeat undo undo", 0, false},
+		{"first move repeat", 20, true},
+		{"first move report", 20, true},
+		{"first flood repeat", 20, true},
+		{"move first", 10, false},
+		{"flood first", 10, false},
+	} {
+		b := newBooks(t).named()
+		b.TendLedger(b.now, true)
+		b.now += int64(time.Minute)
+		var status [1]Status
+		var receipt Receipt
+		for step := range strings.FieldsSeq(tt.steps) {
+			switch step {
+			case "first":
+				b.Take(b.now, b.attempt(Ask, 0, nil), status[:])
+				receipt = status[0].Receipt
+			case "repeat":
+				b.Take(b.now, b.attempt(Ask, time.Second, nil), status[:])
+			case "report":
+				b.Take(b.now, b.attempt(Report, time.Second, &Extra{Once: 1, Age: time.Second}), status[:])
+			case "undo":
+				b.Refund(b.now, &b.attempt(Ask, 0, nil)[0], receipt)
+			case "move":
+				b = b.successor()
+			case "flood":
+				other := &Rule{Limit: Limit{Algorithm: FixedWindow, Count: 1 << 20, Period: time.Hour}, Version: 1}
+				for id := range uint64(5000) {
+					b.Take(b.now, []Charge{{Hash: Hash{Lo: 1}, Rule: other, Hits: 1, CheckID: id + 1}}, status[:])
+				}
+			}
+		}
+		entries, _ := b.read(true)
+		used, left := entries[0].Used-1, b.do(Ask, 0, nil).Remaining
+		if used != tt.used || left != 99-tt.used || entries[0].Degraded != tt.marked {
+			t.Errorf("%s: %d used, %d left, marked %v; want %d used, marked %v", tt.steps, used, left, entries[0].Degraded, tt.used, tt.marked)
+		}
+	}
+}
+
+func TestRepeatGetsTheSameTurn(t *testing.T) {
+	b := newBooks(t)
+	b.rule = &Rule{Limit: Limit{Algorithm: TokenBucket, Count: 10, Period: time.Minute, Burst: 10}, Version: 1}
+	b.Take(b.now, []Charge{*b.chargeOf(Ask, 10, nil)}, make([]Status, 1))
+	var first, repeat [1]Status
+	b.Take(b.now, b.attempt(Ask, 0, &Extra{MaxWait: time.Hour}), first[:])
+	b.Take(b.now+int64(time.Second), b.attempt(Ask, time.Second, &Extra{MaxWait: time.Hour}), repeat[:])
+	if got := repeat[0]; !got.Allowed || got.Wait != 59*time.Second || got.Receipt != first[0].Receipt {
+		t.Errorf("got %+v after %+v, want the same turn, in 59 s", got, first[0])
+	}
+}
+
+func TestCallerThatNeverChangesItsIDIsLimited(t *testing.T) {
+	b, allowed := newBooks(t), 0
+	for range 100 {
+		if ok, _ := b.Take(b.now, b.attempt(Ask, 0, nil), make([]Status, 1)); ok {
+			allowed++
+		}
+	}
+	if want := 16 + 9; allowed != want {
+		t.Errorf("%d checks were allowed, want %d", allowed, want)
+	}
+}
+
+func TestCheckWithAnIDAllocatesNothing(t *testing.T) {
+	b := newBooks(t)
+	b.rule.Limit.Count = 1 << 30
+	charges, status := b.attempt(Ask, 0, nil), make([]Status, 1)
+	if n := testing.AllocsPerRun(1000, func() {
+		charges[0].CheckID++
+		b.Take(b.now, charges, status)
+	}); n != 0 {
+		t.Errorf("%v allocations, want 0", n)
+	}
+}
