@@ -39,8 +39,9 @@ type Extra struct {
 	Unused  bool
 	Skipped time.Duration
 
-	// turn is the time until the turn of a charge with MaxWait. The store sets it in its own copy.
-	turn time.Duration
+	// turn is the time until the turn of a charge with MaxWait. The store sets it and hasTurn in its own copy.
+	turn    time.Duration
+	hasTurn bool
 }
 
 // Kind returns what the charge does beside changing its bucket's count.

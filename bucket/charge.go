@@ -49,7 +49,7 @@ func (s *Store) chargeAsked(status *Status, p *partition, now int64, c *Charge, 
 		*status = Status{Limit: c.Rule.Limit.Most()} // its caller has given up, so this is no denial of the limit
 		return
 	}
-	if c.Extra != nil && c.Extra.turn > 0 && s.askTurn(status, p, at, c, n, take) {
+	if c.Extra != nil && c.Extra.hasTurn && s.askTurn(status, p, at, c, n, take) {
 		return
 	}
 	if c.Leave != 0 && s.yields(status, p, at, c, n, take) {

@@ -8,6 +8,7 @@ import (
 	"github.com/weir-io/weir/bucket/internal/rules"
 	"github.com/weir-io/weir/bucket/internal/slots"
 	"github.com/weir-io/weir/bucket/internal/takes"
+	"github.com/weir-io/weir/bucket/internal/turns"
 	"github.com/weir-io/weir/bucket/limit"
 )
 
@@ -23,15 +24,16 @@ type Config struct {
 	Seed uint64
 }
 
-// A partition is the buckets of one slice of the key space, with their ledger and their links to other regions. The
-// table's lock guards all three. A partition fills whole cache lines, so that partitions share none.
+// A partition is the buckets of one slice of the key space, with their ledger, their links to other regions and their
+// free turns. The table's lock guards all of them. A partition fills whole cache lines, so that partitions share none.
 type partition struct {
 	slots.Table
 	books ledger.Books
 	links region.Links
+	turns turns.Schedule
 	// remembersSince is the caller's time since which no other store has served the partition, or 0 if that is not known yet.
 	remembersSince int64
-	_              [32]byte
+	_              [48]byte
 }
 
 // A Store keeps buckets in 1024 partitions. It is safe for concurrent use.
@@ -74,6 +76,7 @@ func NewStore(cfg Config) *Store {
 		p.Init(s.commons, budget, pool)
 		p.links.Init(&p.Table, s.regions)
 		p.books.Init(&p.Table, &p.links, recent)
+		p.turns.Init(&p.Table)
 	}
 	for i := range s.partitions {
 		prepare(&s.partitions[i], s.budget, rules.PoolOwn)
@@ -96,6 +99,7 @@ func (s *Store) Clear(partition int) {
 	p.remembersSince = 0
 	p.books.Leave()
 	p.links.Unlink()
+	p.turns.Clear()
 }
 
 // Live returns how many buckets a partition has.

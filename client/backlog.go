@@ -86,15 +86,13 @@ func (c *Client) owe(r *Request, t tally, charges []charge, at float64) *lateRep
 	}
 	text := string(appendKey(nil, r, false))
 	crowded := b.count >= maxLateReports/2 || b.size >= maxLateBytes/2
-	// The second half is kept for requests under a known limit.
-	full := b.count >= maxLateReports || b.size >= maxLateBytes || (crowded && len(charges) == 0)
-	if r.sent.id != 0 && !full { // it shares no report, unless there is no room
+	if r.sent.id != 0 && b.hasRoom(charges) { // it shares no report, unless there is no room
 		return b.push(&lateReport{tally: t, text: text, request: *r, at: r.sent.at, cost: cost})
 	}
 	report := b.latest[text]
 	joins := report != nil && !report.sent && report.cost+cost <= maxReportCost && (crowded || math.Abs(at-report.at) < 1)
 	if !joins {
-		if full {
+		if !b.hasRoom(charges) {
 			b.lost += int(t.requests)
 			return nil
 		}
@@ -104,6 +102,19 @@ func (c *Client) owe(r *Request, t tally, charges []charge, at float64) *lateRep
 	report.add(t)
 	report.cost += max(cost, 1)
 	return report
+}
+
+// hasRoom reports whether a request with some limits may get a new report. Those without a known limit may fill half of
+// the bounds, and metered ones twice the bounds, so that a flood of others does not displace hits that are billed.
+func (b *backlog) hasRoom(charges []charge) bool {
+	filled := max(float64(b.count)/maxLateReports, float64(b.size)/maxLateBytes)
+	switch {
+	case len(charges) == 0:
+		return filled < 0.5
+	case slices.ContainsFunc(charges, func(ch charge) bool { return ch.limit.GetMetered() }):
+		return filled < 2
+	}
+	return filled < 1
 }
 
 func (b *backlog) push(report *lateReport) *lateReport {
@@ -166,7 +177,7 @@ func (c *Client) sendLate(ctx context.Context) (confirmed bool) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, max(c.timeout, lateTimeout))
 	defer cancel()
-	verdicts, err := c.CheckBatch(ctx, requests) // its error is that of the checks, which is logged there
+	verdicts, err := c.batch(ctx, requests, false) // its error is that of the checks, which is logged there
 	c.memory.mu.Lock()
 	defer c.memory.mu.Unlock()
 	b, confirmed := &c.backlog, true

@@ -107,7 +107,7 @@ func (c *Client) AllowN(ctx context.Context, n uint32, domain string, attributes
 // CheckBatch returns the verdicts on up to 10,000 requests, in their order. Each is
 // decided for itself: what was wrong with one stands in its verdict's Err.
 func (c *Client) CheckBatch(ctx context.Context, requests []Request) ([]Verdict, error) {
-	return c.batch(ctx, requests, false)
+	return c.checkAll(ctx, requests, false)
 }
 
 // MaxTogether is how many requests can be decided together.
@@ -122,7 +122,7 @@ func (c *Client) CheckTogether(ctx context.Context, requests ...Request) (allowe
 			return false, nil, fmt.Errorf("check together: requests[%d]: %w", i, err)
 		}
 	}
-	verdicts, err = c.batch(ctx, requests, true)
+	verdicts, err = c.checkAll(ctx, requests, true)
 	allowed = err == nil
 	for i := range verdicts {
 		if verdicts[i].Err != nil {
@@ -133,6 +133,7 @@ func (c *Client) CheckTogether(ctx context.Context, requests ...Request) (allowe
 	return allowed, verdicts, err
 }
 
+// batch has a node decide requests. With [FailLocal], it sets the field sent of those that get no verdict.
 func (c *Client) batch(ctx context.Context, requests []Request, together bool) ([]Verdict, error) {
 	verdicts := make([]Verdict, len(requests))
 	batch := &weirv1.CheckBatchRequest{Requests: make([]*weirv1.CheckRequest, 0, len(requests)), Together: together}
@@ -165,6 +166,9 @@ func (c *Client) batch(ctx context.Context, requests []Request, together bool) (
 			c.heard(n, batch.Requests[i], r)
 			request, v := &requests[places[i]], &verdicts[places[i]]
 			*v = verdict(r)
+			if c.fallsBack() && r.GetError() != nil {
+				request.sent = sender.sent(i, r.GetError(), asked)
+			}
 			if request.remembered {
 				v.charges = c.memory.learn(request, v, r.GetDescription(), asked)
 			}
@@ -174,6 +178,11 @@ func (c *Client) batch(ctx context.Context, requests []Request, together bool) (
 		}
 		return nil
 	})
+	if err != nil && c.fallsBack() {
+		for i, place := range places {
+			requests[place].sent = sender.sent(i, nil, asked)
+		}
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -183,8 +192,9 @@ func (c *Client) batch(ctx context.Context, requests []Request, together bool) (
 // Release gives permits of concurrency limits back and returns how many of them were
 // still held; the others had reached their ttl or were released before.
 func (c *Client) Release(ctx context.Context, permits ...Permit) (int, error) {
+	permits, local := c.memory.release(permits)
 	if len(permits) == 0 {
-		return 0, nil
+		return local, nil
 	}
 	req := &weirv1.ReleaseRequest{Permits: make([][]byte, len(permits))}
 	for i, p := range permits {
@@ -196,5 +206,5 @@ func (c *Client) Release(ctx context.Context, permits ...Permit) (int, error) {
 		released = int(resp.GetReleased())
 		return err
 	}))
-	return released, err
+	return local + released, err
 }

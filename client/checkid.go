@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 
@@ -79,4 +80,12 @@ func (s *batchSender) send(ctx context.Context, conn *grpc.ClientConn) (*weirv1.
 		s.unanswered = true
 	}
 	return resp, err
+}
+
+// sent returns the i-th check of the batch, which began at a time and has got no verdict. failure is its own error, or nil.
+func (s *batchSender) sent(i int, failure *weirv1.ItemError, at float64) sentCheck {
+	if s.unanswered || failure.GetCode() == int32(codes.DeadlineExceeded) {
+		return sentCheck{s.batch.GetRequests()[i].GetCheckId(), at}
+	}
+	return sentCheck{}
 }

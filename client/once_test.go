@@ -199,3 +199,20 @@ func TestCallerIsNotDeniedByItsOwnAttempt(t *testing.T) {
 		}
 	})
 }
+
+func TestLateBatchIsBilledOnce(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		c := startSlowCluster(t)
+		weir := c.dial(client.WithNoAnswer(client.FailLocal))
+		r := client.Request{Domain: "slow", Attributes: []client.Attribute{client.Attr("client", "0")}}
+		endFault := c.disturb(3, memnet.Fault{Direction: memnet.Responses, Delay: tooLate})
+		if ok, _, err := weir.CheckTogether(t.Context(), r, r, r); !ok || err != nil {
+			t.Fatalf("got %v, %v; want the client to admit the batch", ok, err)
+		}
+		endFault()
+		poll.Eventually(t, "the late reports", func() error { return client.Recovered(weir) })
+		if used, marks := c.ledger(0); used != 3 || marks != 0 {
+			t.Errorf("%d hits are billed, in rows with %d marks; want 3 without a mark", used, marks)
+		}
+	})
+}

@@ -24,6 +24,7 @@ import (
 	"github.com/weir-io/weir/cluster/nodeinfo"
 	"github.com/weir-io/weir/cluster/peer"
 	"github.com/weir-io/weir/cluster/route"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/security/keyring"
 	"github.com/weir-io/weir/ring"
 )
@@ -133,7 +134,7 @@ func New(cfg Config) (*Node, error) {
 	plane, err := control.New(control.Config{
 		Self: event.Process{ID: cfg.Self.ID, Boot: cfg.Self.Boot}, ClusterID: cfg.Founder.ClusterID, Store: cfg.Store, Overlay: n.stores.Overlay, Clock: cfg.Clock, Timings: event.Defaults(),
 		Raft: n.leadership, Alive: n.answering, Candidates: n.candidates, Propose: cfg.Log.ChangeTable,
-		Observed: n.observed, Served: n.tables.Send, Sender: peer.CheckSender, Logger: cfg.Logger,
+		Observed: n.observed, Served: n.tables.Send, Abstain: n.abstain, Sender: peer.CheckSender, Logger: cfg.Logger,
 	})
 	if err != nil {
 		return nil, err
@@ -181,7 +182,7 @@ func (n *Node) Start() error {
 
 func (n *Node) serve() {
 	if err := n.server.Serve(n.cfg.Listener.GRPC()); err != nil && !errors.Is(err, grpc.ErrServerStopped) {
-		n.log.Error("the peer server stopped", "err", err)
+		n.log.Error("the peer server stopped", "err", err, trouble.UntilRestart)
 	}
 }
 
@@ -257,6 +258,12 @@ func (n *Node) CanAnswer() error {
 
 // sinceBegan returns a time as the exchange with peers counts it.
 func (n *Node) sinceBegan(t time.Time) time.Duration { return t.Sub(n.began) }
+
+func (n *Node) abstain(on bool) {
+	if log, ok := n.cfg.Proposer.(abstainer); ok {
+		log.Abstain(on)
+	}
+}
 
 func (n *Node) leader() string {
 	id, _ := n.cfg.Proposer.Leader()

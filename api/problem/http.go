@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 
+	"github.com/weir-io/weir/internal/base/noverdict"
 	"github.com/weir-io/weir/internal/file/strictjson"
 	"github.com/weir-io/weir/limiter"
 )
@@ -74,6 +76,7 @@ func WriteStatus(w http.ResponseWriter, status int, detail, field string) {
 }
 
 func write(w http.ResponseWriter, d document) {
+	noverdict.Report(w, strings.TrimPrefix(d.Field+": "+d.Detail, ": "))
 	d.Type, d.Title = "about:blank", http.StatusText(d.Status)
 	if d.Status == http.StatusServiceUnavailable {
 		w.Header().Set("Retry-After", RetryAfter)

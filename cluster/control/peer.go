@@ -7,10 +7,10 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/weir-io/weir/cluster/core"
 	"github.com/weir-io/weir/cluster/core/event"
 	"github.com/weir-io/weir/cluster/note"
 	"github.com/weir-io/weir/internal/base/await"
+	"github.com/weir-io/weir/internal/base/trouble"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -64,7 +64,7 @@ func (p *Plane) SetPeers(targets []Target, dial func(to event.Process, addr stri
 		}
 		conn, err := dial(t.Process, t.Addr)
 		if err != nil {
-			p.log.Warn("peer cannot be dialled", "peer", id, "err", err)
+			p.log.Warn("peer cannot be dialled", "peer", id, "err", err, trouble.Repeats, trouble.Alert("PeerUnreachable"))
 			continue
 		}
 		ctx, stop := context.WithCancel(p.ctx)
@@ -75,9 +75,9 @@ func (p *Plane) SetPeers(targets []Target, dial func(to event.Process, addr stri
 }
 
 // put queues a note. One that finds no room is lost, as any note may be.
-func (n *peer) put(m core.Message) {
+func (n *peer) put(m *weirv1.Note) {
 	select {
-	case n.queue <- note.Encode(m):
+	case n.queue <- m:
 	default:
 	}
 }

@@ -38,6 +38,8 @@ var (
 	dropResponses = &memnet.Fault{Drop: true, Direction: memnet.Responses}
 	stallLarge    = &memnet.Fault{StallAbove: 1400}
 	lateResponses = &memnet.Fault{Delay: 400 * time.Millisecond, Direction: memnet.Responses, Network: memnet.TCP}
+	someLoss      = &memnet.Fault{Loss: 0.1}
+	heavyLoss     = &memnet.Fault{Loss: 0.3}
 	// jitter keeps a round trip below the 200 ms beyond which nothing is promised.
 	jitter = &memnet.Fault{Delay: 10 * time.Millisecond, Jitter: 60 * time.Millisecond}
 )
@@ -59,6 +61,8 @@ var peerFaults = []partialFault{
 	{name: "dead-connections", damage: lossy, accepted: dropOpen, dialled: dropOpen},
 	{name: "large-writes", damage: lossy, accepted: stallLarge, dialled: stallLarge},
 	{name: "late-responses", damage: lossy, accepted: lateResponses},
+	{name: "some-loss", damage: lossy, accepted: someLoss, dialled: someLoss},
+	{name: "heavy-loss", damage: lossy, accepted: heavyLoss, dialled: heavyLoss},
 }
 
 // callerFaults lie between the callers and a node, which is the leader in half of the cases.
@@ -69,32 +73,6 @@ var callerFaults = []partialFault{
 	{name: "caller-stalls", damage: calm, accepted: dropTCP, on: 3 * time.Second, off: time.Second},
 	{name: "caller-large-writes", damage: calm, accepted: stallLarge},
 	{name: "caller-late-responses", damage: calm, accepted: lateResponses},
-}
-
-// The symptoms of the events that fail.
-const (
-	staysCold       = "the node's partitions stay cold, so about a third of the checks are degraded"
-	staysLeader     = "the leader stays, so all checks are degraded and a policy change fails; spent keys may have room again"
-	keepsPartitions = "the node keeps its partitions, so 2 % of the checks are degraded"
-	noPolicyChange  = "a policy change fails at the follower that cannot reach the leader"
-	countsTwice     = "at times a check that timed out at its owner is billed twice, although its verdict is not degraded"
-	quotaTooLow     = "at times a reservation from the fault's first second is in the ledger, but not in its quota"
-)
-
-// failing has the events that weir does not pass yet, with their symptoms. No seed draws them and no tour has them, but
-// EVENTS can name them.
-var failing = map[string]string{
-	"outbound-lost-at-leader":    quotaTooLow,
-	"cannot-dial-at-leader":      staysCold,
-	"cannot-dial-at-follower":    staysCold,
-	"peer-port-at-leader":        staysLeader,
-	"one-link-at-leader":         noPolicyChange,
-	"short-stalls-at-leader":     keepsPartitions,
-	"short-stalls-at-follower":   keepsPartitions,
-	"large-writes-at-leader":     staysLeader,
-	"large-writes-at-follower":   staysCold,
-	"late-responses-at-leader":   countsTwice,
-	"late-responses-at-follower": countsTwice,
 }
 
 // adaptTime is how long a fault between members may last before the healthy ones must work normally.

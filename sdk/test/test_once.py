@@ -50,6 +50,7 @@ def test_slow_nodes_count_a_check_once(address: str, front: str) -> None:
     def play(slow: int, delay: float) -> None:
         cables, client = [SlowCable(address) for _ in range(3)], f"{front}-{slow}-{delay}"
         with FRONTS[front]({"http": cables[0]}, others=cables[1:], timeout=TIMEOUT) as decide:
+            eventually(lambda: decide(client=f"{client}-warm", path="/first")[1], False)  # a node has answered
             for cable in cables[:slow]:
                 cable.delay = delay * TIMEOUT
             allowed, _ = decide(client=client, path="/first")

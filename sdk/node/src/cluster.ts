@@ -9,7 +9,7 @@ import type { Json } from "./verdict.js";
 const PAUSE = 100; // mean milliseconds for which an overloaded node gets no call
 const MAX_TIMEOUTS = 3; // in a row, after which a node is skipped for a second even if it answers probes
 const MAX_PROBES = 30; // after which calls try the node again
-const REPEAT_TIME = 15_000; // milliseconds of retries, which cover the replacement of a crashed owner
+export const REPEAT_TIME = 15_000; // milliseconds of retries, which cover the replacement of a crashed owner
 const NO_IDS_TIME = 60_000; // milliseconds for which a node of v0.6.0 or earlier gets no ids of checks
 const PATIENCE = 0.6; // the part of the time left for which a node may be silent before a call moves on
 /** The degraded reasons that another node may not have. */
