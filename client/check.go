@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -34,6 +33,7 @@ func (c *Client) Check(ctx context.Context, r Request) (Verdict, error) {
 	}
 	leftToAsync := r.byCounts && errors.Is(err, ErrNoNode)
 	if r.fallsBack && lacksAnswer(err) && !leftToAsync {
+		r.sent = sentCheckOf(err, asked)
 		return c.decideLocally(&r, err), nil
 	}
 	if err != nil && r.intent == reserve && (errors.Is(err, ErrNoNode) || errors.Is(err, ErrUnknownOutcome)) {
@@ -42,7 +42,11 @@ func (c *Client) Check(ctx context.Context, r Request) (Verdict, error) {
 		return v, err
 	}
 	if err != nil {
-		return c.unanswered(err)
+		v, failure := c.unanswered(err)
+		if r.byCounts {
+			v.sent = sentCheckOf(err, asked)
+		}
+		return v, failure
 	}
 	v := verdict(resp)
 	if v.Err != nil {
@@ -55,86 +59,6 @@ func (c *Client) Check(ctx context.Context, r Request) (Verdict, error) {
 		v.from = c
 	}
 	return v, nil
-}
-
-// ask has a node decide one request.
-func (c *Client) ask(ctx context.Context, op string, r *weirv1.CheckRequest, late lateHandler) (resp *weirv1.CheckResponse, err error) {
-	err = c.do(ctx, op, func(ctx context.Context, n *node, last bool) (err error) {
-		if c.unary {
-			resp, err = c.askUnary(ctx, n, r, late, last)
-		} else {
-			resp, err = c.askInFrame(ctx, n, r, late, last)
-		}
-		if err != nil {
-			return err
-		}
-		c.heard(n, r, resp)
-		return itemError(resp.GetError()) // shed or out of reach: another node may do better
-	})
-	return resp, err
-}
-
-// askInFrame has a node decide one request, in one frame with those of other callers.
-func (c *Client) askInFrame(ctx context.Context, n *node, r *weirv1.CheckRequest, late lateHandler, last bool) (*weirv1.CheckResponse, error) {
-	q := n.stream.ask(c.life, r, late)
-	resp, err := c.await(ctx, n, q, last)
-	if err != nil && q.outdated.Load() {
-		if q.unrepeatable() {
-			return nil, fmt.Errorf("%w: %w", ErrUnknownOutcome, err)
-		}
-		q = n.stream.ask(c.life, r, late) // in a new stream, with the key as it is now
-		resp, err = c.await(ctx, n, q, last)
-	}
-	if err != nil && q.unrepeatable() {
-		return nil, unrepeated(err)
-	}
-	return resp, err
-}
-
-// patienceUntil returns how long a node may keep silent while others are left to ask.
-func patienceUntil(deadline time.Time) time.Duration { return time.Until(deadline) * 3 / 5 }
-
-// errNoAnswerSince returns the error of a check at a node that was given up.
-func errNoAnswerSince(asked time.Time) error {
-	return status.Errorf(codes.Unavailable, "no answer in %v", time.Since(asked).Round(time.Millisecond))
-}
-
-// await waits for the answer to a check at a node. If other nodes are left to ask, a node
-// that says nothing at all for more than half of the time is given up.
-func (c *Client) await(ctx context.Context, n *node, q *question, last bool) (*weirv1.CheckResponse, error) {
-	asked := time.Now()
-	var patience <-chan time.Time
-	if deadline, ok := ctx.Deadline(); ok && !last {
-		timer := time.NewTimer(patienceUntil(deadline))
-		defer timer.Stop()
-		patience = timer.C
-	}
-	for {
-		select {
-		case a := <-q.answer:
-			return a.response, a.err
-		case <-patience:
-			patience = nil
-			if n.stream.silentSince(asked) && !q.unrepeatable() {
-				n.stream.forget(q)
-				c.giveUp(n, asked)
-				return nil, errNoAnswerSince(asked)
-			}
-		case <-ctx.Done():
-			n.stream.forget(q)
-			if errors.Is(ctx.Err(), context.DeadlineExceeded) && n.stream.silentSince(asked) {
-				c.giveUp(n, asked)
-			}
-			return nil, status.FromContextError(ctx.Err()).Err()
-		}
-	}
-}
-
-// giveUp has the next calls pass over a node that has been silent since a moment.
-func (c *Client) giveUp(n *node, since time.Time) {
-	if time.Since(since) >= leastSilence {
-		n.pass(c.life)
-	}
 }
 
 // reasonNoAnswer is the DegradedReason of a verdict that [WithNoAnswer] gave.
@@ -209,6 +133,7 @@ func (c *Client) CheckTogether(ctx context.Context, requests ...Request) (allowe
 	return allowed, verdicts, err
 }
 
+// batch has a node decide requests. With [FailLocal], it sets the field sent of those that get no verdict.
 func (c *Client) batch(ctx context.Context, requests []Request, together bool) ([]Verdict, error) {
 	verdicts := make([]Verdict, len(requests))
 	batch := &weirv1.CheckBatchRequest{Requests: make([]*weirv1.CheckRequest, 0, len(requests)), Together: together}
@@ -224,10 +149,11 @@ func (c *Client) batch(ctx context.Context, requests []Request, together bool) (
 		return verdicts, nil
 	}
 	asked := c.memory.now()
+	sender := newBatchSender(batch)
 	err := c.do(ctx, "check a batch", func(ctx context.Context, n *node, last bool) error {
 		var resp *weirv1.CheckBatchResponse
 		err := unary(func(ctx context.Context, conn *grpc.ClientConn) (err error) {
-			resp, err = weirv1.NewLimiterClient(conn).CheckBatch(ctx, batch)
+			resp, err = sender.send(ctx, conn)
 			return err
 		})(ctx, n, last)
 		if err != nil {
@@ -240,6 +166,9 @@ func (c *Client) batch(ctx context.Context, requests []Request, together bool) (
 			c.heard(n, batch.Requests[i], r)
 			request, v := &requests[places[i]], &verdicts[places[i]]
 			*v = verdict(r)
+			if c.fallsBack() && r.GetError() != nil {
+				request.sent = sender.sent(i, r.GetError(), asked)
+			}
 			if request.remembered {
 				v.charges = c.memory.learn(request, v, r.GetDescription(), asked)
 			}
@@ -249,6 +178,11 @@ func (c *Client) batch(ctx context.Context, requests []Request, together bool) (
 		}
 		return nil
 	})
+	if err != nil && c.fallsBack() {
+		for i, place := range places {
+			requests[place].sent = sender.sent(i, nil, asked)
+		}
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -237,10 +237,8 @@ func (b *Batch) choose(l *Limiter, snapshot *policy.Snapshot, i int, join bool) 
 	if b.load.full {
 		return
 	}
-	v.Err, v.Deciding, v.first = b.checked.validate(r), -1, int32(len(b.limits))
-	if v.Err == nil && r.MaxWait > 0 {
-		v.Err = b.checkMaxWait(l, r)
-	}
+	op, bad := b.prepare(l, r)
+	v.Err, v.Deciding, v.first = bad, -1, int32(len(b.limits))
 	if v.Err == nil && r.Inline != nil {
 		v.Err = b.inline(l, snapshot, r)
 	} else if v.Err == nil && snapshot.Lacking != nil && lacks(snapshot, r.Domain) != nil {
@@ -271,17 +269,6 @@ func (b *Batch) choose(l *Limiter, snapshot *policy.Snapshot, i int, join bool) 
 		v.Err = b.adjustable(&v.issuer)
 	}
 	b.elsewhere = b.elsewhere || r.Elsewhere != Elsewhere{}
-	var extra *bucket.Extra
-	if v.Err == nil && r.IdempotencyKey != "" {
-		extra, v.Err = l.once(snapshot, r)
-	} else if v.Err == nil && r.ReservationID != "" && r.Intent == bucket.Return {
-		extra, v.Err = l.cancel(&v.issuer, b.At)
-	} else if v.issuer.issued != 0 && !r.Peek && len(b.choice.Winners) > 0 {
-		extra = l.open(&v.issuer, b.At)
-	}
-	if v.Err == nil && r.Age != 0 {
-		v.Err = l.late(r, extra, b.At)
-	}
 	if v.Err == nil {
 		v.Allowed, v.Reason = true, NoPolicy
 		v.By = b.choice.By
@@ -291,7 +278,7 @@ func (b *Batch) choose(l *Limiter, snapshot *policy.Snapshot, i int, join bool) 
 		case b.choice.Exempt || b.choice.Access == policy.Allow:
 			v.Reason = Exempt
 		}
-		v.Err = b.charge(r, extra, r.Peek, join)
+		v.Err = b.charge(r, b.extra(l, op, &v.issuer), b.identify(l, r), r.Peek, join)
 	}
 	if v.Err == nil && r.MaxWait > 0 {
 		b.allowWait(issuer{snapshot: snapshot, request: r, issued: b.At}, v)
@@ -305,7 +292,7 @@ func (b *Batch) choose(l *Limiter, snapshot *policy.Snapshot, i int, join bool) 
 // charge appends the charges of the winners of b.choice. Fields are set in place, and
 // those that the decision sets are left as they are: copying would cost as much as
 // hashing the key. It is an error if the request does not say what it costs a limit.
-func (b *Batch) charge(r *Request, extra *bucket.Extra, peek, join bool) *Error {
+func (b *Batch) charge(r *Request, extra *bucket.Extra, check checkID, peek, join bool) *Error {
 	first, asked := len(b.limits), r.hits()
 	for i := range b.choice.Winners {
 		w := &b.choice.Winners[i]
@@ -339,6 +326,7 @@ func (b *Batch) charge(r *Request, extra *bucket.Extra, peek, join bool) *Error 
 				s.day, b.unnamed = b.dayOf(r, s.Limit.Zone), b.unnamed || r.Reserve
 			}
 			c.Day, c.Extra, c.Leave = s.day, extra, w.Leave
+			c.CheckID, c.CheckAge = check.id, check.age
 			if extra != nil && r.Reserve && !settles(s.Limit) {
 				c.Extra = nil
 			}

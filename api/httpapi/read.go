@@ -14,6 +14,7 @@ import (
 	"unsafe"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/errreason"
 	"github.com/weir-io/weir/internal/file/filetext"
 	"github.com/weir-io/weir/limiter"
 )
@@ -39,11 +40,18 @@ func bad(field, format string, args ...any) *limiter.Error {
 	return &limiter.Error{Code: limiter.InvalidArgument, Field: field, Message: fmt.Sprintf(format, args...)}
 }
 
+func unknownField(name, of string) *limiter.Error {
+	return &limiter.Error{
+		Code: limiter.InvalidArgument, Reason: errreason.UnknownField,
+		Field: fmt.Sprintf("%.64s", name), Message: errreason.UnknownFieldPrefix + " of " + of,
+	}
+}
+
 // fieldsOfCheck are the names of the fields of a check.
 var fieldsOfCheck = [...]string{
 	"domain", "attributes", "hits", "peek", "report", "refund", "reserve", "limit", "idempotency_key", "free", "reservation_id",
 	"describe", "age", "requests",
-	"max_wait", "quiet",
+	"max_wait", "quiet", "check_id", "check_age",
 }
 
 // readCheck reads a body into r, whose attributes are appended to r.Attributes[:0]. Strings
@@ -74,7 +82,7 @@ func readOne(in *reader, r *limiter.Request) *limiter.Error {
 	err := in.object("", func(name string) (err *limiter.Error) {
 		field := slices.Index(fieldsOfCheck[:], name)
 		if field < 0 {
-			return bad(fmt.Sprintf("%.64s", name), "is not a field of a check: the fields are %s", strings.Join(fieldsOfCheck[:], ", "))
+			return unknownField(name, "a check: the fields are "+strings.Join(fieldsOfCheck[:], ", "))
 		}
 		if seen[field] {
 			return bad(name, "is there twice: send each field once")
@@ -108,6 +116,10 @@ func readOne(in *reader, r *limiter.Request) *limiter.Error {
 			r.Describe, err = in.bool(name)
 		case "age":
 			r.Age, err = in.number(name, false)
+		case "check_id":
+			r.CheckID, err = in.checkID()
+		case "check_age":
+			r.CheckAge, err = in.number(name, false)
 		case "quiet":
 			r.Quiet, err = in.bool(name)
 		case "requests":
@@ -313,8 +325,7 @@ func (r *reader) inline() (*limiter.Inline, *limiter.Error) {
 	err := r.object("limit", func(name string) (err *limiter.Error) {
 		i := slices.IndexFunc(fieldsOfLimit[:], func(field string) bool { return field[len("limit."):] == name })
 		if i < 0 {
-			return bad(fmt.Sprintf("%.64s", "limit."+name),
-				"is not a field of a limit: the fields are name, key, algorithm, count, period and burst")
+			return unknownField("limit."+name, "a limit: the fields are name, key, algorithm, count, period and burst")
 		}
 		field := fieldsOfLimit[i]
 		if seen[i] {

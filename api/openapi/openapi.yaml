@@ -952,6 +952,8 @@ components:
         requests: {type: integer, format: int64, minimum: 0, maximum: 4294967295, description: "For how many requests a report or refund stands; hits is their sum."}
         quiet: {type: boolean, description: "With age: send no notice for the shares of quotas that these hits reach."}
         max_wait: {type: number, minimum: 0, description: "Seconds that the caller would wait for a turn; more than 600 count as 600."}
+        check_id: {type: string, pattern: "^[0-9a-fA-F]{16}$", description: "Random, and the same in all attempts of one check and in its late report, which then count once."}
+        check_age: {type: number, minimum: 0, description: "With check_id, in a repeat: the seconds since the first attempt was sent."}
         limit: {$ref: "#/components/schemas/InlineLimit"}
     InlineLimit:
       description: A limit that applies in place of policies. It needs the setting inline_limits.
@@ -1085,6 +1087,7 @@ components:
         code: {type: integer, format: int64, minimum: 0, description: A status code of gRPC.}
         message: {type: string}
         field: {type: string}
+        reason: {type: string, description: "A stable word for programs: overloaded or upgrade_pending."}
     Settlement:
       description: The final cost of a reserved request.
       examples: [{reservation: AQIDBA==, hits: 400}]
@@ -2089,6 +2092,7 @@ components:
         status: {type: integer, format: int64, minimum: 400, maximum: 599}
         detail: {type: string}
         field: {type: string, description: The field or parameter that is wrong.}
+        reason: {type: string, description: "A stable word for programs: overloaded, upgrade_pending or unknown_field."}
         problems: {type: array, items: {$ref: "#/components/schemas/TextProblem"}}
         theirs: {type: array, items: {$ref: "#/components/schemas/PlanEntry"}, description: The changes of others since if_version.}
         yours: {type: array, items: {$ref: "#/components/schemas/PlanEntry"}, description: "The refused change, against if_version."}

@@ -396,7 +396,12 @@ type CheckRequest struct {
 	// book a turn, and the verdict's wait is the time until it. Nodes of v0.5.0 and earlier ignore this field.
 	MaxWait float64 `protobuf:"fixed64,17,opt,name=max_wait,json=maxWait,proto3" json:"max_wait,omitempty"`
 	// With age: the shares of quotas that the hits reach count as told, so no notice is sent. It is for importing use.
-	Quiet         bool `protobuf:"varint,18,opt,name=quiet,proto3" json:"quiet,omitempty"`
+	Quiet bool `protobuf:"varint,18,opt,name=quiet,proto3" json:"quiet,omitempty"`
+	// A random number that is the same in all attempts of one check, and in its late report. They then count once. An end
+	// user must not be able to choose it. Nodes of v0.6.0 and earlier ignore this field.
+	CheckId uint64 `protobuf:"fixed64,19,opt,name=check_id,json=checkId,proto3" json:"check_id,omitempty"`
+	// With check_id, in a repeat: the seconds since the first attempt was sent. A late report says that by its age.
+	CheckAge      float64 `protobuf:"fixed64,20,opt,name=check_age,json=checkAge,proto3" json:"check_age,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -548,6 +553,20 @@ func (x *CheckRequest) GetQuiet() bool {
 		return x.Quiet
 	}
 	return false
+}
+
+func (x *CheckRequest) GetCheckId() uint64 {
+	if x != nil {
+		return x.CheckId
+	}
+	return 0
+}
+
+func (x *CheckRequest) GetCheckAge() float64 {
+	if x != nil {
+		return x.CheckAge
+	}
+	return 0
 }
 
 // A limit that a request brings along. Its bucket is told apart by domain, name and key.
@@ -1420,7 +1439,10 @@ type ItemError struct {
 	// Text that says what was wrong, where, and what to do.
 	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
 	// The field that was wrong, as "attributes[2].value"; empty if none was.
-	Field         string `protobuf:"bytes,3,opt,name=field,proto3" json:"field,omitempty"`
+	Field string `protobuf:"bytes,3,opt,name=field,proto3" json:"field,omitempty"`
+	// A stable word for programs, or empty: overloaded or upgrade_pending. The status of a call that fails with such a
+	// reason has an ItemError among its details.
+	Reason        string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1472,6 +1494,13 @@ func (x *ItemError) GetMessage() string {
 func (x *ItemError) GetField() string {
 	if x != nil {
 		return x.Field
+	}
+	return ""
+}
+
+func (x *ItemError) GetReason() string {
+	if x != nil {
+		return x.Reason
 	}
 	return ""
 }
@@ -2619,7 +2648,7 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\x15weir/v1/limiter.proto\x12\aweir.v1\"3\n" +
 	"\tAttribute\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value\"\x93\x04\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\"\xcb\x04\n" +
 	"\fCheckRequest\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x122\n" +
 	"\n" +
@@ -2640,7 +2669,9 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\x03age\x18\x0e \x01(\x01R\x03age\x12\x1a\n" +
 	"\brequests\x18\x0f \x01(\rR\brequests\x12\x19\n" +
 	"\bmax_wait\x18\x11 \x01(\x01R\amaxWait\x12\x14\n" +
-	"\x05quiet\x18\x12 \x01(\bR\x05quiet\"\xa9\x01\n" +
+	"\x05quiet\x18\x12 \x01(\bR\x05quiet\x12\x19\n" +
+	"\bcheck_id\x18\x13 \x01(\x06R\acheckId\x12\x1b\n" +
+	"\tcheck_age\x18\x14 \x01(\x01R\bcheckAge\"\xa9\x01\n" +
 	"\vInlineLimit\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x120\n" +
@@ -2739,11 +2770,12 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\x0fdegraded_reason\x18\x0e \x01(\x0e2\x17.weir.v1.DegradedReasonR\x0edegradedReason\x12\x16\n" +
 	"\x06permit\x18\x0f \x01(\fR\x06permit\x12!\n" +
 	"\x04mode\x18\x10 \x01(\x0e2\r.weir.v1.ModeR\x04mode\x12\x16\n" +
-	"\x06window\x18\x11 \x01(\x01R\x06windowJ\x04\b\x02\x10\x03J\x04\b\f\x10\rJ\x04\b\r\x10\x0e\"O\n" +
+	"\x06window\x18\x11 \x01(\x01R\x06windowJ\x04\b\x02\x10\x03J\x04\b\f\x10\rJ\x04\b\r\x10\x0e\"g\n" +
 	"\tItemError\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x14\n" +
-	"\x05field\x18\x03 \x01(\tR\x05field\"b\n" +
+	"\x05field\x18\x03 \x01(\tR\x05field\x12\x16\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"b\n" +
 	"\x11CheckBatchRequest\x121\n" +
 	"\brequests\x18\x01 \x03(\v2\x15.weir.v1.CheckRequestR\brequests\x12\x1a\n" +
 	"\btogether\x18\x02 \x01(\bR\btogether\"J\n" +

@@ -1,10 +1,12 @@
 // The late reports of what a client has admitted without a node. Times are in seconds.
 
 import type { Batcher, Result } from "./batch.js";
+import type { Sent } from "./check-id.js";
 import { BadRequest, WeirError } from "./errors.js";
 import type { Ask } from "./known.js";
 import type { Charge } from "./memory.js";
 import { after } from "./node.js";
+import { needsUpgrade } from "./reason.js";
 import { encode, MAX_HITS, newId } from "./request.js";
 
 const MAX_REPORTS = 100_000;
@@ -15,7 +17,6 @@ const TIMEOUT = 2000; // milliseconds for a batch, unless the client's timeout i
 const RETRY = 1000; // milliseconds
 const MAX_AGE = 7 * 86400; // nodes refuse more
 const MAX_COST = MAX_HITS / 2; // from which on a report takes no further requests
-const UPGRADING = /is not a field|^age: |finish the upgrade/;
 
 export const seconds = (): number => performance.now() / 1000;
 
@@ -26,6 +27,8 @@ export class Report {
   cost = 0;
   /** A node may have counted it, so it must not change any more. */
   sent = false;
+  /** It is the id of the only request, if a node may have counted that. */
+  checkId = "";
   private readonly key = newId();
 
   constructor(readonly text: string, readonly at: number, private readonly refund = false) {}
@@ -38,7 +41,7 @@ export class Report {
 }
 
 function mayPassLater(result: Result): boolean {
-  if (result instanceof BadRequest) return UPGRADING.test(result.message);
+  if (result instanceof BadRequest) return needsUpgrade(result);
   return result instanceof WeirError || result.reason === "unavailable";
 }
 
@@ -80,13 +83,16 @@ export class Backlog {
   ) {}
 
   /** Returns the report that has the request, or undefined if there is no room. */
-  add(ask: Ask, charges: Charge[], at: number): Report | undefined {
+  add(ask: Ask, charges: Charge[], at: number, sent?: Sent): Report | undefined {
     const text = encode(ask.domain, ask.limit ?? Object.fromEntries(ask.attributes)).slice(1);
     const cost = Math.max(ask.hits, 1, ...charges.map(({ limit }) => limit.cost(ask)));
     const filled = Math.max(this.reports.size / MAX_REPORTS, this.size / MAX_SIZE);
     let report = this.latest.get(text);
     const apart = report && filled < 0.5 && Math.abs(at - report.at) >= 1;
-    if (!report || report.sent || apart || report.cost + cost > MAX_COST) {
+    if (sent && filled < roomFor(charges)) { // it shares no report, unless there is no room
+      report = this.push(new Report(text, sent.at));
+      report.checkId = sent.id;
+    } else if (!report || report.sent || apart || report.cost + cost > MAX_COST) {
       if (filled >= roomFor(charges)) {
         this.lost++;
         return undefined;
@@ -169,7 +175,8 @@ export class Backlog {
     let results: Result[];
     try {
       const deadline = performance.now() + Math.max(this.timeout, TIMEOUT);
-      results = await this.batcher.send(reports.map((report) => report.json(seconds())), false, deadline);
+      const ids = reports.map((report) => report.checkId);
+      results = await this.batcher.send(reports.map((report) => report.json(seconds())), false, deadline, ids);
     } catch (error) {
       if (!(error instanceof BadRequest)) return false; // the checks themselves report that
       // One malformed report can make a node refuse the batch, which then has had no effect.

@@ -3,6 +3,7 @@
 import { REPEAT_TIME } from "./cluster.js";
 import { BadRequest, Denied, Unavailable } from "./errors.js";
 import { sleep } from "./node.js";
+import { needsUpgrade } from "./reason.js";
 import { Json, Verdict } from "./verdict.js";
 
 // These times are in milliseconds.
@@ -35,7 +36,7 @@ export async function waitForTurn(steps: Steps, timeout: number, signal?: AbortS
     try {
       verdict = await (verdict ? repeat(book, deadline, signal) : book());
     } catch (error) {
-      if (!books || !(error instanceof BadRequest && error.message.startsWith("max_wait: "))) throw error;
+      if (!books || !needsUpgrade(error, "max_wait")) throw error;
       books = false; // a node runs v0.5.0 or earlier
       continue;
     }

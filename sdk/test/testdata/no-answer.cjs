@@ -5,8 +5,8 @@ const { createInterface } = require("node:readline");
 const { Client, Denied, Limit } = require(process.argv[2]);
 
 const weir = new Client({
-  nodes: process.argv[3], domain: "outage", timeout: 10000, noAnswer: "local", beforeFirstVerdict: "closed",
-  onError() {},
+  nodes: process.argv[3], domain: "outage", timeout: 1000 * process.argv[4], noAnswer: "local",
+  beforeFirstVerdict: "closed", onError() {},
 });
 const held = [];
 

@@ -10,11 +10,13 @@ from collections import OrderedDict
 from collections.abc import Callable, Sequence
 
 from ._batch import Result, decide
+from ._check_id import Sent
 from ._cluster import Cluster
 from ._errors import BadRequest, WeirError
 from ._io import IO, Blocking, run
 from ._known import Ask
 from ._memory import Charge
+from ._reason import needs_upgrade
 from ._request import MAX_HITS, encode
 
 MAX_REPORTS = 100_000
@@ -24,7 +26,6 @@ TIMEOUT = 2  # seconds for a batch, unless the client's timeout is longer
 RETRY = 1  # seconds
 MAX_AGE = 7 * 86400  # seconds; nodes refuse more
 MAX_COST = MAX_HITS // 2  # from which on a report takes no further requests
-UPGRADING = re.compile(r"is not a field|^age: |finish the upgrade")
 
 
 class Report:
@@ -33,6 +34,7 @@ class Report:
     def __init__(self, text: str, at: float, refund: bool = False) -> None:
         self.text, self.at, self.refund, self.key = text, at, refund, os.urandom(16).hex()
         self.requests, self.hits, self.cost = 0, 0, 0.0
+        self.check_id = ""  # of its only request, if a node may have counted that
         self.sent = False  # a node may have counted it, so it must not change any more
 
     def json(self, now: float) -> str:
@@ -43,7 +45,7 @@ class Report:
 
 def may_pass_later(result: Result) -> bool:
     if isinstance(result, BadRequest):
-        return bool(UPGRADING.search(str(result)))
+        return needs_upgrade(result)
     return isinstance(result, WeirError) or result.reason == "unavailable"
 
 
@@ -72,14 +74,17 @@ class Backlog:
         self.size, self.lost, self.sending = 0, 0, False
         self.exit_io = Blocking()  # no event loop runs at the exit
 
-    def add(self, ask: Ask, charges: Sequence[Charge], at: float) -> Report | None:
+    def add(self, ask: Ask, charges: Sequence[Charge], at: float, sent: Sent | None = None) -> Report | None:
         """Returns the report that has the request, or None if there is no room."""
         text = encode(ask.domain, ask.limit or ask.attributes, 1, {}).replace(',"hits":1', "", 1)[1:]
         cost = max([ask.hits, 1, *(charge.limit.cost(ask) for charge in charges)])
         with self.lock:
             filled, report = max(len(self.reports) / MAX_REPORTS, self.size / MAX_SIZE), self.latest.get(text)
             apart = report and filled < 0.5 and abs(at - report.at) >= 1
-            if not report or report.sent or apart or report.cost + cost > MAX_COST:
+            if sent and filled < room_for(charges):  # it shares no report, unless there is no room
+                report = self.push(Report(text, sent.at))
+                report.check_id = sent.id
+            elif not report or report.sent or apart or report.cost + cost > MAX_COST:
                 if filled >= room_for(charges):
                     self.lost += 1
                     return None
@@ -160,7 +165,8 @@ class Backlog:
         reports, now = self.oldest(), time.monotonic()
         checks, deadline = [report.json(now) for report in reports], now + max(self.cluster.timeout, TIMEOUT)
         try:
-            results = await decide(self.cluster, io, checks, True, deadline) if checks else []
+            ids = [report.check_id for report in reports]
+            results = await decide(self.cluster, io, checks, True, deadline, ids=ids) if checks else []
         except BadRequest as error:  # one malformed report can make a node refuse the batch, which has had no effect
             place = re.match(r"requests\[(\d+)\]", str(error))
             reports, results = [reports[int(place[1]) if place else 0]], [error]

@@ -8,9 +8,11 @@ from collections.abc import Awaitable, Callable
 from email.utils import parsedate_to_datetime
 from typing import TypeVar
 
-from ._cluster import REPEAT_TIME, Call
+from ._call import Call
+from ._cluster import REPEAT_TIME
 from ._core import Core
 from ._errors import BadRequest, Denied, Unavailable, WeirError
+from ._reason import needs_upgrade
 from ._request import Attributes, Limit, Subject, encode_attributes, to_json
 from ._verdict import Verdict
 
@@ -49,7 +51,7 @@ async def wait(core: Core, subject: Subject, hits: int, reserve: bool, timeout: 
         try:
             verdict = await (book() if verdict is None else repeat(core, book, deadline))
         except BadRequest as error:
-            if not books or not str(error).startswith("max_wait: "):
+            if not books or not needs_upgrade(error, "max_wait"):
                 raise
             books = False  # a node runs v0.5.0 or earlier
             continue
