@@ -1,6 +1,6 @@
 package bucket
 
-// This file makes the attempts of one check count once, by its CheckID: see docs/adr/0068.
+// This file makes the attempts of one check count once, by its CheckID: see docs/adr/0069.
 
 import (
 	"time"

@@ -1,5 +1,5 @@
 // Package takes remembers what recent checks have taken, so that another attempt of the same check takes nothing: see
-// docs/adr/0068.
+// docs/adr/0069.
 //
 // A [Table] has a fixed size, and is neither replicated nor saved. It is a set-associative cache: a take belongs to one
 // set, where it replaces the oldest one. The table is safe for concurrent use, and times are arguments.
