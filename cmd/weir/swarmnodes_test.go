@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/internal/test/process"
@@ -36,6 +37,7 @@ type swarm struct {
 	// releases has the usual members that run the binary of the last release.
 	releases [3]*process.Process
 	clients  []weirv1.LimiterClient
+	failover *client.Client
 	// snapshot is where the cluster keeps its cold copy.
 	snapshot string
 	plan     plan

@@ -62,6 +62,7 @@ func (g gate) open() {
 
 // startTraffic has workers ask the usual members until the test ends, whether or not those run.
 func (s *swarm) startTraffic(seed uint64) {
+	s.failover = s.newFailoverClient()
 	ctx, stop := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
 	s.t.Cleanup(func() { stop(); wg.Wait() })
@@ -100,8 +101,14 @@ func (s *swarm) buy(random *rand.Rand) {
 		key = customerName(random.IntN(rejectedCustomer + 1))
 	}
 	switch cost := 1 + random.IntN(150); random.IntN(10) {
-	case 0, 1, 2:
+	case 0:
 		s.check(place, domain, key, cost)
+	case 1, 2:
+		if s.mixed { // nodes of the last release may count each attempt
+			s.check(place, domain, key, cost)
+		} else {
+			s.checkWithFailover(domain, key, cost)
+		}
 	case 3:
 		s.adjust(domain, key, cost)
 	case 4:
