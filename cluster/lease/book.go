@@ -204,9 +204,11 @@ func (b *Book) Renews(now event.Time, p event.Process) bool {
 }
 
 // MissesAnswers reports whether a process that is not lost has been answered for half a lease, and still had none.
+// Answers from before the last stall or gap in the confirmations do not count. Each of those restarts the wait for
+// [Book.Lost], so a process that stayed barred through them could keep its rows without a lease for ever.
 func (b *Book) MissesAnswers(now event.Time, p event.Process) bool {
 	i, found := b.find(p)
-	if !found || b.heard[i].leased {
+	if !found || b.heard[i].leased || b.heard[i].at < b.since {
 		return false
 	}
 	return b.heard[i].at-b.heard[i].unleasedSince >= int64(b.t.Lease/2) && b.Unanswered(now, p) <= b.t.Wait

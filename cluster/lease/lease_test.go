@@ -233,3 +233,21 @@ func TestBookFindsNodesThatMissItsAnswers(t *testing.T) {
 		}
 	}
 }
+
+// Each stall restarts the wait for a lost lease. A node that stayed barred meanwhile would neither decide nor lose its rows.
+func TestBookAnswersABarredNodeAfterAStall(t *testing.T) {
+	b := lease.NewBook("n1", &timings)
+	b.Lead(at(0), 1, []string{"n1", "n2", "n3"})
+	own, n3 := lease.Renewal{From: event.Process{ID: "n1", Boot: 1}, Leased: true}, event.Process{ID: "n3", Boot: 1}
+	const s = time.Second
+	run(b, 0, 3*s, lease.Renewal{From: n3}, true)
+	if !b.MissesAnswers(at(3*s), n3) {
+		t.Fatal("a node that never gets a lease is not found")
+	}
+	for from := 4 * s; from < 60*s; from += 4 * s {
+		run(b, from, from+3*s, own, true)
+	}
+	if b.MissesAnswers(at(59*s), n3) && !b.Lost(at(59*s), n3) {
+		t.Error("after a minute of stalls, the node is still barred and not lost")
+	}
+}
