@@ -201,7 +201,7 @@ func (r *report) lead(now time.Time, leader string) {
 		trouble.End(r.log, &r.leaderless)
 	case !r.leaderless && len(r.table.Members) > 0 && now.Sub(r.led) >= leaderless:
 		r.leaderless = true
-		r.log.Warn("this node knows no leader: policies and members cannot change until more than half of the voters answer", "since", r.led.UTC().Format(time.RFC3339),
+		r.log.Warn("the cluster has no leader: policies and members cannot change until more than half of the voters answer", "since", r.led.UTC().Format(time.RFC3339),
 			trouble.Until(&r.leaderless), trouble.Alert("NoLeader"))
 	}
 }

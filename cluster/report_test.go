@@ -76,5 +76,5 @@ func TestReport(t *testing.T) {
 	r.lead(now.Add(leaderless-1), "")
 	r.lead(now.Add(leaderless), "")
 	r.lead(now.Add(2*leaderless), "")
-	expect("no leader", `level=WARN msg="this node knows no leader: policies and members cannot change until more than half of the voters answer" since=2026-01-02T03:04:07Z`+"\n")
+	expect("no leader", `level=WARN msg="the cluster has no leader: policies and members cannot change until more than half of the voters answer" since=2026-01-02T03:04:07Z`+"\n")
 }

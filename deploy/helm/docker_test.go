@@ -234,7 +234,7 @@ func TestDockerBadUpdateStops(t *testing.T) {
 		probe := c.pod(2).container().ReadinessProbe.HTTPGet.Path
 		c.eventually(func() error { // a crashed node would be in service from then on
 			log, _ := exec.Command("docker", "logs", c.pod(2).id).CombinedOutput()
-			if !strings.Contains(string(log), "this node knows no leader") {
+			if !strings.Contains(string(log), "the cluster has no leader") {
 				return errors.New("the pod has not given up waiting for a leader")
 			}
 			return nil
