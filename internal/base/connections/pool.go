@@ -63,6 +63,7 @@ type Pool struct {
 	evicted int64
 	idle    []idleConn // the longest idle first, as of sorted
 	sorted  time.Duration
+	filled  time.Duration // when a connection last found no room
 }
 
 // An idleConn is a connection with the activity that it had when it was found idle.
@@ -120,19 +121,27 @@ func (p *Pool) admit(c *Conn) bool {
 // makeRoomLocked closes idle connections until some more fit, and reports whether they do.
 func (p *Pool) makeRoomLocked(conns int, bytes int64) bool {
 	for len(p.conns)+conns > p.bound || p.taken+bytes > p.memory {
+		p.filled = p.now()
 		p.fullLog.Do(func() {
 			cause := "memory"
 			if len(p.conns)+conns > p.bound {
 				cause = "file descriptors"
 			}
 			p.cfg.Logger.Warn("connections of clients have reached their bound: the longest idle are closed, or else new ones are refused",
-				"connections", len(p.conns), "bounded_by", cause, trouble.Every(time.Minute))
+				"connections", len(p.conns), "bounded_by", cause, trouble.While(p.isFull))
 		})
 		if !p.evictLocked() {
 			return false
 		}
 	}
 	return true
+}
+
+// isFull reports whether the pool has reached a bound in the last minute, or is within a tenth of one.
+func (p *Pool) isFull() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.now()-p.filled < p.fullLog.Interval || len(p.conns) >= p.bound-p.bound/10 || p.taken >= p.memory-p.memory/10
 }
 
 // evictLocked closes the connection that has been idle for longest, and reports whether there was one.

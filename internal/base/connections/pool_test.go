@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/base/shed"
+	"github.com/weir-io/weir/internal/base/trouble"
 )
 
 // pipes is a listener whose connections are in memory, so that the clock can be faked.
@@ -128,6 +129,28 @@ func TestAConnectionExpiresWithItsAgeOrAStop(t *testing.T) {
 		r.Drain(t.Context())
 		if !r.conns[1].Expired() || time.Since(began) < drainQuiet-drainPoll {
 			t.Errorf("a drain took %v, and must expire a busy connection and wait for it", time.Since(began))
+		}
+	})
+}
+
+func TestAFullPoolIsATroubleUntilItHasRoom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(0, 3)
+		var troubles *trouble.List
+		r.pool.cfg.Logger, troubles = trouble.Attach(r.pool.cfg.Logger)
+		for range 4 {
+			time.Sleep(time.Second)
+			r.dial()
+		}
+		time.Sleep(3 * time.Minute)
+		if got := troubles.All(); len(got) != 1 {
+			t.Errorf("a full pool has the troubles %v, want one", got)
+		}
+		for _, c := range r.conns {
+			_ = c.Close()
+		}
+		if got := troubles.All(); len(got) != 0 {
+			t.Errorf("an empty pool has the troubles %v", got)
 		}
 	})
 }
