@@ -2,6 +2,7 @@ package follow
 
 import (
 	"context"
+	"slices"
 
 	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/policy/document"
@@ -28,18 +29,33 @@ func (f *Follower) compare(context.Context) {
 	}
 	f.diff, f.diffAt = new(f.now.good.differenceTo(st, nil)), st.Version
 	var domains []string
+	unapplied := false
 	for _, doc := range f.diff.docs {
 		if _, listed := f.now.good.docs[doc.Domain]; listed && changes(st, &doc) {
 			domains = append(domains, doc.Domain)
+			unapplied = unapplied || !wasInForce(st, &doc)
 		}
 	}
-	if len(domains) == 0 {
+	if !unapplied {
 		trouble.End(f.log, &f.diff)
 	}
-	if f.firstTime(f.now.good.digest+some(domains)) && len(domains) > 0 {
-		f.log.Warn("policy files differ from the policies in force, and only seed an empty cluster: "+
-			"run weir policy apply, or set policies_follow", "domains", some(domains), trouble.Until(&f.diff))
+	const differ = "policy files differ from the policies in force, and only seed an empty cluster: " +
+		"run weir policy apply, or set policies_follow"
+	switch first := f.firstTime(f.now.good.digest + some(domains)); {
+	case first && unapplied:
+		f.log.Warn(differ, "domains", some(domains), trouble.Until(&f.diff))
+	case first && len(domains) > 0: // later changes have replaced the seed, which is its ordinary use
+		f.log.Warn(differ, "domains", some(domains), trouble.Event)
 	}
+}
+
+// wasInForce reports whether the history of a domain has the text of a document.
+func wasInForce(st *state.State, doc *state.Document) bool {
+	d := st.Domain(doc.Domain)
+	return d != nil && slices.ContainsFunc(d.Texts, func(v *state.Version) bool {
+		text, err := v.Text.Unpack()
+		return err == nil && text == doc.Text
+	})
 }
 
 // changes reports whether weir policy diff would show a change for a document. Comments and layout are none.

@@ -19,6 +19,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policystore"
 	"github.com/weir-io/weir/policystore/state"
@@ -426,6 +427,26 @@ func TestWithoutTheFlagANodeOnlyWarns(t *testing.T) {
 	w.byHand(doc("own", 6))
 	w.want(4, "own=6 shop=2")
 	w.logged(0, `domains="api, shop"`, 1)
+}
+
+func TestSeedFilesAreATroubleOnlyIfTheyWereNeverInForce(t *testing.T) {
+	w := newWorld(t, 1)
+	log, troubles := trouble.Attach(slog.New(slog.DiscardHandler))
+	w.nodes[0].Follower = New(Config{NodeID: "n0", Path: w.nodes[0].dir, Store: w, Members: w, Logger: log})
+	expect := func(after string, want int) {
+		t.Helper()
+		w.rounds(5)
+		if got := troubles.All(); len(got) != want {
+			t.Errorf("after %s, the troubles are %v, want %d", after, got, want)
+		}
+	}
+	w.byHand(doc("shop", 2))
+	expect("a change that replaces the seed", 0)
+	w.write(0, "shop.yaml", doc("shop", 3))
+	expect("an edit of the file", 1)
+	w.byHand(doc("shop", 3))
+	w.byHand(doc("shop", 4))
+	expect("the file was applied and replaced", 0)
 }
 
 func TestOtherFilesHoldUpNoChange(t *testing.T) {
