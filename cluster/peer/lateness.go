@@ -42,6 +42,6 @@ func (p *Peer) notePing(took time.Duration, answered bool) {
 	case late >= lateFrom && answered && !l.late.Load():
 		l.late.Store(true)
 		p.log.Warn("node has answered many of its last pings late, or not at all", "addr", p.cfg.Addr,
-			trouble.While(l.late.Load), trouble.Alert("PeerUnreachable"))
+			trouble.While(l.late.Load), trouble.Alert("ForwardsSlow"))
 	}
 }

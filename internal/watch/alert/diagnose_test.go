@@ -55,11 +55,17 @@ func TestMergeBlamesWhatFailingLinksHaveInCommon(t *testing.T) {
 		"a>b b>a":         "links between running nodes fail: from a to b; from b to a",
 		"a>c b>c d>c a>b": "c runs, but its links fail: from a to c; from b to c; from d to c | links between running nodes fail: from a to b",
 		"a>dead b>dead":   "about dead: silent",
+		// A link with ~ only answers late.
+		"a~c b~c":             "c runs, but its links fail: from a to c; from b to c",
+		"a>c b>c a~b b~a c~b": "c runs, but its links fail: from a to c; from b to c; from c to b | links between running nodes fail: from a to b; from b to a",
 	} {
 		logged := &weirv1.ClusterProblem{Name: "WeirTrouble"}
 		for one := range strings.FieldsSeq(failing) {
-			from, to, _ := strings.Cut(one, ">")
-			logged.Troubles = append(logged.Troubles, &weirv1.NodeTrouble{NodeId: from, Peer: to, Message: "silent", Alert: "WeirPeerUnreachable"})
+			trouble := &weirv1.NodeTrouble{NodeId: one[:1], Peer: one[2:], Message: "silent", Alert: "WeirPeerUnreachable"}
+			if one[1] == '~' {
+				trouble.Message, trouble.Alert = "late", "WeirForwardsSlow"
+			}
+			logged.Troubles = append(logged.Troubles, trouble)
 		}
 		view := &weirv1.DiagnoseResponse{NodeId: "a", Nodes: strings.Fields("a b c d"), Leader: "a", Problems: []*weirv1.ClusterProblem{logged}}
 		merged := Merge(Merge(view), view)

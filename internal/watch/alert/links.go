@@ -43,31 +43,36 @@ func runningNodes(all *weirv1.DiagnoseResponse) []string {
 }
 
 // A link is one node's calls to another.
-type link struct{ from, to string }
+type link struct {
+	from, to string
+	late     bool // the calls are answered, but often late
+}
 
 // failingLinks returns the links to running nodes that fail. A node says so in its troubles, or has got no answer from a
 // member that has answered another node.
 func failingLinks(views []*weirv1.DiagnoseResponse, answered, running []string, troubles []*weirv1.NodeTrouble) (links []link) {
 	for _, t := range troubles {
-		if t.GetAlert() == "WeirPeerUnreachable" && slices.Contains(running, t.GetPeer()) {
-			links = append(links, link{t.GetNodeId(), t.GetPeer()})
+		late := t.GetAlert() == "WeirForwardsSlow"
+		if (late || t.GetAlert() == "WeirPeerUnreachable") && slices.Contains(running, t.GetPeer()) {
+			links = append(links, link{from: t.GetNodeId(), to: t.GetPeer(), late: late})
 		}
 	}
 	for _, view := range views {
 		for _, id := range view.GetMissing() {
 			if slices.Contains(answered, id) && slices.Contains(answered, view.GetNodeId()) {
-				links = append(links, link{view.GetNodeId(), id})
+				links = append(links, link{from: view.GetNodeId(), to: id})
 			}
 		}
 	}
-	slices.SortFunc(links, func(a, b link) int { return cmp.Or(cmp.Compare(a.from, b.from), cmp.Compare(a.to, b.to)) })
-	return slices.Compact(links)
+	return links
 }
 
 // linkProblems blames the node that failing links have in common. The remaining links are one problem that blames no node.
+// Links that get no answers decide first, because a busy machine makes all of its links late.
 func linkProblems(links []link, missing []string) (problems []*weirv1.ClusterProblem) {
 	for len(links) > 0 {
-		node := commonEnd(links, missing)
+		silent := slices.DeleteFunc(slices.Clone(links), func(l link) bool { return l.late })
+		node := cmp.Or(commonEnd(silent, missing), commonEnd(links, missing))
 		var own, others []link
 		for _, l := range links {
 			if node == "" || l.from == node || l.to == node {
@@ -110,11 +115,11 @@ func commonEnd(links []link, missing []string) (node string) {
 	return node
 }
 
-// describeLinks returns a text like "from n1 to n3; from n3 to n1, n2". The links are sorted.
+// describeLinks returns a text like "from n1 to n3; from n3 to n1, n2".
 func describeLinks(links []link) string {
 	targets := map[string][]string{}
 	for _, l := range links {
-		targets[l.from] = append(targets[l.from], l.to)
+		targets[l.from] = union(targets[l.from], []string{l.to})
 	}
 	var parts []string
 	for _, from := range slices.Sorted(maps.Keys(targets)) {
