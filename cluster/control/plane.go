@@ -289,6 +289,10 @@ func (p *Plane) logStanding(j core.Judged) {
 		log.Info("node may own partitions again")
 	case core.Returned:
 		log.Info("node renews its lease again: it gets partitions if it keeps doing so")
+		if j.Rest > 0 {
+			log.Warn("node gets no partitions for a while because it has lost them repeatedly: "+
+				"check its processor and network, and restart it to end the wait", "rest", j.Rest, trouble.While(lasts), trouble.Alert("SlowNode"))
+		}
 	case core.ClockOff:
 		log.Warn("node gets no further partitions because its clock is off: check its time service",
 			trouble.While(lasts), trouble.Alert("ClockSkew"))

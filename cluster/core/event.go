@@ -1,6 +1,8 @@
 package core
 
 import (
+	"time"
+
 	"github.com/weir-io/weir/cluster/core/event"
 	"github.com/weir-io/weir/cluster/lease"
 	"github.com/weir-io/weir/cluster/rows"
@@ -99,6 +101,8 @@ type Stand struct{}
 type Judged struct {
 	Member   event.Process
 	Standing Standing
+	// Rest is how long a member that is [Returned] gets no rows, if it has lost them repeatedly. Otherwise it is 0.
+	Rest time.Duration
 }
 
 // Send asks for a message to be sent. Messages to one process arrive in order or not at

@@ -149,7 +149,7 @@ func (f *fitness) judge(now event.Time, members []ring.Member, t *ring.Table, cl
 		}
 		if r.standing != standings[i] {
 			r.standing = standings[i]
-			news = append(news, Judged{Member: r.who, Standing: r.standing})
+			news = append(news, r.judged())
 		}
 	}
 	return news
@@ -183,6 +183,14 @@ func (f *fitness) accuse(now event.Time, r *record) {
 		r.lengthenRest(grayRest)
 		r.grayUntil = now.Mono + int64(r.rest)
 	}
+}
+
+func (r *record) judged() Judged {
+	j := Judged{Member: r.who, Standing: r.standing}
+	if r.standing == Returned && r.rest > returnWait {
+		j.Rest = r.rest
+	}
+	return j
 }
 
 // lengthenRest sets the rest that follows a loss of the member's rows.
@@ -262,7 +270,7 @@ func (f *fitness) fenced() (fenced []event.Process) {
 func (n *Node) Unfit() (unfit []Judged) {
 	for _, r := range n.lead.fitness.records {
 		if r.standing != Fit {
-			unfit = append(unfit, Judged{Member: r.who, Standing: r.standing})
+			unfit = append(unfit, r.judged())
 		}
 	}
 	return unfit

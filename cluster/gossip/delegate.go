@@ -213,7 +213,7 @@ func (e *delegate) LocalState(bool) []byte { return nil }
 func (e *delegate) MergeRemoteState([]byte, bool) {}
 
 // A libraryLog passes on what memberlist logs, for debugging: that a peer does not answer is an
-// error to it and expected in a cluster.
+// error to it and expected in a cluster. Only its finding that UDP is blocked is a warning.
 type libraryLog struct{ gossip *Gossip }
 
 var _ io.Writer = libraryLog{}
@@ -222,7 +222,13 @@ var _ io.Writer = libraryLog{}
 func (l libraryLog) Write(line []byte) (int, error) {
 	if done, ok := l.gossip.begin(); ok {
 		defer done()
-		l.gossip.log.Debug("memberlist", "line", strings.TrimSpace(string(line)))
+		text := strings.TrimSpace(string(line))
+		l.gossip.log.Debug("memberlist", "line", text)
+		if _, rest, found := strings.Cut(text, "Was able to connect to "); found {
+			name, _, _ := strings.Cut(rest, " ")
+			l.gossip.repeated.Warn("gossip reaches a node over TCP, but not over UDP: open the gossip port for both",
+				"process", name, trouble.Every(probeEvery))
+		}
 	}
 	return len(line), nil
 }

@@ -95,6 +95,8 @@ type Gossip struct {
 	closed bool       // guarded by turn
 
 	foreign *slog.Logger // for lines about nodes of other clusters, which come again and again
+	// repeated is for lines that come with each probe.
+	repeated *slog.Logger
 
 	mu         sync.Mutex           // never held while memberlist is called, which calls back under its lock
 	self       nodeinfo.Info        // guarded by mu
@@ -139,7 +141,7 @@ func Start(cfg Config) (*Gossip, error) {
 		cfg: cfg, log: cfg.Logger, name: nodeinfo.Name(cfg.Self.Process()), self: cfg.Self,
 		publish: make(chan struct{}, 1), suspect: make(chan struct{}, 1), alone: make(chan struct{}, 1),
 		seen: make(map[string]heard), known: make(map[string]lastKnown),
-		foreign: slog.New(collapse.New(cfg.Logger.Handler(), "cluster")),
+		foreign: slog.New(collapse.New(cfg.Logger.Handler(), "cluster")), repeated: slog.New(collapse.New(cfg.Logger.Handler())),
 	}
 	g.self.State = 0
 	if err := nodeinfo.Validate(&g.self); err != nil {

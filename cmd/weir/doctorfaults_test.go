@@ -204,3 +204,38 @@ func testDoctorNamesANodeThatKeepsRestarting(t *testing.T) {
 	time.Sleep(90 * time.Second)
 	weir(t, "doctor", "--addr", addressesOf(asked)).want(t, exitOK, "all is well")
 }
+
+func TestDoctorNamesANodeThatRests(t *testing.T) { bubble.Run(t, testDoctorNamesANodeThatRests) }
+
+func testDoctorNamesANodeThatRests(t *testing.T) {
+	c := busyCluster(t, 3)
+	doctor := func(args ...string) result {
+		return weir(t, append([]string{"doctor", "--addr", addressesOf(c.Nodes...)}, args...)...)
+	}
+	leader := decode[findings](t, doctor("-o", "json").want(t, exitOK)).Leader
+	faulty := c.Nodes[slices.IndexFunc(c.Nodes, func(n *nodetest.Node) bool { return n.ID() != leader })]
+	drop := &memnet.Fault{Drop: true, Network: memnet.TCP}
+	for range 2 {
+		end := halfFailure{accepted: drop, dialled: drop}.begin(t, faulty, c.Nodes)
+		time.Sleep(8 * time.Second)
+		end()
+		time.Sleep(30 * time.Second)
+	}
+	doctor().want(t, exitDenied, "about "+faulty.ID()+": node gets no partitions", "rest=40s")
+	time.Sleep(20 * time.Second)
+	if r := doctor(); strings.Contains(r.out, "gets no partitions") {
+		t.Errorf("the rest is over, but the doctor prints:\n%s", r.out)
+	}
+}
+
+func TestDoctorNamesBlockedGossip(t *testing.T) { bubble.Run(t, testDoctorNamesBlockedGossip) }
+
+func testDoctorNamesBlockedGossip(t *testing.T) {
+	c := nodetest.Start(t, 3)
+	end := bubble.Network().Add(memnet.Fault{Drop: true, Network: memnet.UDP})
+	time.Sleep(45 * time.Second)
+	weir(t, "doctor", "--addr", addressesOf(c.Nodes...)).want(t, exitDenied, "at n1, n2, n3: gossip reaches a node over TCP, but not over UDP")
+	end()
+	time.Sleep(20 * time.Second)
+	weir(t, "doctor", "--addr", addressesOf(c.Nodes...)).want(t, exitOK, "all is well")
+}
