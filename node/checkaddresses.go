@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/weir-io/weir/cluster/nodeinfo"
 	"github.com/weir-io/weir/internal/storage/dirfiles"
@@ -43,7 +44,7 @@ func (c *Config) checkBindable(addr string) error {
 		return c.checkSocket(path)
 	}
 	at, err := net.ResolveTCPAddr("tcp", addr)
-	if err != nil || bindsAll(at) || at.IP.IsLoopback() {
+	if err != nil || bindsAll(at) || at.IP.IsLoopback() || bindsForeign(at.IP) {
 		return err
 	}
 	own, err := net.InterfaceAddrs()
@@ -56,6 +57,16 @@ func (c *Config) checkBindable(addr string) error {
 		}
 	}
 	return fmt.Errorf("%s is not an address of this machine", at.IP)
+}
+
+// bindsForeign reports whether Linux is set to bind addresses that the machine lacks, such as a floating one.
+func bindsForeign(ip net.IP) bool {
+	family := "ipv6"
+	if ip.To4() != nil {
+		family = "ipv4"
+	}
+	setting, _ := os.ReadFile("/proc/sys/net/" + family + "/ip_nonlocal_bind") // other systems have no such file
+	return strings.TrimSpace(string(setting)) == "1"
 }
 
 func (c *Config) checkSocket(path string) error {
