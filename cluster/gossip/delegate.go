@@ -224,7 +224,12 @@ func (l libraryLog) Write(line []byte) (int, error) {
 		defer done()
 		text := strings.TrimSpace(string(line))
 		l.gossip.log.Debug("memberlist", "line", text)
-		if _, rest, found := strings.Cut(text, "Was able to connect to "); found {
+		_, rest, found := strings.Cut(text, "Was able to connect to ")
+		if !found {
+			return len(line), nil
+		}
+		isolated := l.gossip.lostProbes.Allow()
+		if !isolated {
 			name, _, _ := strings.Cut(rest, " ")
 			l.gossip.repeated.Warn("gossip reaches a node over TCP, but not over UDP: open the gossip port for both",
 				"process", name, trouble.Every(probeEvery))

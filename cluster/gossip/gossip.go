@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+	"golang.org/x/time/rate"
 
 	"github.com/weir-io/weir/broadcast"
 	"github.com/weir-io/weir/clock"
@@ -97,6 +98,8 @@ type Gossip struct {
 	foreign *slog.Logger // for lines about nodes of other clusters, which come again and again
 	// repeated is for lines that come with each probe.
 	repeated *slog.Logger
+	// lostProbes has a token for each UDP probe that may fail without a warning, as when a peer pauses.
+	lostProbes *rate.Limiter
 
 	mu         sync.Mutex           // never held while memberlist is called, which calls back under its lock
 	self       nodeinfo.Info        // guarded by mu
@@ -142,6 +145,7 @@ func Start(cfg Config) (*Gossip, error) {
 		publish: make(chan struct{}, 1), suspect: make(chan struct{}, 1), alone: make(chan struct{}, 1),
 		seen: make(map[string]heard), known: make(map[string]lastKnown),
 		foreign: slog.New(collapse.New(cfg.Logger.Handler(), "cluster")), repeated: slog.New(collapse.New(cfg.Logger.Handler())),
+		lostProbes: rate.NewLimiter(rate.Every(10*time.Second), 5),
 	}
 	g.self.State = 0
 	if err := nodeinfo.Validate(&g.self); err != nil {
