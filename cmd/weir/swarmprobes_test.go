@@ -26,6 +26,8 @@ const (
 	// one of the few tries to give the faulty node partitions again.
 	maxProbes  = 30 * measuredProbes
 	probePause = 40 * time.Millisecond
+	// followTime is how long followers may take to apply a change. TCP needs seconds over a link that loses many packets.
+	followTime = 10 * time.Second
 )
 
 // probeDomain returns the document of the probes. Its limit is named by the day, since one that is older than a loss of
@@ -174,9 +176,13 @@ func (s *swarm) requirePolicyChange(places []int, limit int) {
 		s.t.Errorf("during the fault, a policy change failed: %v", err)
 		return
 	}
-	time.Sleep(time.Second) // for the followers
+	deadline := time.Now().Add(followTime)
 	for _, place := range places {
 		v, err := s.probe(place, unusedKey(), 1)
+		for int(v.GetLimit()) != limit && time.Now().Before(deadline) {
+			time.Sleep(probePause)
+			v, err = s.probe(place, unusedKey(), 1)
+		}
 		if err != nil || int(v.GetLimit()) != limit {
 			s.t.Errorf("during the fault, %s answers %v, %v by a new limit of %d", s.configs[place].NodeID, v, err, limit)
 		}
