@@ -100,23 +100,33 @@ func (a *Admin) balanceOf(ctx context.Context, domain, id, limit string) (left, 
 	return 0, 0, false
 }
 
-// ignoredSignUps warns of the changes whose tier is ignored, because their start is not a new one.
-func ignoredSignUps(known *records.Table, changes []*weirv1.RecordChange, now int64) (warnings []string) {
-	ignored := 0
+// ignoredSignUps warns of the fields that changes have not set, because their start is not a new one. before and after
+// have the records around those changes.
+func ignoredSignUps(before, after *records.Table, changes []*weirv1.RecordChange, now time.Time) (warnings []string) {
+	ignored, fields := 0, map[string]bool{}
 	for _, change := range changes {
 		p, at, err := patch.Parse(change.GetClientFields())
-		was := known.KnownClient(at.Domain, at.Name)
-		if err != nil || !p.RepeatsStart(was) {
+		was, c := before.KnownClient(at.Domain, at.Name), after.KnownClient(at.Domain, at.Name)
+		if err != nil || was == nil || was.Start == nil || c == nil || c.Start == nil {
 			continue
 		}
-		if tier, named := p["tier"].(string); was.Expired(now) || (named && tier != was.InForce(now).Tier) {
-			ignored++
+		var names []string
+		switch {
+		case p.RepeatsStart(was):
+			names = p.Ignored(was, now)
+		case p.StartsNow() && c.Start.Equal(*was.Start):
+			names = []string{"start"}
+		}
+		ignored += min(len(names), 1)
+		for _, name := range names {
+			fields[name] = true
 		}
 	}
 	if ignored == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("sign-ups that are known already have changed no subscription (%d): leave start out to change a tier", ignored)}
+	return []string{fmt.Sprintf("sign-ups that are known already (%d) have left these fields as they were: %s; "+
+		"leave start out to set a field, or give a later time", ignored, strings.Join(slices.Sorted(maps.Keys(fields)), ", "))}
 }
 
 // refuseGrantByName refuses a grant that would create a record under the name of another client. Commands and pages show

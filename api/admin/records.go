@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/weir-io/weir/api/problem"
 	"github.com/weir-io/weir/internal/file/filetext"
@@ -68,7 +69,7 @@ func (a *Admin) changeRecords(ctx context.Context, in *weirv1.ChangeRecordsReque
 		return nil, changeError(ctx, err)
 	}
 	out := &weirv1.ChangeRecordsResponse{PolicyVersion: uint64(result.PolicyVersion)}
-	out.Warnings = ignoredSignUps(before, in.GetChanges(), a.cfg.Clock.Now())
+	out.Warnings = ignoredSignUps(before, a.cfg.Policies.Records(), in.GetChanges(), time.Unix(0, a.cfg.Clock.Now()))
 	a.followUp(bound, before, clients, out)
 	if changes := in.GetChanges(); len(changes) == 1 {
 		a.tellAvailable(bound, before, changes[0], out)

@@ -14,10 +14,6 @@ import (
 	"github.com/weir-io/weir/policy"
 )
 
-// recentStart is how long ago the start of a subscription may be for it to begin a period. An older one comes from a
-// file of records, or from a request that was delayed for too long.
-const recentStart = 7 * 24 * time.Hour
-
 // checkEnds checks the start of a client's subscription and the end of its tier.
 func (c *Client) checkEnds() (err error) {
 	if _, err = nanoseconds("start", c.Start); err != nil {
@@ -145,7 +141,7 @@ func (c *Client) After(was *Client, at, oldest time.Time) *Client {
 	newStart := c.Start != nil && (was == nil || was.Start == nil || c.Start.After(*was.Start))
 	then := terms.Move
 	switch {
-	case newStart && at.Sub(*c.Start) < recentStart:
+	case newStart && at.Sub(*c.Start) < terms.RecentStart:
 		then = terms.Begin
 	case was == nil || was.Expired(at.UnixNano()):
 		then = terms.Adopt

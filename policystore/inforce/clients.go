@@ -38,6 +38,12 @@ type clientWriter struct {
 	largeBalances bool
 	// history reports whether they also keep the past of clients.
 	history bool
+	// subscriptions reports whether they speak the peer protocol format.Subscriptions.
+	subscriptions bool
+	// knownStart is set if the present change has a later start that begins no period.
+	knownStart bool
+	// knownStarts has the positions of such changes among those for the log.
+	knownStarts []uint32
 	// written has the records of the changes so far. One that was removed has expired, or is nil.
 	written map[records.Position]*records.Client
 }
@@ -47,6 +53,7 @@ func (w *clientWriter) resolve(asked []*weirv1.RecordChange) (changes []*weirv1.
 	w.written = map[records.Position]*records.Client{}
 	for i, change := range asked {
 		text, needed := change.GetClient(), true
+		w.knownStart = false
 		switch what := change.GetWhat().(type) {
 		case *weirv1.RecordChange_Client:
 			text, err = w.put(text)
@@ -65,6 +72,9 @@ func (w *clientWriter) resolve(asked []*weirv1.RecordChange) (changes []*weirv1.
 		case err != nil:
 			return nil, fmt.Errorf("record %d: %w", i+1, err)
 		case text != nil:
+			if w.knownStart {
+				w.knownStarts = append(w.knownStarts, uint32(len(changes)))
+			}
 			changes = append(changes, &weirv1.RecordChange{What: &weirv1.RecordChange_Client{Client: text}})
 		case needed:
 			changes = append(changes, &weirv1.RecordChange{What: change.GetWhat()})
@@ -112,7 +122,7 @@ func (w *clientWriter) put(text []byte) ([]byte, error) {
 		return text, nil
 	}
 	keepGrants(c, was)
-	if err := w.completeStart(c, was, c.Month.Day != 0); err != nil {
+	if err := w.completeStart(c, was, nil); err != nil {
 		return nil, err
 	}
 	return w.complete(c, was)
@@ -125,7 +135,7 @@ func (w *clientWriter) patch(text []byte) ([]byte, error) {
 		return nil, err
 	}
 	was := w.last(at)
-	base, repeated := was, p.RepeatsStart(was)
+	base, repeated := was, p.RepeatsStart(was) || w.repeatsNow(p, was)
 	if repeated {
 		p = p.WithoutSubscription()
 	}
@@ -143,7 +153,7 @@ func (w *clientWriter) patch(text []byte) ([]byte, error) {
 	if err := w.checkLimits(c, cmp.Or(base, new(records.Client))); err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(w.withdrawRemoved(c, was, p), w.completeStart(c, was, p.Value("month", "day") != nil)); err != nil {
+	if err := cmp.Or(w.withdrawRemoved(c, was, p), w.completeStart(c, was, p)); err != nil {
 		return nil, err
 	}
 	if p.EndsWithPeriod() && c.TierUntil.Equal(patch.EndOfPeriod) {

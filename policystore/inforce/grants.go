@@ -109,6 +109,14 @@ func (w *clientWriter) completeGrants(c, was *records.Client) error {
 	period, hasPeriod := w.policies.Period(c.Domain, compiled, w.nanos)
 	dropCounted(c.Grants, before)
 	previous := map[string]terms.Grant{} // those of a period that this change ends
+	periodBegins := hasPeriod && period.Start.Equal(w.now)
+	var carriedSince time.Time
+	if hasPeriod {
+		carriedSince = terms.Midnight(period.Began, period.Zone)
+	}
+	if periodBegins && beginsSubscription(next) {
+		carriedSince = terms.Midnight(min(terms.DateOf(*next.Start, period.Zone), period.Began), period.Zone)
+	}
 	for id, g := range c.Grants {
 		limit, ends, err := w.policies.Quota(c.Domain, g.Limit, compiled, w.nanos)
 		old, repeated := before[id]
@@ -127,18 +135,20 @@ func (w *clientWriter) completeGrants(c, was *records.Client) error {
 		default:
 			g.Limit, g.Given, g.OfPeriod = limit, w.now.Truncate(time.Second), g.Until.IsZero() && !ends.IsZero()
 		}
-		if g.OfPeriod && !g.Ended(w.now) && !ends.IsZero() {
+		movesAlong := periodBegins && period.End.Equal(ends)
+		// The old period may have ended between the date of a late start and its arrival.
+		paidForStart := movesAlong && beginsSubscription(next) && !g.Given.Before(carriedSince)
+		if g.OfPeriod && !ends.IsZero() && (!g.Ended(w.now) || paidForStart) {
 			g.Until = ends
-			periodBegins := period.Start.Equal(w.now) && period.End.Equal(ends)
 			_, withdrawsEarlier := before[wholeGrantOf(id)]
-			if periodBegins && (repeated || withdrawsEarlier) {
+			if movesAlong && (repeated || withdrawsEarlier) {
 				previous[id] = g
 			}
 		}
 		c.Grants[id] = g
 	}
 	if hasPeriod {
-		w.separatePeriods(c.Grants, previous, next, terms.Midnight(period.Began, period.Zone))
+		w.separatePeriods(c.Grants, previous, next, carriedSince)
 	}
 	c.Grants = recentGrants(c.Grants, w.now)
 	sums := sumsOf(c.Grants, w.now)

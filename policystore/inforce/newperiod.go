@@ -10,13 +10,11 @@ import (
 )
 
 // separatePeriods ends the grants of a client that stay in its previous period, and sees that the others last. previous
-// has the grants of the period that the record c ends, if it ends one. The first day of the open period began at midnight.
+// has the grants of the period that the record c ends, if it ends one. The first day of the open period, or the date of the
+// start that begins it, began at midnight.
 func (w *clientWriter) separatePeriods(grants, previous map[string]terms.Grant, c *records.Client, midnight time.Time) {
 	now := w.now.Truncate(time.Second)
-	var carried map[string]terms.Grant
-	if !beginsSubscription(c) {
-		carried = carriedGrants(previous, midnight, now)
-	}
+	carried := carriedGrants(previous, midnight, now)
 	for id, g := range previous {
 		if _, found := carried[id]; !found {
 			g.Until = now
@@ -44,8 +42,8 @@ func beginsSubscription(c *records.Client) bool {
 // wholeGrantOf returns the id of the grant that a withdrawal takes back as a whole. It returns any other id as it is.
 func wholeGrantOf(id string) string { return strings.TrimPrefix(id, terms.Withdrawn) }
 
-// carriedGrants returns the grants of the previous period that a client keeps when a move of its day begins a period.
-// It keeps those that were given since midnight, because a payment may be recorded before the billing day is set.
+// carriedGrants returns the grants of the previous period that a client keeps when a start or a move of its day begins
+// a period. It keeps those that were given since midnight, because a payment may be recorded before that change.
 func carriedGrants(previous map[string]terms.Grant, midnight, now time.Time) map[string]terms.Grant {
 	carried := map[string]terms.Grant{}
 	earlier, paidToday := map[string]int64{}, map[string]int64{} // by limit

@@ -22,6 +22,7 @@ import (
 func (cp *Compiler) dryRunRecords(was *Set, st *state.State, change *state.Change) state.Result {
 	w := clientWriter{policies: was.Snapshot, known: st.Records, upgraded: cp.speak(format.Plans), largeBalances: cp.speak(format.Bills)}
 	w.history = cp.keepsHistory(st)
+	w.subscriptions = cp.speak(format.Subscriptions)
 	w.now, w.nanos = time.Unix(0, change.Time).UTC(), change.Time
 	err := checkPreconditions(st.Records, change.Records, change.Time)
 	if err != nil {
@@ -50,6 +51,7 @@ func (cp *Compiler) dryRunRecords(was *Set, st *state.State, change *state.Chang
 			domains[at.Domain] = true
 		}
 		change.History = historyFor(was.Snapshot, st, slices.Sorted(maps.Keys(domains)), w.nanos)
+		change.History.KnownStarts = w.knownStarts
 	}
 	change.Plan = recordPlan(change.Records)
 	return st.Check(change)

@@ -3,8 +3,8 @@ package inforce
 import (
 	"errors"
 	"fmt"
-	"time"
 
+	"github.com/weir-io/weir/internal/billing/succession"
 	"github.com/weir-io/weir/internal/source/patch"
 	"github.com/weir-io/weir/policy/records"
 )
@@ -12,9 +12,6 @@ import (
 // errNoHistory refuses a record that nodes of release v0.5.0 cannot read.
 var errNoHistory = errors.New("a member is of release v0.5.0 or earlier, or has not answered since the leader started, " +
 	"and such a node does not know start, tier_until or withdrawals: finish the upgrade first")
-
-// clockSkew is how far a payment provider's clock may be ahead of the leader's.
-const clockSkew = 5 * time.Minute
 
 // needsHistory reports whether a record has something that release v0.5.0 does not know.
 func needsHistory(c *records.Client) bool {
@@ -24,28 +21,6 @@ func needsHistory(c *records.Client) bool {
 		}
 	}
 	return c.Start != nil || c.TierUntil != nil
-}
-
-// completeStart keeps the latest start of a client's subscription, so that a request that is repeated or delayed begins
-// no further period. A new start gives the month its day, unless the change names one.
-func (w *clientWriter) completeStart(c, was *records.Client, namesDay bool) error {
-	switch known := was != nil && was.Start != nil; {
-	case c.Start == nil && known:
-		c.Start = was.Start
-	case c.Start == nil:
-	case known && !c.Start.After(*was.Start):
-		c.Start = was.Start
-	case c.Start.After(w.now.Add(clockSkew)):
-		return fmt.Errorf("start: %s is in the future: send it when the subscription begins, or write now", c.Start.Format(time.RFC3339))
-	case !namesDay:
-		zone := c.Month.In(time.UTC)
-		nextYear := w.nanos + 12*int64(longestMonth) // the open period may still have the policy's earlier zone
-		if usual, ok := w.policies.Period(c.Domain, nil, nextYear); ok {
-			zone = c.Month.In(usual.Zone)
-		}
-		c.Month.Day = c.Start.In(zone).Day()
-	}
-	return nil
 }
 
 // endWithPeriod lets the tier of a record end with the period that the record gives its client.
@@ -68,5 +43,5 @@ func (w *clientWriter) succeeding(c, was *records.Client) (*records.Client, erro
 	if err != nil || !w.history {
 		return next, err
 	}
-	return next.After(was, w.now, time.Time{}), nil
+	return succession.Apply(next, was, succession.Change{At: w.now, KnownStart: w.knownStart}), nil
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/base/terms"
+	"github.com/weir-io/weir/internal/billing/succession"
 	"github.com/weir-io/weir/policy/records"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -20,6 +21,8 @@ type clientEdit struct {
 	nanos int64
 	// keep is nil in the entries from before all members knew histories.
 	keep *weirv1.KeepHistory
+	// position is that of the present change in the entry.
+	position uint32
 }
 
 func (e *clientEdit) oldest() time.Time { return time.Unix(0, e.keep.GetSinceNanos()) }
@@ -36,7 +39,8 @@ func (e *clientEdit) needsHistory(c *records.Client) bool {
 
 func (e *clientEdit) put(c *records.Client) {
 	if was := e.KnownClient(c.Domain, c.ID); e.needsHistory(c) || e.needsHistory(was) {
-		c = c.After(was, e.at, e.oldest())
+		_, knownStart := slices.BinarySearch(e.keep.GetKnownStarts(), e.position)
+		c = succession.Apply(c, was, succession.Change{At: e.at, Oldest: e.oldest(), KnownStart: knownStart})
 	}
 	if e.keep != nil && c.Expired(e.nanos) {
 		e.Replace(c) // a removed client that gets a grant stays removed

@@ -60,6 +60,7 @@ func (st *State) editRecords(
 		return nil, about, errors.New("there is no record to change")
 	}
 	for i, change := range changes {
+		e.position = uint32(i)
 		domain, list, err := editRecord(e, change, version, e.at)
 		if err == nil && i > 0 && list != about.lists {
 			err = errors.New("clients and lists are changed apart")

@@ -44,7 +44,7 @@ const LogKey = "WeirFormat"
 // The peer protocols that this release speaks. Two nodes use the newest one that both speak.
 const (
 	OldestProtocol = 3
-	NewestProtocol = 8
+	NewestProtocol = 9
 )
 
 // The first peer protocols whose nodes know something.
@@ -63,6 +63,7 @@ const (
 	LateReports   = 8 // they count the hits of a report at the time that its age gives
 	Turns         = 8 // they book turns, pause keys and renew permits
 	Borrowing     = 8 // they know the field borrow, and charges that only an owner may allow
+	Subscriptions = 9 // they know starts that begin no period
 )
 
 // A NewerError is returned for data that a newer release wrote. The data must be left as it is.

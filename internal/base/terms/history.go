@@ -9,6 +9,10 @@ import (
 // MaxHistory is how many entries a History keeps.
 const MaxHistory = 256
 
+// RecentStart is how long ago the start of a subscription may be for it to begin a period. An older one comes from a
+// file of records, or from a request that was delayed for too long.
+const RecentStart = 7 * 24 * time.Hour
+
 // A Transition says how the terms that follow an entry take effect in the calendar.
 type Transition string
 

@@ -84,6 +84,9 @@ func (p Patch) hasWord(field, word string) bool {
 // EndsWithPeriod reports whether the patch lets the tier end with the client's period.
 func (p Patch) EndsWithPeriod() bool { return p.hasWord("tier_until", "period") }
 
+// StartsNow reports whether the start in the patch is the word now.
+func (p Patch) StartsNow() bool { return p.hasWord("start", "now") }
+
 // OnlyGrants reports whether the patch changes grants and nothing else.
 func (p Patch) OnlyGrants() bool {
 	return p.Has("grants") && len(p) == len([]string{"domain", "id", "grants"})
@@ -97,13 +100,40 @@ func (p Patch) RepeatsStart(was *records.Client) bool {
 	return err == nil && was != nil && was.Start != nil && !start.After(*was.Start) && !p.Has("version")
 }
 
+// subscriptionFields are the fields that later events of a subscription change.
+var subscriptionFields = []string{"start", "month", "tier", "tier_until", "next_tier", "next_access", "access", "access_until", "expires"}
+
 // WithoutSubscription returns the patch without the fields that later events of a subscription change.
 func (p Patch) WithoutSubscription() Patch {
 	rest := maps.Clone(p)
-	for _, name := range []string{"start", "month", "tier", "tier_until", "next_tier", "next_access", "access", "access_until", "expires"} {
+	for _, name := range subscriptionFields {
 		delete(rest, name)
 	}
 	return rest
+}
+
+// Ignored returns the fields that a patch with a known start would change in a record if it had no start.
+func (p Patch) Ignored(was *records.Client, now time.Time) (names []string) {
+	kept, asked := p.WithoutSubscription(), maps.Clone(p)
+	maps.DeleteFunc(asked, func(name string, _ any) bool { return kept.Has(name) || name == "start" })
+	if was.Expired(now.UnixNano()) {
+		return slices.Sorted(maps.Keys(asked))
+	}
+	wanted, err := asked.Apply(was, now)
+	if err != nil {
+		return slices.Sorted(maps.Keys(asked))
+	}
+	if asked.EndsWithPeriod() && was.TierUntil != nil {
+		wanted.TierUntil = was.TierUntil
+	}
+	before, _ := fieldsOf(Encode(was)) // Encode wrote both
+	after, _ := fieldsOf(Encode(wanted))
+	for _, name := range subscriptionFields {
+		if !reflect.DeepEqual(before[name], after[name]) {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // fieldsOf reads a JSON object, and keeps its numbers as they are written.
@@ -124,8 +154,8 @@ func Encode(record any) []byte {
 }
 
 // Apply returns a record with the fields of the patch. was is nil for a new client. A new access or tier has no end unless
-// the patch gives one. An end without a tier is that of the tier in force. A client that an earlier end has blocked
-// stays blocked, so a cancellation that is repeated late changes nothing.
+// the patch gives one. An end without a tier is that of the tier in force, and keeps its successor unless it names one.
+// A client that an earlier end has blocked stays blocked, so a cancellation that is repeated late changes nothing.
 func (p Patch) Apply(was *records.Client, now time.Time) (*records.Client, error) {
 	var base records.Client
 	if was != nil {
@@ -136,7 +166,7 @@ func (p Patch) Apply(was *records.Client, now time.Time) (*records.Client, error
 	if p.EndsWithPeriod() {
 		p["tier_until"] = EndOfPeriod
 	}
-	if p.hasWord("start", "now") {
+	if p.StartsNow() {
 		p["start"] = now.Truncate(time.Millisecond)
 	}
 	if p.Has("access") {
@@ -149,6 +179,7 @@ func (p Patch) Apply(was *records.Client, now time.Time) (*records.Client, error
 		maps.DeleteFunc(p, func(name string, _ any) bool { return name == "tier_until" || strings.HasPrefix(name, "next_") })
 	case ended && !p.Has("tier") && p.Has("access"):
 		base.NextAccess = ""
+	case !p.Has("tier") && p["tier_until"] != nil && !p.Has("next_tier") && !p.Has("next_access"): // the end only moves
 	case p.Has("tier") || p.Has("tier_until"):
 		base.TierUntil, base.NextTier, base.NextAccess = nil, "", ""
 	}

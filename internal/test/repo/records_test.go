@@ -20,8 +20,8 @@ var recordFields = map[string][2]string{
 	"tier_until":  {"never", "When the tier ends. A patch also takes `period`, for the end of the present period."},
 	"next_tier":   {"none", "The tier from `tier_until` on."},
 	"next_access": {"none", "`block` denies all requests from `tier_until` on."},
-	"start": {"none", "When the subscription began. A later time than before begins a period with the whole allowance, and sets " +
-		"`month.day`. One that is more than seven days old only sets the day. A patch also takes `now`."},
+	"start": {"none", "When the subscription began. A [new one](#the-start-of-a-subscription) begins a period with the whole " +
+		"allowance, and sets `month.day`. A patch also takes `now`."},
 	"access":       {"`none`", "`block` denies all requests. `allow` passes all limits, and is not metered. With `none`, policies decide."},
 	"access_until": {"never", "When `access` ends."},
 	"limits": {"none", "The client's contract: other numbers for some limits, as `{POLICY: {LIMIT: {rate: 500/s}}}`. POLICY is a " +

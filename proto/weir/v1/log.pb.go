@@ -1119,8 +1119,11 @@ type KeepHistory struct {
 	SinceNanos int64 `protobuf:"varint,1,opt,name=since_nanos,json=sinceNanos,proto3" json:"since_nanos,omitempty"`
 	// The domains of the change whose bills show tiers and labels.
 	MeteredDomains []string `protobuf:"bytes,2,rep,name=metered_domains,json=meteredDomains,proto3" json:"metered_domains,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// The positions, from 0, of the changes whose start is later than that of their record, but begins no period.
+	// The leader sets it once all members speak peer protocol 9.
+	KnownStarts   []uint32 `protobuf:"varint,3,rep,packed,name=known_starts,json=knownStarts,proto3" json:"known_starts,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *KeepHistory) Reset() {
@@ -1163,6 +1166,13 @@ func (x *KeepHistory) GetSinceNanos() int64 {
 func (x *KeepHistory) GetMeteredDomains() []string {
 	if x != nil {
 		return x.MeteredDomains
+	}
+	return nil
+}
+
+func (x *KeepHistory) GetKnownStarts() []uint32 {
+	if x != nil {
+		return x.KnownStarts
 	}
 	return nil
 }
@@ -2751,11 +2761,12 @@ const file_weir_v1_log_proto_rawDesc = "" +
 	"\tdocuments\x18\x02 \x03(\v2\x17.weir.v1.StoredDocumentR\tdocuments\"p\n" +
 	"\rChangeRecords\x12/\n" +
 	"\achanges\x18\x01 \x03(\v2\x15.weir.v1.RecordChangeR\achanges\x12.\n" +
-	"\ahistory\x18\x02 \x01(\v2\x14.weir.v1.KeepHistoryR\ahistory\"W\n" +
+	"\ahistory\x18\x02 \x01(\v2\x14.weir.v1.KeepHistoryR\ahistory\"z\n" +
 	"\vKeepHistory\x12\x1f\n" +
 	"\vsince_nanos\x18\x01 \x01(\x03R\n" +
 	"sinceNanos\x12'\n" +
-	"\x0fmetered_domains\x18\x02 \x03(\tR\x0emeteredDomains\"\x95\x02\n" +
+	"\x0fmetered_domains\x18\x02 \x03(\tR\x0emeteredDomains\x12!\n" +
+	"\fknown_starts\x18\x03 \x03(\rR\vknownStarts\"\x95\x02\n" +
 	"\x10ChangePrincipals\x12'\n" +
 	"\x06origin\x18\x01 \x01(\v2\x0f.weir.v1.OriginR\x06origin\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\rR\x06action\x12\x12\n" +

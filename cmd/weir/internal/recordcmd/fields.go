@@ -54,7 +54,7 @@ type clientSetCmd struct {
 	ending
 	Then      string `xor:"then" placeholder:"TIER" help:"The tier that follows when this one ends."`
 	ThenBlock bool   `xor:"then" help:"Block the client when its tier ends."`
-	Start     string `placeholder:"MOMENT" help:"Begin a subscription with a new allowance: the time of its payment, or now. Repeating a time changes nothing."`
+	Start     string `placeholder:"MOMENT" help:"Begin a subscription with a new allowance: the time of its payment, or now. Repeating it changes nothing; now can be repeated for 24 hours."`
 	monthFlags
 	Expires string   `placeholder:"MOMENT" help:"When the whole record expires, such as 2027-01-31T00:00:00Z."`
 	Note    string   `placeholder:"TEXT" help:"A free-text note."`
@@ -66,7 +66,7 @@ type clientSetCmd struct {
 func (clientSetCmd) Help() string {
 	return `Changes the fields that you give, keeps the others, and prints what has changed. It creates the record if there is none. With --for or --until, --limit and --access end at that time, and the client's own limits apply again. Without those two, or with --then or --then-block, the tier ends, and --until also takes the word period. A later --tier cancels that end.
 
---start begins a period now. --month-day alone keeps what was used, and the period ends before that day. If the day is today, it begins a period too, which keeps today's grants. A warning names the grants that end.
+--start begins a period now, cancels an end, and keeps the grants since its date. --month-day alone keeps what was used, and the period ends before that day. If the day is today, it begins a period too, which keeps today's grants. A warning names the grants that end.
 
 Examples:
 

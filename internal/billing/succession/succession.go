@@ -1,0 +1,27 @@
+// Package succession gives a client's new record its history. The state machine does that for each change in the log, and
+// the leader does it beforehand to learn the client's period. It is pure.
+package succession
+
+import (
+	"time"
+
+	"github.com/weir-io/weir/policy/records"
+)
+
+// A Change is what a log entry says about the replacement of a record.
+type Change struct {
+	// At is the time of the entry. The past from before Oldest is dropped.
+	At, Oldest time.Time
+	// KnownStart is set if the start of the new record begins no period, even if it is later than that of the old one.
+	KnownStart bool
+}
+
+// Apply returns the record c as it is in force after it has replaced was, which is nil for a new client.
+func Apply(c, was *records.Client, change Change) *records.Client {
+	if change.KnownStart && was != nil {
+		started := *was
+		started.Start = c.Start
+		was = &started
+	}
+	return c.After(was, change.At, change.Oldest)
+}
