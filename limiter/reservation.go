@@ -81,7 +81,7 @@ func reservedSize(l *policy.CompiledLimit, peek bool) int {
 
 // termsSize returns the bytes of what a client's record adds to a rule: its terms and the span of its limit.
 func termsSize(rule *bucket.Rule) int {
-	var buf [64]byte
+	var buf [96]byte
 	return len(rule.AppendTerms(buf[:0]))
 }
 

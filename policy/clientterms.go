@@ -12,6 +12,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/base/rowname"
 	"github.com/weir-io/weir/internal/base/terms"
+	"github.com/weir-io/weir/internal/billing/extra"
 	"github.com/weir-io/weir/policy/document"
 )
 
@@ -145,6 +146,7 @@ func (p *CompiledPolicy) limitsIn(month unique.Handle[terms.Month]) []CompiledLi
 func (c *Client) bind(p *CompiledPolicy, now int64) *boundLimits {
 	b := &boundLimits{policy: p.spec, until: never}
 	changed, granted := map[string]bucket.Limit{}, map[string]int64{}
+	extras := map[string]extra.Amounts{}
 	for _, one := range c.own.changesOf(p) {
 		at := slices.IndexFunc(p.Limits, func(l CompiledLimit) bool { return l.Name == one.limit })
 		if at < 0 {
@@ -157,6 +159,13 @@ func (c *Client) bind(p *CompiledPolicy, now int64) *boundLimits {
 		until := one.until
 		if one.ofPeriodSince != 0 {
 			until = p.grantEnd(c, at, &l.Numbers, one.ofPeriodSince, until)
+		}
+		if amount := one.extraAmount(&l); amount != 0 {
+			if extras[l.Name] == nil {
+				extras[l.Name] = extra.Amounts{}
+			}
+			extras[l.Name][until] += amount
+			changed[l.Name] = l.Numbers // the client needs a rule of its own, also after the end
 		}
 		if now >= until {
 			b.from = max(b.from, until)
@@ -184,7 +193,24 @@ func (c *Client) bind(p *CompiledPolicy, now int64) *boundLimits {
 	default:
 		b.limits = p.limitsIn(c.month)
 	}
+	for i := range b.limits {
+		if amounts := extras[b.limits[i].Name]; amounts != nil {
+			b.limits[i].Rule.Terms.Extra = amounts.At(now)
+		}
+	}
 	return b
+}
+
+// extraAmount returns what the change adds to a quota, if it has an end of its own. It returns 0 otherwise.
+func (c *change) extraAmount(l *document.Limit) int64 {
+	if c.until == never || c.ofPeriodSince != 0 || !bucket.IsQuota(&l.Numbers) {
+		return 0
+	}
+	numbers, fits := c.apply(l)
+	if !fits {
+		return 0
+	}
+	return numbers.Count - l.Numbers.Count
 }
 
 // changesOf returns the changes of a policy in the order in which they apply. Within a kind, its name beats its id.

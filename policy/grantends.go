@@ -20,7 +20,7 @@ func (p *CompiledPolicy) grantEnd(c *Client, place int, numbers *bucket.Limit, g
 	calendar, _ := calendarOfQuota(numbers, p.calendarOf(c, place))
 	for _, past := range calendar.Usual[:len(calendar.Usual)-1] {
 		if edited := past.Until.UnixNano(); edited >= given && edited < stored {
-			return calendar.At(past.Until).End.UnixNano()
+			return calendar.WindowAt(past.Until).End.UnixNano()
 		}
 	}
 	return stored

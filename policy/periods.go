@@ -112,8 +112,8 @@ func (p *CompiledPolicy) limitsInPeriod(
 		b.from, b.until = max(b.from, period.Start.UnixNano()), min(b.until, until.UnixNano())
 		if numbers.Calendar == bucket.Month {
 			window := period
-			if ofQuota, differs := calendarOfQuota(&numbers, calendar); differs {
-				window = ofQuota.At(now)
+			if ofQuota, differs := calendarOfQuota(&numbers, calendar); differs || calendar.Own.Ends() != nil {
+				window = ofQuota.WindowAt(now)
 			}
 			b.until = min(b.until, window.End.UnixNano())
 			numbers = inWindow(numbers, &window)

@@ -221,7 +221,7 @@ func (a *Admin) touch(ctx context.Context, c *records.Client, policyName string)
 // lastingGrants warns of the new grants of a client that outlast the period of their limit.
 func (a *Admin) lastingGrants(table *records.Table, was, c *records.Client) (warnings []string) {
 	for id, g := range c.Grants {
-		if _, old := was.Grants[id]; old || g.OfPeriod {
+		if _, old := was.Grants[id]; old || g.OfPeriod || g.Amount < 0 {
 			continue
 		}
 		now := a.cfg.Clock.Now()

@@ -117,7 +117,9 @@ func (w *clientWriter) completeGrants(c, was *records.Client) error {
 	if periodBegins && beginsSubscription(next) {
 		carriedSince = terms.Midnight(min(terms.DateOf(*next.Start, period.Zone), period.Began), period.Zone)
 	}
-	for id, g := range c.Grants {
+	live := maps.Collect(maps.All(before)) // and the new withdrawals so far
+	for _, id := range slices.Sorted(maps.Keys(c.Grants)) {
+		g := c.Grants[id]
 		limit, ends, err := w.policies.Quota(c.Domain, g.Limit, compiled, w.nanos)
 		old, repeated := before[id]
 		switch {
@@ -133,9 +135,20 @@ func (w *clientWriter) completeGrants(c, was *records.Client) error {
 		case g.Ended(w.now):
 			return fmt.Errorf("grants.%.64s.until: that time has passed: give a later one, or none for the end of the period", id)
 		default:
-			g.Limit, g.Given, g.OfPeriod = limit, w.now.Truncate(time.Second), g.Until.IsZero() && !ends.IsZero()
+			g.Limit, g.Given = limit, w.now.Truncate(time.Second)
+			if g.Amount < 0 && g.Until.IsZero() && !ends.IsZero() {
+				g.Until = endOfRefunded(live, &g, w.now)
+			}
+			g.OfPeriod = g.Until.IsZero() && !ends.IsZero()
+			if g.Amount < 0 {
+				live[id] = g
+			}
 		}
-		movesAlong := periodBegins && period.End.Equal(ends)
+		monthly := hasPeriod && !ends.Before(period.End) && ends.Sub(period.End) < terms.LongestDay
+		movesAlong := periodBegins && monthly
+		if g.OfPeriod && repeated && monthly && !periodBegins && outlastedPeriod(&g, &period) && !g.Ended(w.now) {
+			g.Until = w.now.Truncate(time.Second) // the end for which it was prolonged is cancelled
+		}
 		// The old period may have ended between the date of a late start and its arrival.
 		paidForStart := movesAlong && beginsSubscription(next) && !g.Given.Before(carriedSince)
 		if g.OfPeriod && !ends.IsZero() && (!g.Ended(w.now) || paidForStart) {
@@ -158,6 +171,25 @@ func (w *clientWriter) completeGrants(c, was *records.Client) error {
 		}
 	}
 	return nil
+}
+
+// endOfRefunded returns the end of the grants that a new withdrawal takes back. That is the zero time unless all live grants
+// of its limit have the same end of their own, and what is left of them covers it.
+func endOfRefunded(grants map[string]terms.Grant, withdrawal *terms.Grant, now time.Time) (end time.Time) {
+	for id, g := range grants {
+		_, withdrawn := grants[terms.Withdrawn+id]
+		if g.Limit != withdrawal.Limit || g.Amount < 0 || withdrawn || g.Ended(now) {
+			continue
+		}
+		if g.OfPeriod || (!end.IsZero() && !end.Equal(g.Until)) {
+			return time.Time{}
+		}
+		end = g.Until
+	}
+	if sumsOf(grants, now)[withdrawal.Limit]+withdrawal.Amount < 0 {
+		return time.Time{}
+	}
+	return end
 }
 
 // checkSum refuses a sum of grants that the limit of one of them cannot have.

@@ -68,3 +68,9 @@ func carriedGrants(previous map[string]terms.Grant, midnight, now time.Time) map
 	maps.DeleteFunc(carried, func(_ string, g terms.Grant) bool { return sums[g.Limit] < 0 })
 	return carried
 }
+
+// outlastedPeriod reports whether a grant of the previous period was prolonged into the first day of the open one, because
+// a subscription was to end then.
+func outlastedPeriod(g *terms.Grant, open *terms.Period) bool {
+	return g.Given.Before(open.Start) && terms.DateOf(g.Until, open.Zone) == open.Began
+}

@@ -52,6 +52,7 @@ func (cp *Compiler) dryRunRecords(was *Set, st *state.State, change *state.Chang
 		}
 		change.History = historyFor(was.Snapshot, st, slices.Sorted(maps.Keys(domains)), w.nanos)
 		change.History.KnownStarts = w.knownStarts
+		change.History.Ends = w.subscriptions
 	}
 	change.Plan = recordPlan(change.Records)
 	return st.Check(change)

@@ -43,5 +43,5 @@ func (w *clientWriter) succeeding(c, was *records.Client) (*records.Client, erro
 	if err != nil || !w.history {
 		return next, err
 	}
-	return succession.Apply(next, was, succession.Change{At: w.now, KnownStart: w.knownStart}), nil
+	return succession.Apply(next, was, succession.Change{At: w.now, KnownStart: w.knownStart, Ends: w.subscriptions}), nil
 }

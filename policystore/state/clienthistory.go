@@ -34,13 +34,14 @@ func (e *clientEdit) needsHistory(c *records.Client) bool {
 	}
 	subscribes := c.Month != terms.Month{} || c.Start != nil || len(c.Grants)+len(c.Moves)+len(c.Past()) > 0
 	shownOnBills := c.Tier+c.NextTier != "" || len(c.Labels) > 0
-	return subscribes || (shownOnBills && slices.Contains(e.keep.GetMeteredDomains(), c.Domain))
+	tierEnds := e.keep.GetEnds() && (c.TierUntil != nil || (c.Tier != "" && c.Expires != nil))
+	return subscribes || tierEnds || (shownOnBills && slices.Contains(e.keep.GetMeteredDomains(), c.Domain))
 }
 
 func (e *clientEdit) put(c *records.Client) {
 	if was := e.KnownClient(c.Domain, c.ID); e.needsHistory(c) || e.needsHistory(was) {
 		_, knownStart := slices.BinarySearch(e.keep.GetKnownStarts(), e.position)
-		c = succession.Apply(c, was, succession.Change{At: e.at, Oldest: e.oldest(), KnownStart: knownStart})
+		c = succession.Apply(c, was, succession.Change{At: e.at, Oldest: e.oldest(), KnownStart: knownStart, Ends: e.keep.GetEnds()})
 	}
 	if e.keep != nil && c.Expired(e.nanos) {
 		e.Replace(c) // a removed client that gets a grant stays removed

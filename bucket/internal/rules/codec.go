@@ -67,6 +67,9 @@ const (
 	fieldGranted protowire.Number = 50 + iota
 	fieldTerms                    // Known in bit 0, Own in bit 1, and Plan above them
 	fieldAssumedSpent
+	fieldExtraUntil
+	fieldExtra
+	fieldExtraEnded
 )
 
 // AppendRule appends all that another node needs to decide by r.
@@ -102,6 +105,9 @@ func (r *Rule) AppendTerms(b []byte) []byte {
 	t, span := &r.Terms, &r.Limit.Span
 	b = appendNumber(appendNumber(b, fieldSpanFrom, uint64(span.From)), fieldSpanTo, uint64(span.To))
 	b = appendNumber(b, fieldSpanInherits, protowire.EncodeBool(span.Inherits))
+	b = appendNumber(b, fieldExtraUntil, uint64(t.Extra.Until))
+	b = appendNumber(b, fieldExtra, uint64(t.Extra.Amount))
+	b = appendNumber(b, fieldExtraEnded, uint64(t.Extra.Ended))
 	packed := uint64(t.Plan)<<2 | protowire.EncodeBool(t.Own)<<1 | protowire.EncodeBool(t.Known)
 	return appendNumber(appendNumber(b, fieldGranted, uint64(t.Granted)), fieldTerms, packed)
 }
@@ -264,6 +270,12 @@ func (r *Rule) setField(field protowire.Number, n uint64) bool {
 	case fieldGranted:
 		r.Terms.Granted = int64(n) // withdrawals can make it negative
 		return r.Terms.Granted >= -limit.MaxBalance && r.Terms.Granted <= limit.MaxBalance
+	case fieldExtraUntil:
+		r.Terms.Extra.Until = int64(n)
+	case fieldExtra:
+		r.Terms.Extra.Amount = int64(n)
+	case fieldExtraEnded:
+		r.Terms.Extra.Ended = int64(n)
 	case fieldTerms:
 		r.Terms.Plan, r.Terms.Own, r.Terms.Known = uint32(n>>2), n&2 != 0, n&1 != 0
 	case fieldAssumedAt:

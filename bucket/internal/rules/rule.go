@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/weir-io/weir/bucket/limit"
+	"github.com/weir-io/weir/internal/billing/extra"
 )
 
 // A FailMode says what decides when neither the owner nor anyone acting for it
@@ -80,6 +81,8 @@ type Rule struct {
 type Terms struct {
 	// Granted is the part of the limit's Count that comes from grants. Withdrawals can make it negative.
 	Granted int64
+	// Extra is zero unless the client has grants or overrides with an end of their own.
+	Extra extra.Allowance
 	// Plan tells apart the policies that share an id. It is 0 in any other policy.
 	Plan uint32
 	// Own is set if the record replaces numbers of the policy.
@@ -131,10 +134,15 @@ func (r *Rule) carryFrom(old *Rule) limit.Carry {
 	return r.Carry
 }
 
-// Convert makes a state that from has kept one that to decides by, and reports whether memory has room for that.
+// Convert makes a state that from has kept one that to decides by, and reports whether memory has room for that. If an extra
+// allowance has ended between the two, the use that it has covered leaves the count.
 func Convert(from, to *Rule, st *limit.State, m *limit.Place, at int64, permit func(n int64) limit.Receipt) bool {
 	if to.rescales(from) {
 		return true
+	}
+	if from.Limit.Algorithm == limit.FixedWindow && from.Limit.Count != 0 && to.factor == 0 {
+		abovePlan := st.B - (to.Limit.Count - to.Terms.Granted)
+		st.B -= min(from.Terms.Extra.EndedBy(to.Terms.Extra, at, st.C), max(min(abovePlan, st.B), 0))
 	}
 	how, old := to.carryFrom(from), &from.Limit
 	regranted := to.Terms.Granted != from.Terms.Granted && to.Limit.Algorithm == limit.FixedWindow && to.factor == 0

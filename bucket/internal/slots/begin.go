@@ -69,7 +69,7 @@ func (t *Table) adopt(i int, rule *rules.Rule, now int64) {
 		rule = t.coldRule(i, rule, at)
 	}
 	current := t.rules.Get(t.slots[i].rule)
-	outdated := current.Rule.Version > rule.Version || rule.Yields
+	outdated := current.Rule.Version > rule.Version || rule.Yields || rule.Terms.Extra.Outdated(current.Rule.Terms.Extra, at)
 	if current.Known(rule) || outdated || current.Same(rule) || !t.admitsRule(current, rule) {
 		return
 	}

@@ -41,6 +41,8 @@ type Entry struct {
 	Labels map[string]string `json:"labels,omitempty"`
 	// Absent is set if there was no record, or no such limit.
 	Absent bool `json:"absent,omitempty"`
+	// Ends are those of the client's present record. At most one entry of a history has them. Release v0.6.0 ignores them.
+	Ends []End `json:"ends,omitempty"`
 }
 
 func (e *Entry) sameButLabels(other *Entry) bool {
@@ -61,6 +63,9 @@ func (h History) Append(e Entry) History {
 		return h
 	}
 	if last.Then == Move && last.sameButLabels(&e) && maps.Equal(last.Labels, e.Labels) {
+		if e.Ends == nil {
+			e.Ends = last.Ends
+		}
 		h = h[:len(h)-1]
 	}
 	return append(slices.Clip(h), e)
@@ -96,14 +101,14 @@ func (h History) Since(oldest time.Time) History {
 	return h
 }
 
-// ChangesCalendar reports whether the periods of a history differ from those of its last month alone.
+// ChangesCalendar reports whether the periods or the windows of a history may differ from those of its last month alone.
 func (h History) ChangesCalendar() bool {
 	for i := 1; i < len(h); i++ {
 		if h[i-1].Then == Begin || h[i-1].Month != h[i].Month {
 			return true
 		}
 	}
-	return false
+	return h.Ends() != nil
 }
 
 // A TierSpan is a tier with the times between which a client had it.

@@ -5,6 +5,7 @@ package succession
 import (
 	"time"
 
+	"github.com/weir-io/weir/internal/base/terms"
 	"github.com/weir-io/weir/policy/records"
 )
 
@@ -14,6 +15,8 @@ type Change struct {
 	At, Oldest time.Time
 	// KnownStart is set if the start of the new record begins no period, even if it is later than that of the old one.
 	KnownStart bool
+	// Ends is set if all members know [terms.End]. Once a history has ends, it keeps them up to date in any case.
+	Ends bool
 }
 
 // Apply returns the record c as it is in force after it has replaced was, which is nil for a new client.
@@ -23,5 +26,29 @@ func Apply(c, was *records.Client, change Change) *records.Client {
 		started.Start = c.Start
 		was = &started
 	}
-	return c.After(was, change.At, change.Oldest)
+	var before []terms.End
+	if was != nil {
+		before = was.Past().Ends()
+	}
+	c = c.After(was, change.At, change.Oldest)
+	ends := terms.NextEnds(before, endsOf(c), change.At)
+	tracked := change.Ends || before != nil
+	if ends == nil || !tracked || c.Expired(change.At.UnixNano()) {
+		return c
+	}
+	past := c.Past()
+	if len(past) == 0 {
+		past = c.History().Before(change.At, terms.Move)
+	}
+	return c.WithPast(past.WithEnds(ends))
+}
+
+// endsOf returns the times at which the tier and the record of a client end.
+func endsOf(c *records.Client) (times []time.Time) {
+	for _, at := range []*time.Time{c.TierUntil, c.Expires} {
+		if at != nil {
+			times = append(times, *at)
+		}
+	}
+	return times
 }

@@ -78,6 +78,8 @@ type life struct {
 	tierEnds time.Time
 	nextTier string
 	blocks   bool
+	// ends are all times at which the tier or the record was to end, other than those of periods.
+	ends []time.Time
 
 	idleUntil time.Time
 	// unevenUntil is the time until which the quota may have another count than the bill. A window that has ended keeps
@@ -353,6 +355,7 @@ func (c *company) endTier(l *life) {
 	ends, until := c.now.Add(14*oneDay).Truncate(time.Minute), "period"
 	if c.random.IntN(2) == 0 {
 		until = ends.Format(time.RFC3339)
+		l.ends = append(l.ends, ends)
 	}
 	next, blocks := oneOf(c, "", "pro"), c.random.IntN(3) == 0
 	fields := fmt.Sprintf(`,"tier_until":%q,"next_tier":%q`, until, next)
@@ -361,8 +364,15 @@ func (c *company) endTier(l *life) {
 	}
 	c.setTier(l, fields)
 	if until == "period" {
+		var record struct {
+			TierUntil time.Time `json:"tier_until"`
+		}
+		_ = json.Unmarshal([]byte(c.visit("/v1/clients/api/"+l.key, "", http.StatusOK)), &record) // the comparison fails then
+		ends = record.TierUntil
 		c.use(l) // so that the quota tells its end
-		ends = c.resetOf(c.peek(l, "call"))
+		if reset := c.resetOf(c.peek(l, "call")); !reset.Equal(ends) && !reset.Equal(l.expires) {
+			c.fail(l, "the tier ends at %v, and the quota at %v", ends, reset)
+		}
 	}
 	l.tierEnds, l.nextTier, l.blocks = ends, next, blocks
 }
@@ -377,6 +387,7 @@ func (c *company) remove(l *life) {
 
 func (c *company) expire(l *life) {
 	l.expires = c.now.Add(time.Duration(1+c.random.IntN(40*24)) * time.Hour).Truncate(time.Hour)
+	l.ends = append(l.ends, l.expires)
 	c.set(l, fmt.Sprintf(`"expires":%q`, l.expires.Format(time.RFC3339)))
 }
 

@@ -119,15 +119,29 @@ func (c *company) compareLimits(l *life) {
 		return
 	}
 	rows, counted, used := c.current(l), int64(quota.GetLimit()-quota.GetRemaining()), int64(0)
+	// A window lasts into the first day of the next bill if the subscription ends then.
+	endsWithSubscription := c.resetOf(quota).Equal(l.tierEnds) || c.resetOf(quota).Equal(l.expires)
 	for _, row := range rows {
 		n, _ := row.Used.Int64()
 		used += n
 		last, _ := time.Parse(time.DateOnly, row.To)
-		if off := c.resetOf(quota).Sub(last.Add(oneDay)); counted > 0 && off.Abs() > 14*time.Hour {
+		if off := c.resetOf(quota).Sub(last.Add(oneDay)); counted > 0 && off.Abs() > 14*time.Hour && !endsWithSubscription {
 			c.fail(l, "the quota ends at %v, and the bill has %+v", c.resetOf(quota), row)
 		}
 	}
-	if c.now.After(l.unevenUntil) && used != counted {
+	if c.now.After(l.unevenUntil) && used != counted && !c.mayHaveOverrun(l, rows) {
 		c.fail(l, "the quota has counted %d, and the bill has %+v", counted, rows)
 	}
+}
+
+// mayHaveOverrun reports whether a subscription of the customer was to end around the first day of the open period. The
+// hits until then are on this period's bill, and in the quota of the previous one.
+func (c *company) mayHaveOverrun(l *life, rows []billedRow) bool {
+	return slices.ContainsFunc(l.ends, func(end time.Time) bool {
+		if len(rows) == 0 {
+			return end.After(c.now) && end.Sub(c.now) < oneDay
+		}
+		first, _ := time.Parse(time.DateOnly, rows[0].From)
+		return end.After(first.Add(-14*time.Hour)) && end.Before(first.Add(36*time.Hour))
+	})
 }

@@ -152,9 +152,9 @@ func testFieldsOfARecord(t *testing.T) {
 		wg.Go(func() { s.set("sk-1", fmt.Sprintf(`{"grants":{"pay-%d":{"limit":"pro/budget","amount":100}}}`, i/2)) })
 	}
 	wg.Wait()
-	s.has("sk-1", 0, 300, 900, "")
+	s.has("sk-1", 0, 400, 900, "") // the override has covered 100
 	s.send(http.MethodPut, "sk-1", `{"tier":"pro"}`, http.StatusOK)
-	s.has("sk-1", 0, 800, 1400, "")
+	s.has("sk-1", 0, 900, 1400, "")
 
 	for fields, want := range map[string]string{
 		`{"grants":{"pay-0":{"limit":"pro/budget","amount":7}}}`:                               "that id was used for 100",

@@ -190,11 +190,11 @@ func testACustomersPlanInTheDashboard(t *testing.T) {
 	clock.skipTo("2027-01-23")
 	s.next(keysLimited, "api_key=sk-ini", "microusd=1")
 	for range 2 {
-		send("what=grant&limit=starter/budget&amount=$2.50&id=pi_1", http.StatusOK, "$5.50 of $7.50", "pi_1", "Feb 17, 2027")
+		send("what=grant&limit=starter/budget&amount=$2.50&id=pi_1", http.StatusOK, "$5.00 of $7.50", "pi_1", "Feb 17, 2027")
 	}
 	send("what=grant&limit=starter/budget&amount=2,50&id=pi_2", http.StatusBadRequest, "like $20 or $1,200.50")
 	send("what=tier&tier=Pro", http.StatusOK, "the policies name prepaid, pro")
-	if page := send("what=tier&tier=pro", http.StatusOK, "$5.50 of $22.50"); strings.Count(page, `"customer-limit"`) != 1 {
+	if page := send("what=tier&tier=pro", http.StatusOK, "$5.00 of $22.50"); strings.Count(page, `"customer-limit"`) != 1 {
 		t.Errorf("plans that share a count have several rows:\n%s", page)
 	}
 	send("what=tier&tier=prepaid", http.StatusOK)

@@ -1121,7 +1121,9 @@ type KeepHistory struct {
 	MeteredDomains []string `protobuf:"bytes,2,rep,name=metered_domains,json=meteredDomains,proto3" json:"metered_domains,omitempty"`
 	// The positions, from 0, of the changes whose start is later than that of their record, but begins no period.
 	// The leader sets it once all members speak peer protocol 9.
-	KnownStarts   []uint32 `protobuf:"varint,3,rep,packed,name=known_starts,json=knownStarts,proto3" json:"known_starts,omitempty"`
+	KnownStarts []uint32 `protobuf:"varint,3,rep,packed,name=known_starts,json=knownStarts,proto3" json:"known_starts,omitempty"`
+	// Histories record when subscriptions end, and quotas follow that. It is set from peer protocol 9 on too.
+	Ends          bool `protobuf:"varint,4,opt,name=ends,proto3" json:"ends,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1175,6 +1177,13 @@ func (x *KeepHistory) GetKnownStarts() []uint32 {
 		return x.KnownStarts
 	}
 	return nil
+}
+
+func (x *KeepHistory) GetEnds() bool {
+	if x != nil {
+		return x.Ends
+	}
+	return false
 }
 
 // Changes one principal. It takes no policy version.
@@ -2761,12 +2770,13 @@ const file_weir_v1_log_proto_rawDesc = "" +
 	"\tdocuments\x18\x02 \x03(\v2\x17.weir.v1.StoredDocumentR\tdocuments\"p\n" +
 	"\rChangeRecords\x12/\n" +
 	"\achanges\x18\x01 \x03(\v2\x15.weir.v1.RecordChangeR\achanges\x12.\n" +
-	"\ahistory\x18\x02 \x01(\v2\x14.weir.v1.KeepHistoryR\ahistory\"z\n" +
+	"\ahistory\x18\x02 \x01(\v2\x14.weir.v1.KeepHistoryR\ahistory\"\x8e\x01\n" +
 	"\vKeepHistory\x12\x1f\n" +
 	"\vsince_nanos\x18\x01 \x01(\x03R\n" +
 	"sinceNanos\x12'\n" +
 	"\x0fmetered_domains\x18\x02 \x03(\tR\x0emeteredDomains\x12!\n" +
-	"\fknown_starts\x18\x03 \x03(\rR\vknownStarts\"\x95\x02\n" +
+	"\fknown_starts\x18\x03 \x03(\rR\vknownStarts\x12\x12\n" +
+	"\x04ends\x18\x04 \x01(\bR\x04ends\"\x95\x02\n" +
 	"\x10ChangePrincipals\x12'\n" +
 	"\x06origin\x18\x01 \x01(\v2\x0f.weir.v1.OriginR\x06origin\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\rR\x06action\x12\x12\n" +

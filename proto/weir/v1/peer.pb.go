@@ -1079,6 +1079,12 @@ type LimitNumbers struct {
 	Terms uint64 `protobuf:"varint,51,opt,name=terms,proto3" json:"terms,omitempty"`
 	// The part of supposed_hits that comes from the checkpoint of a balance.
 	SupposedSpent uint64 `protobuf:"varint,52,opt,name=supposed_spent,json=supposedSpent,proto3" json:"supposed_spent,omitempty"`
+	// When the next extra allowance of the client ends, in nanoseconds since the Unix epoch.
+	ExtraUntilNanos int64 `protobuf:"varint,53,opt,name=extra_until_nanos,json=extraUntilNanos,proto3" json:"extra_until_nanos,omitempty"`
+	// The part of count that ends then.
+	Extra int64 `protobuf:"varint,54,opt,name=extra,proto3" json:"extra,omitempty"`
+	// The sum of the extra allowances in the client's record that have ended.
+	ExtraEnded    int64 `protobuf:"varint,55,opt,name=extra_ended,json=extraEnded,proto3" json:"extra_ended,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1375,6 +1381,27 @@ func (x *LimitNumbers) GetTerms() uint64 {
 func (x *LimitNumbers) GetSupposedSpent() uint64 {
 	if x != nil {
 		return x.SupposedSpent
+	}
+	return 0
+}
+
+func (x *LimitNumbers) GetExtraUntilNanos() int64 {
+	if x != nil {
+		return x.ExtraUntilNanos
+	}
+	return 0
+}
+
+func (x *LimitNumbers) GetExtra() int64 {
+	if x != nil {
+		return x.Extra
+	}
+	return 0
+}
+
+func (x *LimitNumbers) GetExtraEnded() int64 {
+	if x != nil {
+		return x.ExtraEnded
 	}
 	return 0
 }
@@ -2405,7 +2432,7 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"\tItemTrace\x12\x16\n" +
 	"\x06parent\x18\x01 \x01(\fR\x06parent\x12\x14\n" +
 	"\x05first\x18\x02 \x01(\rR\x05first\x12\x10\n" +
-	"\x03end\x18\x03 \x01(\rR\x03end\"\x8e\t\n" +
+	"\x03end\x18\x03 \x01(\rR\x03end\"\xf1\t\n" +
 	"\fLimitNumbers\x120\n" +
 	"\talgorithm\x18\x01 \x01(\x0e2\x12.weir.v1.AlgorithmR\talgorithm\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\x04R\x05count\x12!\n" +
@@ -2450,7 +2477,11 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"\rspan_inherits\x18% \x01(\bR\fspanInherits\x12\x18\n" +
 	"\agranted\x182 \x01(\x03R\agranted\x12\x14\n" +
 	"\x05terms\x183 \x01(\x04R\x05terms\x12%\n" +
-	"\x0esupposed_spent\x184 \x01(\x04R\rsupposedSpent\"\xec\x02\n" +
+	"\x0esupposed_spent\x184 \x01(\x04R\rsupposedSpent\x12*\n" +
+	"\x11extra_until_nanos\x185 \x01(\x03R\x0fextraUntilNanos\x12\x14\n" +
+	"\x05extra\x186 \x01(\x03R\x05extra\x12\x1f\n" +
+	"\vextra_ended\x187 \x01(\x03R\n" +
+	"extraEnded\"\xec\x02\n" +
 	"\x04Item\x12&\n" +
 	"\x04kind\x18\x01 \x01(\x0e2\x12.weir.v1.Item.KindR\x04kind\x12-\n" +
 	"\acharges\x18\x02 \x03(\v2\x13.weir.v1.ItemChargeR\acharges\x12\x10\n" +

@@ -267,7 +267,7 @@ type clientWithdrawCmd struct {
 
 // Help is shown by --help.
 func (clientWithdrawCmd) Help() string {
-	return `Takes DOMAIN, ID, POLICY/LIMIT and an amount in the unit of that limit. Lowers a prepaid balance for good, or a quota until the end of its period. It may come before the grant that it takes back. If the client has spent the credit, later grants pay that debt first.
+	return `Takes DOMAIN, ID, POLICY/LIMIT and an amount in the unit of that limit. Lowers a prepaid balance for good, or a quota until the end of its period. If all grants of the quota end at one time of their own and cover the amount, it lasts until then. It may come before the grant that it takes back. If the client has spent the credit, later grants pay that debt first.
 
 Example:
 
