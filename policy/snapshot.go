@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/metermonth"
 	"github.com/weir-io/weir/internal/base/rowname"
 	"github.com/weir-io/weir/internal/base/terms"
 	"github.com/weir-io/weir/policy/document"
@@ -259,7 +260,7 @@ func compileDomain(d *document.Document, keys hashKeys, warm Warm) (*domainPolic
 				cp.Limits[j].Rule.Terms.Plan = max(crc32.ChecksumIEEE([]byte(p.Name)), 1)
 			}
 			if p.Meter != nil && l.Numbers.Algorithm != bucket.Concurrency {
-				cp.Limits[j].Rule.Meter, cp.Limits[j].Zone, c.metered = p.Meter.Meter, p.Meter.Zone, true
+				cp.Limits[j].Rule.Meter, cp.Limits[j].Zone, c.metered = metermonth.Meter(p, calendars), p.Meter.Zone, true
 				cp.Limits[j].Rule.Series = rowname.HeadOf(p.CountName(), l.Name, l.Cost.Attribute, p.Meter.Zone).Series()
 			}
 		}

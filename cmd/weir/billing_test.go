@@ -22,7 +22,7 @@ func (c *dateClock) skipTo(month time.Month, day int) {
 }
 
 const monthlyShop = `domain: shop
-policies: [{name: plan, global: true, meter: true, key: [client], limits: [{algorithm: fixed_window, rate: 99/month}]}]
+policies: [{name: plan, global: true, meter: {days: 62}, key: [client], limits: [{algorithm: fixed_window, rate: 99/month}]}]
 `
 
 func TestBillingFailsIfBillsHaveExpired(t *testing.T) {

@@ -17,11 +17,13 @@ import (
 type Meter struct {
 	bucket.Meter
 	Zone *time.Location
+	// DefaultDays is set if the document does not give Days. One that release v0.6.0 has stored keeps that release's default.
+	DefaultDays bool
 }
 
 // How many periods the ledger keeps by default.
 const (
-	defaultDays   = 62
+	defaultDays   = 100
 	defaultMonths = 13
 )
 
@@ -59,6 +61,7 @@ func (r *reader) meter(p *Policy, f *strictyaml.Field) *Meter {
 		m.Zone = p.Limits[i].Numbers.Zone
 	}
 	m.Days = uint16(r.Integer(fields["days"], 1, bucket.MaxMeterDays, defaultDays))
+	m.DefaultDays = fields["days"] == nil || strictyaml.Blank(fields["days"].Value)
 	m.Months = uint16(r.Integer(fields["months"], 1, bucket.MaxMeterMonths, defaultMonths))
 	if f := fields["notify"]; f != nil && !strictyaml.Blank(f.Value) {
 		r.notices(p, m, f)

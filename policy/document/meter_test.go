@@ -9,7 +9,7 @@ import (
 func TestMeter(t *testing.T) {
 	const monthly = "[{algorithm: fixed_window, rate: 9/month, zone: Asia/Tokyo}]"
 	for _, tt := range []struct{ meter, limits, want string }{
-		{"true", monthly, "{days: 62, months: 13, zone: Asia/Tokyo, notify: []}"},
+		{"true", monthly, "{days: 100, months: 13, zone: Asia/Tokyo, notify: []}"},
 		{"{days: 7, months: 24, zone: utc, notify: [80%, '100 %']}", monthly, "{days: 7, months: 24, zone: UTC, notify: [80%, 100%]}"},
 		{"false", monthly, none},
 		{"yes", monthly, "want true"},

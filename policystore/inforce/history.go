@@ -7,6 +7,7 @@ import (
 
 	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/base/metermonth"
+	"github.com/weir-io/weir/internal/base/terms"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policystore/state"
@@ -48,5 +49,23 @@ func (cp *Compiler) nextCalendars(st *state.State, before, doc *document.Documen
 	if len(was) > 0 && (before.ClientAttribute != doc.ClientAttribute || len(doc.Policies) == 0) {
 		next = next.WithAttribute(cmp.Or(before.ClientAttribute, document.DefaultClientAttribute))
 	}
+	if past.Meters != nil || cp.speak(format.Subscriptions) {
+		next.Meters = nextMeters(past, before, doc, time.Unix(0, now).UTC())
+	}
 	return next.Encode()
+}
+
+// nextMeters is nextCalendars for the retention of meters. It returns nil if the domain has never had one.
+func nextMeters(past terms.Calendars, before, doc *document.Document, now time.Time) *terms.Meters {
+	meters := cmp.Or(past.Meters, new(terms.Meters))
+	was, is := metermonth.Retentions(before, past), metermonth.Retentions(doc, terms.Calendars{Meters: meters})
+	if past.Meters == nil && len(was)+len(is) == 0 {
+		return nil
+	}
+	// A monthly quota, present or removed, may have had a meter under an earlier release.
+	neverMetered := past.Meters == nil && len(metermonth.All(before))+len(past.Limits) == 0
+	if neverMetered {
+		meters.Since = now
+	}
+	return meters.Next(was, is, now)
 }

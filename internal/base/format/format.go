@@ -63,7 +63,7 @@ const (
 	LateReports   = 8 // they count the hits of a report at the time that its age gives
 	Turns         = 8 // they book turns, pause keys and renew permits
 	Borrowing     = 8 // they know the field borrow, and charges that only an owner may allow
-	Subscriptions = 9 // they know starts that begin no period, and windows that last until a subscription ends
+	Subscriptions = 9 // they know starts that begin no period, ends of subscriptions, and the earlier retention of meters
 )
 
 // A NewerError is returned for data that a newer release wrote. The data must be left as it is.

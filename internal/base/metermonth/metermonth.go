@@ -1,5 +1,5 @@
 // Package metermonth reads from a policy document when the month of a metered limit or a monthly quota begins for a client
-// that has no month of its own. It is pure.
+// that has no month of its own, and how long its meter keeps the days. It is pure.
 package metermonth
 
 import (
@@ -46,6 +46,40 @@ func All(doc *document.Document) map[string]terms.Month {
 			if Has(p, &p.Limits[j]) {
 				all[Name(p.ID, p.Limits[j].Name)] = Of(p, p.Limits[j].Name)
 			}
+		}
+	}
+	return all
+}
+
+// Meter returns what the ledger keeps for a metered policy of a document that was stored with some calendars.
+func Meter(p *document.Policy, stored terms.Calendars) bucket.Meter {
+	meter := p.Meter.Meter
+	if p.Meter.DefaultDays && stored.Meters == nil {
+		meter.Days = terms.EarlierDefaultDays
+	}
+	return meter
+}
+
+// Retentions returns those of a document's metered limits by their names. Of policies that share a limit, the shortest
+// counts. doc may be nil.
+func Retentions(doc *document.Document, stored terms.Calendars) map[string]terms.Retention {
+	all := map[string]terms.Retention{}
+	if doc == nil {
+		return all
+	}
+	for i := range doc.Policies {
+		p := &doc.Policies[i]
+		if p.Meter == nil {
+			continue
+		}
+		meter := Meter(p, stored)
+		for j := range p.Limits {
+			name := Name(p.ID, p.Limits[j].Name)
+			kept := terms.Retention{Days: meter.Days, Months: meter.Months}
+			if other, shared := all[name]; shared {
+				kept = terms.Retention{Days: min(kept.Days, other.Days), Months: min(kept.Months, other.Months)}
+			}
+			all[name] = kept
 		}
 	}
 	return all

@@ -201,8 +201,8 @@ func newWalk(m month, at time.Time) *walk {
 	return w
 }
 
-// LongestPeriod is how many days a move can make a period last. A meter keeps 62 by default, which leaves a week for the
-// export. A period that would last longer ends as it was to, and a short one follows.
+// LongestPeriod is how many days a move can make a period last. A meter may keep only [EarlierDefaultDays], which leaves a
+// week for the export. A period that would last longer ends as it was to, and a short one follows.
 const LongestPeriod = 55
 
 // longestWindow is longer than any window of a month lasts after a change.

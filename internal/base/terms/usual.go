@@ -14,6 +14,8 @@ type Calendars struct {
 	Limits map[string]History `json:"limits,omitempty"`
 	// Attributes are those that have named the domain's clients before, the latest first.
 	Attributes []string `json:"attributes,omitempty"`
+	// Meters is nil until a document with a meter is stored by members that all know it.
+	Meters *Meters `json:"meters,omitempty"`
 }
 
 const (
@@ -34,7 +36,7 @@ func ReadCalendars(text string) (c Calendars) {
 
 // Encode returns the calendars as JSON, or "" if there are none.
 func (c Calendars) Encode() string {
-	if len(c.Limits)+len(c.Attributes) == 0 {
+	if len(c.Limits)+len(c.Attributes) == 0 && c.Meters == nil {
 		return ""
 	}
 	text, _ := json.Marshal(c) // its times are those of a clock
@@ -81,7 +83,7 @@ func (c Calendars) Next(before, after map[string]Month, now time.Time) Calendars
 			delete(next, limit)
 		}
 	}
-	return Calendars{Limits: next, Attributes: c.Attributes}
+	return Calendars{Limits: next, Attributes: c.Attributes, Meters: c.Meters}
 }
 
 // WithAttribute returns the calendars with an attribute that has stopped naming clients.
@@ -102,5 +104,6 @@ func (c Calendars) Postpone(other Calendars, now time.Time) Calendars {
 		limits[limit] = past
 	}
 	c.Limits = limits
+	c.Meters = c.Meters.postpone(other.Meters, now)
 	return c
 }

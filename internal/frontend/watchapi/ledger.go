@@ -105,6 +105,9 @@ func (s *Service) WriteBilling(ctx context.Context, w http.ResponseWriter, in *w
 	if err := s.FillBill(ctx, bill, extend); err != nil {
 		return err
 	}
+	if err := bill.CheckCopies(); err != nil {
+		return &limiter.Error{Code: limiter.Shed, Message: err.Error()}
+	}
 	if err := bill.CheckKept(); err != nil {
 		return watch.Invalid("since", "%v: weir billing --since prints what is left of them", err)
 	}

@@ -127,5 +127,11 @@ func testAnEarlyCrash(t *testing.T, uptime time.Duration, cause string) {
 		}
 	}
 	s.skipTo("2027-04-01")
+	if cause == "no-copy" {
+		s.visit("/v1/billing?domain=shop&since=1d", "", http.StatusServiceUnavailable, "weir losses accept")
+		if _, err := weirv1.NewWatchClient(first.Conn).AcceptLosses(t.Context(), &weirv1.AcceptLossesRequest{}); err != nil {
+			t.Fatal(err)
+		}
+	}
 	s.visit("/v1/billing?domain=shop&since=1d", "", http.StatusOK, `"lossy":true`)
 }

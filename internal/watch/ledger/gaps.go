@@ -1,12 +1,15 @@
 package ledger
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/losscause"
+	"github.com/weir-io/weir/internal/base/metermonth"
 	"github.com/weir-io/weir/internal/base/rowname"
 	"github.com/weir-io/weir/internal/base/terms"
 	"github.com/weir-io/weir/policy"
@@ -24,8 +27,8 @@ func (q *query) gaps(joined bool) (gaps []*weirv1.Loss) {
 	for _, l := range q.billedLimits() {
 		first := q.From
 		// An age is meant to overlap earlier exports, which have had the long periods while they were whole.
-		if !q.sinceIsAge && bucket.DayOf(q.since)-terms.LongestPeriod < l.oldest {
-			first = min(first, q.firstDayClosed(l.months))
+		if !q.sinceIsAge && bucket.DayOf(q.since)-terms.LongestPeriod-2 < l.oldest { // it closes up to two dates after its last
+			first = q.firstDayClosed(l.months)
 		}
 		if first < l.oldest {
 			dropped = widen(dropped, &weirv1.PeriodRange{First: q.text(first), Last: q.text(l.oldest - 1)})
@@ -54,14 +57,16 @@ func (q *query) billedLimits() (all []billedLimit) {
 	for at, l := range q.policies.limits {
 		if l.Zone != nil && q.selects(q.policies.byID[at[0]]) {
 			n := &name{Head: rowname.Head{Limit: at[1]}, id: at[0]}
-			all = append(all, billedLimit{q.oldest(l.Rule.Meter, l.Zone), q.usualMonths(n), l.Rule.Global})
+			oldest := q.oldestWhole(metermonth.Name(at[0], at[1]), l.Rule.Meter, l.Zone)
+			all = append(all, billedLimit{oldest, q.usualMonths(n), l.Rule.Global})
 		}
 	}
 	for limit, past := range q.calendars.Limits {
 		id, name, _ := strings.Cut(limit, "/")
 		removedLately := q.policies.limits[[2]string{id, name}] == nil && bucket.DayOf(past[len(past)-1].Until) >= q.From
 		if removedLately && (q.policy == "" || q.policy == id) {
-			all = append(all, billedLimit{oldest: q.oldest(usualMeter, time.UTC), months: q.calendars.Removed(limit)})
+			oldest := q.oldestWhole(limit, q.removedMeter(limit), time.UTC)
+			all = append(all, billedLimit{oldest: oldest, months: q.calendars.Removed(limit)})
 		}
 	}
 	return all
@@ -87,7 +92,7 @@ func (q *query) firstDayClosed(usual terms.History) int32 {
 	}
 	visit(nil)
 	for record := range q.clients.All {
-		if own := record.HistoryAt(q.now.UnixNano()); own.ChangesCalendar() || usual.ChangesCalendar() {
+		if own := record.HistoryAt(q.now.UnixNano()); own.ChangesCalendar() || usual.ChangesCalendar() || record.Month != (terms.Month{}) {
 			visit(own)
 		}
 	}
@@ -111,4 +116,14 @@ func (b *Bill) CheckKept() error {
 	last, _ := time.Parse(dayLayout, dropped.GetPeriods().GetLast())
 	return fmt.Errorf("periods that have closed since then may begin before %s, which is the oldest that the ledger keeps, "+
 		"so bills may be missing or too low", last.AddDate(0, 0, 1).Format(dayLayout))
+}
+
+// CheckCopies returns an error if the bill is one of the periods since a time, and partitions of the ledger are missing. They
+// may come back with their nodes, so the next export must begin at the same time.
+func (b *Bill) CheckCopies() error {
+	if b.nextSince == "" || LossOf(Unaccepted(b.losses.GetLosses()), losscause.NoCopy.String()) == nil {
+		return nil
+	}
+	return errors.New("a part of the ledger is missing with its replica, so bills would be skipped: start the nodes that are " +
+		"down and export again with the same since, or run weir losses accept if their data is gone")
 }

@@ -50,26 +50,6 @@ func (q *query) firstRead() int32 {
 	return q.From
 }
 
-// oldest returns the first day or month that a meter keeps for certain.
-func (q *query) oldest(m bucket.Meter, zone *time.Location) int32 {
-	today := bucket.DayOf(q.now.In(zone))
-	if q.Monthly {
-		return bucket.MonthOf(today) - int32(m.Months)
-	}
-	return today - int32(m.Days)
-}
-
-// oldestKept returns the first day or month that some metered policy keeps, or 0 if there is no such policy.
-func (q *query) oldestKept() int32 {
-	oldest := int32(bucket.MaxDay)
-	for _, l := range q.policies.limits {
-		if l.Zone != nil {
-			oldest = min(oldest, q.oldest(l.Rule.Meter, l.Zone))
-		}
-	}
-	return oldest % bucket.MaxDay
-}
-
 // checkKept refuses a total if no metered policy keeps its beginning, since whole keys would be missing then.
 func (q *query) checkKept() error {
 	if oldest := q.oldestKept(); q.total && q.From < oldest {
@@ -244,18 +224,12 @@ func (q *query) finish(row *weirv1.LedgerRow, t *total, n *name, entries []bucke
 	row.Period = q.text(t.first) + ".." + q.text(t.last)
 	first, last, zone := t.period.Began, t.last, t.period.Zone
 	q.markTotal(row, entries, losses, first, last, zone)
-	meter := usualMeter
-	if l := q.policies.limit(n); l != nil && l.Zone != nil {
-		meter = l.Rule.Meter
-	}
+	limit, meter := q.meterOf(n)
 	// A period may have hits of the day before it, whose counter is dropped by the date in UTC.
-	if t.first < max(q.oldest(meter, zone), q.oldest(meter, time.UTC), q.firstRead()) {
+	if t.first < max(q.oldestWhole(limit, meter, zone), q.oldestWhole(limit, meter, time.UTC), q.firstRead()) {
 		mark(row, Expired)
 	}
 }
-
-// usualMeter is what a limit that was removed is assumed to have kept.
-var usualMeter = bucket.Meter{Days: 62, Months: 13}
 
 // bill gives the row of a total what only a bill has. If the client is named, it gets the tier and the labels of its time.
 func (q *query) bill(row *weirv1.LedgerRow, t *total, history terms.History, named bool) {

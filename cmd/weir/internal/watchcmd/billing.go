@@ -36,7 +36,7 @@ func (Billing) Help() string {
 
 Without --since, it prints each customer's last closed period. If one has just ended, the command waits until it closes, which takes up to five minutes.
 
-With --since, it exits 1 if the ledger has dropped days of those periods.
+With --since, it exits 1 if the ledger has dropped days of those periods, or lacks a partition.
 
 If the cluster has other regions and a metered policy is global, --since needs --all-regions.
 
@@ -82,6 +82,9 @@ func (c *Billing) Run(ctx context.Context, s *console.Streams, line *kong.Contex
 	explainMarks(s, all)
 	all.ClosedUntil = nextSince
 	if err := bill.Add(all); err != nil {
+		return err
+	}
+	if err := bill.CheckCopies(); err != nil {
 		return err
 	}
 	dropped := bill.CheckKept()
