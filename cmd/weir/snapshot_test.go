@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -54,6 +55,13 @@ func testSnapshotCommands(t *testing.T) {
 	}
 	weir(t, "snapshot", "verify", "--from", copied).want(t, exitError, "1 partitions: damaged", "cannot be used")
 	weir(t, "snapshot", "save", "--from", copied, "--to", copied+"2").want(t, exitError, "cannot be used")
+
+	partial := copied + "2" // it lacks the damaged partition
+	weir(t, "snapshot", "verify", "--from", partial).want(t, exitError, "1 of 1024 partitions are missing")
+	for i, broken := range []string{copied, partial} {
+		weir(t, "snapshot", "restore", "--from", broken, "--data-dir", filepath.Join(dir, fmt.Sprint("rest", i)), "--node-id", "b").
+			want(t, exitError, "has all the rest")
+	}
 
 	next := filepath.Join(dir, "b")
 	args := []string{"snapshot", "restore", "--from", from, "--data-dir", next, "--node-id", "b"}

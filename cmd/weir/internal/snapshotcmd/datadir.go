@@ -44,10 +44,14 @@ func (c *restoreCmd) begin(ctx context.Context, s *console.Streams, store snapsh
 			"revoke them once more, or restore with --no-principals")
 	}
 	st.warnOfPayments(s)
+	incomplete := refusal(&sum)
+	if incomplete != nil && !c.DryRun {
+		incomplete = fmt.Errorf("%w; %s has all the rest: remove it before you restore again", incomplete, c.DataDir)
+	}
 	if s.JSON {
-		return s.PrintJSON(map[string]any{
+		return errors.Join(incomplete, s.PrintJSON(map[string]any{
 			"cluster": cluster, "policy_version": st.Version, "counts": countsOf(&sum), "principals": principals, "dry_run": c.DryRun,
-		})
+		}))
 	}
 	s.Printf("cluster   %s\npolicies  version %d, %d domains\n", cluster, st.Version, len(st.Documents))
 	printCounts(s, &sum)
@@ -57,7 +61,7 @@ func (c *restoreCmd) begin(ctx context.Context, s *console.Streams, store snapsh
 	if !principals {
 		s.Printf("no principals are restored: if the cluster uses credentials, run weir auth bootstrap and make its keys anew\n")
 	}
-	return nil
+	return incomplete
 }
 
 // offerCounts puts the counts of a snapshot beside those in the data directory of a stopped node.

@@ -32,7 +32,7 @@ type restoreCmd struct {
 
 // Help is shown by --help.
 func (restoreCmd) Help() string {
-	return `With --data-dir, a lost cluster is recreated on this machine with the same id, policies, history, principals and counts. API keys that were revoked after the backup are valid again. Start a node on the directory; more nodes join it. The old cluster must never run again.
+	return `With --data-dir, a lost cluster is recreated on this machine with the same id, policies, history, principals and counts. API keys that were revoked after the backup are valid again. Start a node on the directory; more nodes join it. The old cluster must never run again. If partitions are damaged or missing, the rest is restored, and the command exits 1.
 
 Without it, the policies of the snapshot are applied to a running cluster, as by weir policy apply. Domains that the snapshot does not have stay as they are, and so do clients, lists and all counts. Restore --records lists before policies that name them, and --records clients after the policies whose limits they change.
 

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/policycmd"
 	"github.com/weir-io/weir/internal/security/seal"
@@ -207,12 +208,16 @@ func printCounts(s *console.Streams, sum *snapshot.Summary) {
 	}
 }
 
-// refusal returns an error if partitions of a snapshot are refused.
+// refusal returns an error if partitions of a snapshot are refused or missing. Even an empty partition has a copy.
 func refusal(sum *snapshot.Summary) error {
-	if len(sum.Refused) == 0 {
-		return nil
+	if len(sum.Refused) > 0 {
+		return fmt.Errorf("partitions cannot be used, one of them because: %w", sum.Example)
 	}
-	return fmt.Errorf("partitions cannot be used, one of them because: %w", sum.Example)
+	if missing := bucket.Partitions - sum.Partitions; missing > 0 {
+		return fmt.Errorf("%d of %d partitions are missing, with their counts and bills: copy the snapshot again, or take another one",
+			missing, bucket.Partitions)
+	}
+	return nil
 }
 
 type inspectCmd struct{ snapshotFlags }
@@ -283,7 +288,7 @@ type verifyCmd struct{ snapshotFlags }
 
 // Help is shown by --help.
 func (verifyCmd) Help() string {
-	return `Reads the whole snapshot, as a node does when it starts from it. Exits 0 if all of it can be used, 1 if not.
+	return `Reads the whole snapshot, as a node does when it starts from it. Exits 0 if all of it can be used, and 1 if a part is damaged or missing.
 
 Example:
 
