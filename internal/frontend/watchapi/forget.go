@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -14,7 +15,9 @@ import (
 	"github.com/weir-io/weir/internal/security/audit"
 	"github.com/weir-io/weir/internal/security/audit/chain"
 	"github.com/weir-io/weir/internal/watch"
+	"github.com/weir-io/weir/internal/watch/ledger"
 	"github.com/weir-io/weir/limiter"
+	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policystore"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -44,11 +47,12 @@ func (s *Service) Forget(ctx context.Context, in *weirv1.ForgetRequest) (out *we
 	}
 	record := chain.Record{Action: "keys.forget", Object: cmp.Or(strings.Join(domains, ","), "*") + "/" + in.GetAttribute()}
 	err = s.cfg.Recorder.Do(ctx, record, func() error {
+		bills, unread := s.billsOf(ctx, domains, in.GetAttribute()+"="+in.GetValue())
 		erased, err := watch.Ask(ctx, s.asker, forgetTopic, forgetting{domains, in.GetAttribute(), in.GetValue()})
 		if err != nil {
 			return err
 		}
-		out = &weirv1.ForgetResponse{Nodes: erased.Nodes, Missing: erased.Missing}
+		out = &weirv1.ForgetResponse{Nodes: erased.Nodes, Missing: erased.Missing, Bills: bills, UnreadDomains: unread}
 		for _, n := range erased.Of {
 			out.Erased += uint64(n)
 		}
@@ -58,6 +62,60 @@ func (s *Service) Forget(ctx context.Context, in *weirv1.ForgetRequest) (out *we
 		return nil, &limiter.Error{Code: limiter.Shed, Message: err.Error()}
 	}
 	return out, err
+}
+
+// billsTimeout bounds the reading of a key's bills, so that it cannot prevent the erasure.
+const billsTimeout = 3 * time.Second
+
+// billsOf returns the rows of a key for its last closed and its open period, in some domains or with nil in all. unread
+// has the domains of which a part of the ledger is out of reach.
+func (s *Service) billsOf(ctx context.Context, domains []string, key string) (bills map[string]*weirv1.Billing, unread []string) {
+	limit := billsTimeout
+	if deadline, ok := ctx.Deadline(); ok {
+		limit = min(limit, time.Until(deadline)/3)
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	attribute, _, _ := strings.Cut(key, "=")
+	named := func(part document.KeyPart) bool { return part.Attribute == attribute }
+	metered := map[string]bool{}
+	for _, p := range s.cfg.Policies().Policies {
+		if p.Spec().Meter != nil && slices.ContainsFunc(p.Spec().Key, named) && (domains == nil || slices.Contains(domains, p.Domain)) {
+			metered[p.Domain] = true
+		}
+	}
+	bills = map[string]*weirv1.Billing{}
+	for _, domain := range slices.Sorted(maps.Keys(metered)) {
+		rows, err := s.recentRows(ctx, domain, key)
+		if err != nil {
+			unread = append(unread, domain)
+		}
+		if len(rows) > 0 {
+			bills[domain] = &weirv1.Billing{Rows: rows}
+		}
+	}
+	return bills, unread
+}
+
+// maxForgottenRows bounds the rows of a domain in the response to an erasure.
+const maxForgottenRows = 1000
+
+// recentRows returns the rows of a key for its last closed and its open period, and an error if there may be more.
+func (s *Service) recentRows(ctx context.Context, domain, key string) (rows []*weirv1.BillingRow, _ error) {
+	for _, period := range []string{ledger.Closed, "current"} {
+		bill, err := ledger.NewBill(&weirv1.GetBillingRequest{Domain: domain, Period: period, Key: key})
+		if err == nil {
+			err = s.FillBill(ctx, bill, func() {})
+		}
+		if err != nil {
+			return rows, err
+		}
+		rows = append(rows, bill.Rows().GetRows()...)
+		if len(rows) > maxForgottenRows {
+			return rows[:maxForgottenRows], errors.New("too many rows")
+		}
+	}
+	return rows, nil
 }
 
 // forgetLabels erases the labels in the history of the clients that a request names.

@@ -1598,7 +1598,12 @@ type ForgetResponse struct {
 	// The members that did not answer: ask again.
 	Missing []string `protobuf:"bytes,2,rep,name=missing,proto3" json:"missing,omitempty"`
 	// How many entries they had.
-	Erased        uint64 `protobuf:"varint,3,opt,name=erased,proto3" json:"erased,omitempty"`
+	Erased uint64 `protobuf:"varint,3,opt,name=erased,proto3" json:"erased,omitempty"`
+	// The rows that had the value before it was erased, for the open and the last closed period, by domain. Later exports
+	// have them without a payer.
+	Bills map[string]*Billing `protobuf:"bytes,4,rep,name=bills,proto3" json:"bills,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The metered domains whose rows could not be read.
+	UnreadDomains []string `protobuf:"bytes,5,rep,name=unread_domains,json=unreadDomains,proto3" json:"unread_domains,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1652,6 +1657,20 @@ func (x *ForgetResponse) GetErased() uint64 {
 		return x.Erased
 	}
 	return 0
+}
+
+func (x *ForgetResponse) GetBills() map[string]*Billing {
+	if x != nil {
+		return x.Bills
+	}
+	return nil
+}
+
+func (x *ForgetResponse) GetUnreadDomains() []string {
+	if x != nil {
+		return x.UnreadDomains
+	}
+	return nil
 }
 
 // Asks for costs.
@@ -2371,11 +2390,17 @@ const file_weir_v1_watch_proto_rawDesc = "" +
 	"\rForgetRequest\x12\x1c\n" +
 	"\tattribute\x18\x01 \x01(\tR\tattribute\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\x12\x16\n" +
-	"\x06domain\x18\x03 \x01(\tR\x06domain\"X\n" +
+	"\x06domain\x18\x03 \x01(\tR\x06domain\"\x85\x02\n" +
 	"\x0eForgetResponse\x12\x14\n" +
 	"\x05nodes\x18\x01 \x03(\tR\x05nodes\x12\x18\n" +
 	"\amissing\x18\x02 \x03(\tR\amissing\x12\x16\n" +
-	"\x06erased\x18\x03 \x01(\x04R\x06erased\"@\n" +
+	"\x06erased\x18\x03 \x01(\x04R\x06erased\x128\n" +
+	"\x05bills\x18\x04 \x03(\v2\".weir.v1.ForgetResponse.BillsEntryR\x05bills\x12%\n" +
+	"\x0eunread_domains\x18\x05 \x03(\tR\runreadDomains\x1aJ\n" +
+	"\n" +
+	"BillsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12&\n" +
+	"\x05value\x18\x02 \x01(\v2\x10.weir.v1.BillingR\x05value:\x028\x01\"@\n" +
 	"\x0eGetCostRequest\x12\x16\n" +
 	"\x06window\x18\x01 \x01(\tR\x06window\x12\x16\n" +
 	"\x06domain\x18\x02 \x01(\tR\x06domain\"\xad\x02\n" +
@@ -2453,7 +2478,7 @@ func file_weir_v1_watch_proto_rawDescGZIP() []byte {
 	return file_weir_v1_watch_proto_rawDescData
 }
 
-var file_weir_v1_watch_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
+var file_weir_v1_watch_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
 var file_weir_v1_watch_proto_goTypes = []any{
 	(*GetStatsRequest)(nil),         // 0: weir.v1.GetStatsRequest
 	(*GetStatsResponse)(nil),        // 1: weir.v1.GetStatsResponse
@@ -2483,73 +2508,77 @@ var file_weir_v1_watch_proto_goTypes = []any{
 	nil,                             // 25: weir.v1.TopKey.KeyEntry
 	nil,                             // 26: weir.v1.Violation.KeyEntry
 	nil,                             // 27: weir.v1.Violation.AttributesEntry
-	nil,                             // 28: weir.v1.Alert.LabelsEntry
-	(*timestamppb.Timestamp)(nil),   // 29: google.protobuf.Timestamp
-	(*Silence)(nil),                 // 30: weir.v1.Silence
-	(*GetLedgerRequest)(nil),        // 31: weir.v1.GetLedgerRequest
-	(*PurgeLedgerRequest)(nil),      // 32: weir.v1.PurgeLedgerRequest
-	(*ListLossesRequest)(nil),       // 33: weir.v1.ListLossesRequest
-	(*AcceptLossesRequest)(nil),     // 34: weir.v1.AcceptLossesRequest
-	(*GetLedgerResponse)(nil),       // 35: weir.v1.GetLedgerResponse
-	(*PurgeLedgerResponse)(nil),     // 36: weir.v1.PurgeLedgerResponse
-	(*Losses)(nil),                  // 37: weir.v1.Losses
+	nil,                             // 28: weir.v1.ForgetResponse.BillsEntry
+	nil,                             // 29: weir.v1.Alert.LabelsEntry
+	(*timestamppb.Timestamp)(nil),   // 30: google.protobuf.Timestamp
+	(*Silence)(nil),                 // 31: weir.v1.Silence
+	(*Billing)(nil),                 // 32: weir.v1.Billing
+	(*GetLedgerRequest)(nil),        // 33: weir.v1.GetLedgerRequest
+	(*PurgeLedgerRequest)(nil),      // 34: weir.v1.PurgeLedgerRequest
+	(*ListLossesRequest)(nil),       // 35: weir.v1.ListLossesRequest
+	(*AcceptLossesRequest)(nil),     // 36: weir.v1.AcceptLossesRequest
+	(*GetLedgerResponse)(nil),       // 37: weir.v1.GetLedgerResponse
+	(*PurgeLedgerResponse)(nil),     // 38: weir.v1.PurgeLedgerResponse
+	(*Losses)(nil),                  // 39: weir.v1.Losses
 }
 var file_weir_v1_watch_proto_depIdxs = []int32{
 	3,  // 0: weir.v1.GetStatsResponse.totals:type_name -> weir.v1.CheckCounts
 	3,  // 1: weir.v1.GetStatsResponse.series:type_name -> weir.v1.CheckCounts
 	4,  // 2: weir.v1.GetStatsResponse.policies:type_name -> weir.v1.PolicyCounts
 	2,  // 3: weir.v1.GetStatsResponse.accuracy:type_name -> weir.v1.Accuracy
-	29, // 4: weir.v1.CheckCounts.time:type_name -> google.protobuf.Timestamp
+	30, // 4: weir.v1.CheckCounts.time:type_name -> google.protobuf.Timestamp
 	7,  // 5: weir.v1.GetTopKeysResponse.keys:type_name -> weir.v1.TopKey
-	29, // 6: weir.v1.GetTopKeysResponse.since:type_name -> google.protobuf.Timestamp
+	30, // 6: weir.v1.GetTopKeysResponse.since:type_name -> google.protobuf.Timestamp
 	25, // 7: weir.v1.TopKey.key:type_name -> weir.v1.TopKey.KeyEntry
 	10, // 8: weir.v1.GetUsageResponse.rows:type_name -> weir.v1.UsageRow
-	29, // 9: weir.v1.GetUsageResponse.since:type_name -> google.protobuf.Timestamp
-	29, // 10: weir.v1.ListViolationsRequest.since:type_name -> google.protobuf.Timestamp
+	30, // 9: weir.v1.GetUsageResponse.since:type_name -> google.protobuf.Timestamp
+	30, // 10: weir.v1.ListViolationsRequest.since:type_name -> google.protobuf.Timestamp
 	13, // 11: weir.v1.ListViolationsResponse.violations:type_name -> weir.v1.Violation
-	29, // 12: weir.v1.Violation.since:type_name -> google.protobuf.Timestamp
-	29, // 13: weir.v1.Violation.last:type_name -> google.protobuf.Timestamp
+	30, // 12: weir.v1.Violation.since:type_name -> google.protobuf.Timestamp
+	30, // 13: weir.v1.Violation.last:type_name -> google.protobuf.Timestamp
 	26, // 14: weir.v1.Violation.key:type_name -> weir.v1.Violation.KeyEntry
 	27, // 15: weir.v1.Violation.attributes:type_name -> weir.v1.Violation.AttributesEntry
 	13, // 16: weir.v1.ViolationEvent.violation:type_name -> weir.v1.Violation
-	20, // 17: weir.v1.GetCostResponse.totals:type_name -> weir.v1.DomainCost
-	20, // 18: weir.v1.GetCostResponse.domains:type_name -> weir.v1.DomainCost
-	29, // 19: weir.v1.ListAlertsResponse.judged:type_name -> google.protobuf.Timestamp
-	23, // 20: weir.v1.ListAlertsResponse.alerts:type_name -> weir.v1.Alert
-	24, // 21: weir.v1.ListAlertsResponse.receivers:type_name -> weir.v1.AlertReceiver
-	30, // 22: weir.v1.ListAlertsResponse.silences:type_name -> weir.v1.Silence
-	28, // 23: weir.v1.Alert.labels:type_name -> weir.v1.Alert.LabelsEntry
-	29, // 24: weir.v1.Alert.since:type_name -> google.protobuf.Timestamp
-	29, // 25: weir.v1.Alert.silenced_until:type_name -> google.protobuf.Timestamp
-	0,  // 26: weir.v1.Watch.GetStats:input_type -> weir.v1.GetStatsRequest
-	5,  // 27: weir.v1.Watch.GetTopKeys:input_type -> weir.v1.GetTopKeysRequest
-	8,  // 28: weir.v1.Watch.GetUsage:input_type -> weir.v1.GetUsageRequest
-	31, // 29: weir.v1.Watch.GetLedger:input_type -> weir.v1.GetLedgerRequest
-	32, // 30: weir.v1.Watch.PurgeLedger:input_type -> weir.v1.PurgeLedgerRequest
-	33, // 31: weir.v1.Watch.ListLosses:input_type -> weir.v1.ListLossesRequest
-	34, // 32: weir.v1.Watch.AcceptLosses:input_type -> weir.v1.AcceptLossesRequest
-	11, // 33: weir.v1.Watch.ListViolations:input_type -> weir.v1.ListViolationsRequest
-	14, // 34: weir.v1.Watch.StreamViolations:input_type -> weir.v1.StreamViolationsRequest
-	16, // 35: weir.v1.Watch.Forget:input_type -> weir.v1.ForgetRequest
-	18, // 36: weir.v1.Watch.GetCost:input_type -> weir.v1.GetCostRequest
-	21, // 37: weir.v1.Watch.ListAlerts:input_type -> weir.v1.ListAlertsRequest
-	1,  // 38: weir.v1.Watch.GetStats:output_type -> weir.v1.GetStatsResponse
-	6,  // 39: weir.v1.Watch.GetTopKeys:output_type -> weir.v1.GetTopKeysResponse
-	9,  // 40: weir.v1.Watch.GetUsage:output_type -> weir.v1.GetUsageResponse
-	35, // 41: weir.v1.Watch.GetLedger:output_type -> weir.v1.GetLedgerResponse
-	36, // 42: weir.v1.Watch.PurgeLedger:output_type -> weir.v1.PurgeLedgerResponse
-	37, // 43: weir.v1.Watch.ListLosses:output_type -> weir.v1.Losses
-	37, // 44: weir.v1.Watch.AcceptLosses:output_type -> weir.v1.Losses
-	12, // 45: weir.v1.Watch.ListViolations:output_type -> weir.v1.ListViolationsResponse
-	15, // 46: weir.v1.Watch.StreamViolations:output_type -> weir.v1.ViolationEvent
-	17, // 47: weir.v1.Watch.Forget:output_type -> weir.v1.ForgetResponse
-	19, // 48: weir.v1.Watch.GetCost:output_type -> weir.v1.GetCostResponse
-	22, // 49: weir.v1.Watch.ListAlerts:output_type -> weir.v1.ListAlertsResponse
-	38, // [38:50] is the sub-list for method output_type
-	26, // [26:38] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	28, // 17: weir.v1.ForgetResponse.bills:type_name -> weir.v1.ForgetResponse.BillsEntry
+	20, // 18: weir.v1.GetCostResponse.totals:type_name -> weir.v1.DomainCost
+	20, // 19: weir.v1.GetCostResponse.domains:type_name -> weir.v1.DomainCost
+	30, // 20: weir.v1.ListAlertsResponse.judged:type_name -> google.protobuf.Timestamp
+	23, // 21: weir.v1.ListAlertsResponse.alerts:type_name -> weir.v1.Alert
+	24, // 22: weir.v1.ListAlertsResponse.receivers:type_name -> weir.v1.AlertReceiver
+	31, // 23: weir.v1.ListAlertsResponse.silences:type_name -> weir.v1.Silence
+	29, // 24: weir.v1.Alert.labels:type_name -> weir.v1.Alert.LabelsEntry
+	30, // 25: weir.v1.Alert.since:type_name -> google.protobuf.Timestamp
+	30, // 26: weir.v1.Alert.silenced_until:type_name -> google.protobuf.Timestamp
+	32, // 27: weir.v1.ForgetResponse.BillsEntry.value:type_name -> weir.v1.Billing
+	0,  // 28: weir.v1.Watch.GetStats:input_type -> weir.v1.GetStatsRequest
+	5,  // 29: weir.v1.Watch.GetTopKeys:input_type -> weir.v1.GetTopKeysRequest
+	8,  // 30: weir.v1.Watch.GetUsage:input_type -> weir.v1.GetUsageRequest
+	33, // 31: weir.v1.Watch.GetLedger:input_type -> weir.v1.GetLedgerRequest
+	34, // 32: weir.v1.Watch.PurgeLedger:input_type -> weir.v1.PurgeLedgerRequest
+	35, // 33: weir.v1.Watch.ListLosses:input_type -> weir.v1.ListLossesRequest
+	36, // 34: weir.v1.Watch.AcceptLosses:input_type -> weir.v1.AcceptLossesRequest
+	11, // 35: weir.v1.Watch.ListViolations:input_type -> weir.v1.ListViolationsRequest
+	14, // 36: weir.v1.Watch.StreamViolations:input_type -> weir.v1.StreamViolationsRequest
+	16, // 37: weir.v1.Watch.Forget:input_type -> weir.v1.ForgetRequest
+	18, // 38: weir.v1.Watch.GetCost:input_type -> weir.v1.GetCostRequest
+	21, // 39: weir.v1.Watch.ListAlerts:input_type -> weir.v1.ListAlertsRequest
+	1,  // 40: weir.v1.Watch.GetStats:output_type -> weir.v1.GetStatsResponse
+	6,  // 41: weir.v1.Watch.GetTopKeys:output_type -> weir.v1.GetTopKeysResponse
+	9,  // 42: weir.v1.Watch.GetUsage:output_type -> weir.v1.GetUsageResponse
+	37, // 43: weir.v1.Watch.GetLedger:output_type -> weir.v1.GetLedgerResponse
+	38, // 44: weir.v1.Watch.PurgeLedger:output_type -> weir.v1.PurgeLedgerResponse
+	39, // 45: weir.v1.Watch.ListLosses:output_type -> weir.v1.Losses
+	39, // 46: weir.v1.Watch.AcceptLosses:output_type -> weir.v1.Losses
+	12, // 47: weir.v1.Watch.ListViolations:output_type -> weir.v1.ListViolationsResponse
+	15, // 48: weir.v1.Watch.StreamViolations:output_type -> weir.v1.ViolationEvent
+	17, // 49: weir.v1.Watch.Forget:output_type -> weir.v1.ForgetResponse
+	19, // 50: weir.v1.Watch.GetCost:output_type -> weir.v1.GetCostResponse
+	22, // 51: weir.v1.Watch.ListAlerts:output_type -> weir.v1.ListAlertsResponse
+	40, // [40:52] is the sub-list for method output_type
+	28, // [28:40] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_weir_v1_watch_proto_init() }
@@ -2565,7 +2594,7 @@ func file_weir_v1_watch_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_weir_v1_watch_proto_rawDesc), len(file_weir_v1_watch_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   29,
+			NumMessages:   30,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

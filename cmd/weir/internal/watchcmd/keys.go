@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
@@ -77,7 +79,7 @@ type forgetCmd struct {
 
 // Help is shown by --help.
 func (forgetCmd) Help() string {
-	return `Erases the top keys, usage and violations with one value of an attribute, on all nodes. Give a secret itself, not its hash. Limits and their counts stay, and so do the files of the decision log. Exits 1 if a member did not answer.
+	return `Erases the top keys, usage and violations with one value of an attribute, on all nodes. Give a secret itself, not its hash. Limits and their counts stay, and so do the files of the decision log. Later exports have the bills of the value without a payer, so the command prints the amounts that may not be billed yet. Exits 1 if a member did not answer.
 
 Examples:
 
@@ -100,8 +102,26 @@ func (c *forgetCmd) Run(ctx context.Context, s *console.Streams) error {
 	} else {
 		s.Printf("entries erased on %s: %s\n", cmp.Or(strings.Join(r.GetNodes(), ", "), "no node"), console.Grouped(r.GetErased()))
 	}
+	warnOfUnbilled(s, r)
 	if missing := r.GetMissing(); err == nil && len(missing) > 0 {
 		return fmt.Errorf("not erased on %s (%s): run this again when all members answer", strings.Join(missing, ", "), whyMissing)
 	}
 	return err
+}
+
+// warnOfUnbilled prints the amounts whose payer was erased.
+func warnOfUnbilled(s *console.Streams, r *weirv1.ForgetResponse) {
+	for _, domain := range slices.Sorted(maps.Keys(r.GetBills())) {
+		for _, row := range r.GetBills()[domain].GetRows() {
+			state := "not billed yet"
+			if row.GetClosedAt() != "" {
+				state = "not billed unless it was exported after " + row.GetClosedAt()
+			}
+			s.Warn("%s: %s %s of %s/%s/%s from %s to %s: later exports have no payer for it", state, console.Grouped(row.GetUsed()),
+				row.GetUnit(), domain, row.GetPolicy(), row.GetLimitName(), row.GetFrom(), row.GetTo())
+		}
+	}
+	if unread := r.GetUnreadDomains(); len(unread) > 0 {
+		s.Warn("not all bills of %s could be read, so further use may have lost its payer", strings.Join(unread, ", "))
+	}
 }
