@@ -239,3 +239,11 @@ func (a *account) UnitWords() string {
 
 // GrantID returns the id that a form proposes, so that sending it twice gives one grant.
 func (*account) GrantID() string { return "dashboard-" + strings.ToLower(rand.Text()[:10]) }
+
+// WholeGrants returns the live grants that have not been taken back as a whole.
+func (a *account) WholeGrants() []term {
+	return slices.DeleteFunc(slices.Clone(a.Terms), func(t term) bool {
+		_, withdrawn := a.record.Grants[terms.Withdrawn+t.ID]
+		return t.Kind != "grants" || t.Withdrawal || withdrawn
+	})
+}

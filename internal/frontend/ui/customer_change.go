@@ -158,6 +158,14 @@ func (a *account) patch(get func(field string) string, now time.Time) (fields, e
 			patch["next_access"] = "block"
 		}
 		return patch, nil
+	case "ungrant":
+		return fields{"grants": fields{get("id"): nil}}, nil
+	case "resume":
+		return fields{"tier_until": nil}, nil
+	case "block":
+		return fields{"access": "block"}, nil
+	case "unblock":
+		return fields{"access": nil}, nil
 	case "override", "grant", "withdraw":
 		l, err := a.limitNamed(get("limit"))
 		if err != nil {

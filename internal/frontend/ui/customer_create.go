@@ -7,9 +7,10 @@ import (
 	"strings"
 
 	"github.com/weir-io/weir/internal/watch"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-// postCustomer creates a client's record, and leads to its page. Without a day, its subscription begins now.
+// postCustomer creates a client's record, and leads to its page. If there are warnings, it shows them with the list.
 func postCustomer(ctx context.Context, q *request) (any, error) {
 	form, err := q.smallForm()
 	domain, id := q.Query.Get("domain"), strings.TrimSpace(form.Get("id"))
@@ -21,8 +22,8 @@ func postCustomer(ctx context.Context, q *request) (any, error) {
 		return nil, watch.Invalid("id", "a customer needs a domain and an id: send the form again from the list of customers")
 	}
 	a := accountOf(q, domain, id)
-	failure := a.create(ctx, q, form)
-	if failure == nil {
+	answer, failure := a.create(ctx, q, form)
+	if failure == nil && len(answer.GetWarnings()) == 0 {
 		q.redirect(a.Address(""))
 		return nil, nil
 	}
@@ -30,26 +31,32 @@ func postCustomer(ctx context.Context, q *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	v.Problem, v.New.sent = a.problem(q, failure), form
+	if failure != nil {
+		v.Problem, v.New.sent = a.problem(q, failure), form
+		return v, nil
+	}
+	v.Created = accountOf(q, domain, id)
+	for _, warning := range answer.GetWarnings() {
+		q.notice(sentence(warning))
+	}
 	return v, nil
 }
 
-func (a *account) create(ctx context.Context, q *request, form url.Values) error {
+// create sends only the fields that the form has, as weir clients set does.
+func (a *account) create(ctx context.Context, q *request, form url.Values) (*weirv1.ChangeRecordsResponse, error) {
 	get := func(field string) string { return strings.TrimSpace(form.Get(field)) }
 	if a.Stored {
-		return watch.Invalid("", "this client has a record already: search for it, and change that")
+		return nil, watch.Invalid("", "this client has a record already: search for it, and change that")
 	}
 	month, err := monthOf(get)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	patch := fields{"tier": orNull(get("tier")), "labels": fields{"name": orNull(get("name"))}, "month": month}
-	if get("day") == "" {
-		delete(month, "day")
-		patch["start"] = q.Now().UTC()
+	if form.Has("start") {
+		patch["start"] = "now"
 	}
 	whole := *a
 	whole.ID = a.record.ID // a record that has only the hash of a secret id does not lead to the client's counts
-	_, err = whole.apply(ctx, q, form, patch)
-	return err
+	return whole.apply(ctx, q, form, patch)
 }

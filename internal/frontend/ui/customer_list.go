@@ -94,6 +94,10 @@ type customerListView struct {
 	// New is the form that creates a customer, and Problem says why that has failed.
 	New     accountForms
 	Problem string
+	// Created is the customer that the form has created with a warning.
+	Created *account
+	// Typed is the search, unless it may be a secret.
+	Typed string
 }
 
 func loadCustomerList(ctx context.Context, q *request) (any, error) { return viewCustomerList(ctx, q) }
@@ -118,6 +122,9 @@ func viewCustomerList(ctx context.Context, q *request) (*customerListView, error
 		return v, nil
 	}
 	all := listCustomers(q.clients(v.Domain), text, q.Now().UnixNano())
+	if named := q.clients(v.Domain).Find(text); len(all) > 0 && (named == nil || q.clients(v.Domain).ShowID(named.ID) == text) {
+		v.Typed = text
+	}
 	if order.byCounts {
 		countCustomers(ctx, keys, v.Domain, all)
 	}

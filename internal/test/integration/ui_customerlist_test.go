@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -94,9 +95,18 @@ func testSupportStaffRunASubscription(t *testing.T) {
 	s.next(keysOK, "api_key=sk-new", "microusd=1000000")
 	s.page(list, formOf(create), http.StatusBadRequest, "first record of the domain")
 	s.page(list, formOf(create+"&first=on&day=32"), http.StatusBadRequest, "from 1 to 31", `value="Umbrella"`)
-	page := s.page(list, formOf(create+"&first=on"), http.StatusOK, "<h1>Umbrella</h1>", "Jan 20 to Feb 19, 2027", "$0.00 of $20.00")
+	page := s.page(list, formOf(create+"&first=on&start=on"), http.StatusOK, "<h1>Umbrella</h1>", "Jan 20 to Feb 19, 2027", "$0.00 of $20.00")
 	s.page(list, formOf(create), http.StatusBadRequest, "has a record already")
 	s.page(list, formOf("what=new&id=sk-old&name=Old&day=9&zone=Asia/Tokyo"), http.StatusOK, "Jan 9 to Feb 8, 2027", "Asia/Tokyo")
+	s.page(list, formOf("what=new&id=sk-typo&name=Typo&tier=Pro"), http.StatusOK, "was created", "the policies name prepaid, pro")
+	s.page(list, formOf("what=new&id=sk-hook&name=Hook"), http.StatusOK, "Jan 1 to Jan 31, 2027")
+	signUp := `{"domain":"shop","id":"sk-hook","tier":"pro","start":"2027-01-20T11:00:00Z"}`
+	webhook := []*weirv1.RecordChange{{What: &weirv1.RecordChange_ClientFields{ClientFields: []byte(signUp)}}}
+	answer, err := s.node.Admin.ChangeRecords(t.Context(), &weirv1.ChangeRecordsRequest{Changes: webhook})
+	if err != nil || !slices.Contains(answer.GetChanges(), "+ tier: pro") {
+		t.Errorf("the sign-up after the form gets %v, %v, want the tier pro", answer, err)
+	}
+	s.page("/ui/customers", url.Values{"value": {"mbrel"}, "domain": {"shop"}, "list": {"name"}}, http.StatusOK, `value="mbrel"`)
 	change := s.find(page, `action="(/ui/customers/change[^"]*)"`)
 	send := func(form string, texts ...string) {
 		t.Helper()
@@ -110,9 +120,17 @@ func testSupportStaffRunASubscription(t *testing.T) {
 	send(withdrawal+"&ask=yes", "Withdraw $990.00 of pro/budget from Umbrella?", "$0.00 of $1,020.00")
 	send(withdrawal, "$0.00 of $30.00", "−$990.00")
 	send("what=month&day=25", "Jan 20 to Jan 24, 2027")
+	send("what=cancel&then=block", "Remove the end of the tier")
+	send("what=resume", "- next_access: block", "- tier_until")
+	send("what=block", "Lift the block")
+	send("what=unblock", "- access: block", "Block now")
 	send("what=cancel&then=block", "then blocked")
 	s.next(keysOK, "api_key=sk-new", "microusd=3000000")
 	s.page(list, nil, http.StatusOK, "$3.00 of $30.00", "until Jan 25, then blocked")
 	clock.skipTo("2027-01-25")
 	s.page(list, nil, http.StatusOK, `<span class="badge denied">blocked`)
+	send("what=unblock", "$0.00 of $5.00")
+	send("what=grant&limit=starter/budget&amount=7&id=pi_2&until=2028-01-01", "$0.00 of $12.00", "Take back a whole grant")
+	send("what=ungrant&id=pi_2", "$0.00 of $5.00")
+	s.next(keysOK, "api_key=sk-new", "microusd=1")
 }
