@@ -77,7 +77,11 @@ type life struct {
 	// From tierEnds on, unless that is zero, the tier is nextTier, or the customer is blocked.
 	tierEnds time.Time
 	nextTier string
-	blocks   bool
+	// endingTier is the tier until then.
+	endingTier string
+	blocks     bool
+	// start is the time of its last sign-up.
+	start time.Time
 	// ends are all times at which the tier or the record was to end, other than those of periods.
 	ends []time.Time
 
@@ -155,7 +159,8 @@ func playCompany(t *testing.T, seed uint64) {
 		c.step(l)
 		if c.now.After(nextExport) {
 			c.export()
-			nextExport = c.now.Add(time.Duration(c.random.IntN(5*24)) * time.Hour)
+			mostDays := oneOf(c, 5, 5, 5, 5, 5, 40) // some exports are missed
+			nextExport = c.now.Add(time.Duration(c.random.IntN(mostDays*24)) * time.Hour)
 		}
 	}
 	for len(c.open) > 0 {
@@ -319,28 +324,6 @@ func (c *company) setTier(l *life, more string) *weirv1.ChangeRecordsResponse {
 
 func (c *company) changeTier(l *life) { c.setTier(l, "") }
 
-// signUp begins a subscription, which has its whole allowance and none of the earlier use.
-func (c *company) signUp(l *life) {
-	start := fmt.Sprintf(`"start":%q`, c.now.Format(time.RFC3339))
-	answer := c.setTier(l, ","+start+oneOf(c, "", fmt.Sprintf(`,"month":{"zone":%q}`, oneOf(c, lifeZones...))))
-	c.webhooks = append(c.webhooks, webhook{of: l, key: l.key, fields: fmt.Sprintf(`"tier":%q,%s`, l.tier, start), at: c.now})
-	if changes := strings.Join(answer.GetChanges(), " "); !strings.Contains(changes, "month.day") {
-		l.unevenUntil = c.now.Add(60 * oneDay)
-		return // it may be the payment for the period that has begun today
-	}
-	if v := c.peek(l, "call"); int64(v.GetRemaining()) != c.allowance(l) {
-		c.fail(l, "a new subscription has %d of %d", v.GetRemaining(), c.allowance(l))
-	}
-	usedBefore := func(row billedRow) bool { return row.Used != row.Adjusted }
-	if rows := c.current(l); slices.ContainsFunc(rows, usedBefore) {
-		c.fail(l, "a new subscription has the rows %+v", rows)
-	}
-	c.use(l)
-	if rows := c.current(l); len(rows) == 0 || rows[0].From+".."+rows[0].To != answer.GetPeriod() {
-		c.fail(l, "the answer has the period %s, and the bill %+v", answer.GetPeriod(), rows)
-	}
-}
-
 func (c *company) changeMonth(l *life) {
 	day, zone := fmt.Sprintf(`"day":%d`, oneOf(c, 1+c.random.IntN(31), c.now.Day())), fmt.Sprintf(`"zone":%q`, oneOf(c, lifeZones...))
 	l.month = `"month":{` + oneOf(c, day, zone, day+","+zone, `"day":null`) + "}"
@@ -375,6 +358,7 @@ func (c *company) endTier(l *life) {
 		}
 	}
 	l.tierEnds, l.nextTier, l.blocks = ends, next, blocks
+	l.endingTier = l.tier
 }
 
 func (c *company) remove(l *life) {
