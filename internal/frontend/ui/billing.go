@@ -6,8 +6,10 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/weir-io/weir/internal/frontend/render"
+	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/internal/watch/directory"
 	"github.com/weir-io/weir/internal/watch/ledger"
 	"github.com/weir-io/weir/limiter"
@@ -44,6 +46,8 @@ type billingView struct {
 	// Totals has the sum of all pages for each limit, and Marks explains those that occur.
 	Totals []billingTotal
 	Marks  map[string]string
+	// ReadAt is when an earlier page has read the rows, or zero if this one has.
+	ReadAt time.Time
 }
 
 // A billingTotal is what all customers have used of one limit.
@@ -55,23 +59,23 @@ type billingTotal struct {
 }
 
 // sum sets the totals and the marks of all rows.
-func (v *billingView) sum(rows []*weirv1.BillingRow) {
-	v.Marks = map[string]string{}
+func (b *readBill) sum() {
+	b.marks = map[string]string{}
 	places := map[billingTotal]int{}
-	for _, row := range rows {
+	for _, row := range b.rows {
 		limit := billingTotal{Policy: row.GetPolicy(), Limit: row.GetLimitName(), Unit: row.GetUnit()}
 		if _, known := places[limit]; !known {
-			places[limit], v.Totals = len(v.Totals), append(v.Totals, limit)
+			places[limit], b.totals = len(b.totals), append(b.totals, limit)
 		}
-		total := &v.Totals[places[limit]]
+		total := &b.totals[places[limit]]
 		total.Used += row.GetUsed()
 		total.Marked += uint64(min(len(row.GetMarks()), 1))
 		for _, mark := range row.GetMarks() {
-			v.Marks[mark] = markWords[mark]
+			b.marks[mark] = markWords[mark]
 		}
 	}
-	slices.SortFunc(v.Totals, func(a, b billingTotal) int {
-		return cmp.Or(cmp.Compare(a.Policy, b.Policy), cmp.Compare(a.Limit, b.Limit))
+	slices.SortFunc(b.totals, func(x, y billingTotal) int {
+		return cmp.Or(cmp.Compare(x.Policy, y.Policy), cmp.Compare(x.Limit, y.Limit))
 	})
 }
 
@@ -98,30 +102,55 @@ func loadBilling(ctx context.Context, q *request) (any, error) {
 		return v, nil
 	}
 	in := billingRequest(q, v.Domain)
-	bill, err := ledger.NewBill(in)
-	if err == nil {
-		err = q.cfg.Watch.FillBill(ctx, bill, func() {})
-	}
 	v.Period = in.GetPeriod()
-	if ctx.Err() != nil {
-		err = &limiter.Error{Code: limiter.DeadlineExceeded, Message: "the rows took too long for a page: export them, which has no such limit"}
+	var bill *readBill
+	if _, refused := watch.Domains(ctx, v.Domain); refused == nil && q.Query.Has("page") {
+		bill = q.bills.get(v.Domain, v.Period, q.Now())
+	}
+	if bill != nil {
+		v.ReadAt = bill.at
+	} else {
+		bill, err = v.read(ctx, q, in)
 	}
 	if err != nil {
 		q.notice(q.refusal(err))
 		return v, nil
 	}
+	for _, text := range bill.notices {
+		q.notice(text)
+	}
+	v.Rows, v.Pages = pageOf(q, bill.rows)
+	v.Totals, v.Marks = bill.totals, bill.marks
+	return v, nil
+}
+
+// read reads a bill from the ledger, and keeps it for its further pages.
+func (v *billingView) read(ctx context.Context, q *request, in *weirv1.GetBillingRequest) (*readBill, error) {
+	bill, err := ledger.NewBill(in)
+	if err == nil {
+		err = q.cfg.Watch.FillBill(ctx, bill, func() {})
+	}
+	if ctx.Err() != nil {
+		err = &limiter.Error{Code: limiter.DeadlineExceeded, Message: "the rows took too long for a page: export them, which has no such limit"}
+	}
+	if err != nil {
+		return nil, err
+	}
 	all := bill.Rows()
+	b := &readBill{domain: v.Domain, period: v.Period, at: q.Now(), rows: all.GetRows()}
 	if all.GetLossy() {
-		q.notice("Counts of this period may have been lost, so whole customers may be missing: " + render.Losses(all.GetLosses()) + ".")
+		b.notices = append(b.notices, "Counts of this period may have been lost, so whole customers may be missing: "+render.Losses(all.GetLosses())+".")
 	}
 	isOpen := func(row *weirv1.BillingRow) bool { return row.GetClosedAt() == "" }
-	if v.Period == ledger.Closed && slices.ContainsFunc(all.GetRows(), isOpen) {
-		q.notice("A period has just ended, and its rows are not final. They have no row_id until it closes, within five minutes.")
+	if v.Period == ledger.Closed && slices.ContainsFunc(b.rows, isOpen) {
+		b.notices = append(b.notices, "A period has just ended, and its rows are not final. They have no row_id until it closes, within five minutes.")
 	}
-	slices.SortStableFunc(all.Rows, func(a, b *weirv1.BillingRow) int { return cmp.Compare(v.Name(a), v.Name(b)) })
-	v.Rows, v.Pages = pageOf(q, all.Rows)
-	v.sum(all.Rows)
-	return v, nil
+	slices.SortStableFunc(b.rows, func(x, y *weirv1.BillingRow) int { return cmp.Compare(v.Name(x), v.Name(y)) })
+	b.sum()
+	if len(b.rows) > pageRows {
+		q.bills.put(b)
+	}
+	return b, nil
 }
 
 // exportBilling, like exportLedger, may take longer than the load of a page.

@@ -3,6 +3,7 @@ package ui
 import (
 	"cmp"
 	"context"
+	"math"
 	"net/url"
 	"slices"
 	"strings"
@@ -36,6 +37,8 @@ type customersView struct {
 	customer // is empty without a search
 	Limits   []*customerLimit
 	Unknown  int // keys that the list of the fullest limits lacks, because their state is unknown
+	// Unranked is set if that list has only the keys of the last hour, because there are many customers.
+	Unranked bool
 
 	// Changed is set after a form has succeeded.
 	Changed *weirv1.ChangeRecordsResponse
@@ -108,12 +111,12 @@ func viewCustomers(ctx context.Context, q *request) (*customersView, error) {
 		}
 		return v, nil
 	}
-	for _, domain := range keys.domains(hasListedLimit) {
-		addFullest(ctx, keys, domain)
+	most := maxRanked
+	if q.Query.Get("rank") == "all" {
+		most = math.MaxInt
 	}
-	for _, domain := range keys.domains(metered) {
-		addHeaviest(ctx, keys, domain)
-	}
+	ranked := addRanked(ctx, keys, most)
+	v.Unranked = !ranked
 	keys.addTop(ctx, watch.Hour, usualRanks, func(map[string]string) bool { return true })
 	v.Limits = slices.DeleteFunc(keys.limits(ctx), func(l *customerLimit) bool {
 		if l.LimitStatus == nil {
@@ -125,10 +128,41 @@ func viewCustomers(ctx context.Context, q *request) (*customersView, error) {
 	return v, nil
 }
 
-// addHeaviest notes the keys that have used the most of each metered limit in this month.
-func addHeaviest(ctx context.Context, keys *keyCollector, domain string) {
+// maxRanked is how many records, and how many rows of the ledger, the page of customers ranks unless it is asked for all.
+const maxRanked = 5000
+
+// addRanked notes the keys that have used the most. It reports false if there are more records or rows than it may read.
+func addRanked(ctx context.Context, keys *keyCollector, most int) (whole bool) {
+	listed, records := keys.domains(hasListedLimit), 0
+	for _, domain := range listed {
+		for range keys.q.clients(domain).All {
+			records++
+			if records > most {
+				return false
+			}
+		}
+	}
+	for _, domain := range listed {
+		addFullest(ctx, keys, domain)
+	}
+	for _, domain := range keys.domains(metered) {
+		most -= addHeaviest(ctx, keys, domain, most)
+		if most < 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// addHeaviest notes the keys that have used the most of each metered limit in this month, and returns how many rows it has
+// read. It stops, and notes nothing, if there are more than most.
+func addHeaviest(ctx context.Context, keys *keyCollector, domain string, most int) (read int) {
 	heaviest := map[[2]string]*minheap.Heap[*weirv1.LedgerRow]{}
 	for row := range ledgerRows(ctx, keys.q, &weirv1.GetLedgerRequest{Domain: domain, Period: keys.q.Now().UTC().Format("2006-01")}) {
+		read++
+		if read > most {
+			return read
+		}
 		limit := [2]string{row.GetPolicy(), row.GetLimitName()}
 		if heaviest[limit] == nil {
 			heaviest[limit] = &minheap.Heap[*weirv1.LedgerRow]{Less: func(a, b **weirv1.LedgerRow) bool { return (*a).GetUsed() < (*b).GetUsed() }}
@@ -142,4 +176,5 @@ func addHeaviest(ctx context.Context, keys *keyCollector, domain string) {
 			keys.addRow(domain, rows.Pop())
 		}
 	}
+	return read
 }

@@ -66,6 +66,7 @@ type Dashboard struct {
 	pages  []*page
 	tabs   tabs
 	blocks sync.Mutex // held while a key is being blocked
+	bills  billCache
 
 	clients     func(domain string) *directory.Clients
 	comparisons chan struct{} // has a token for each page that compares documents

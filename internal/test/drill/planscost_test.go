@@ -3,7 +3,10 @@
 package drill
 
 import (
+	"errors"
 	"fmt"
+	"io"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -71,6 +74,14 @@ func TestOwnMonthsCost(t *testing.T) {
 		t.Errorf("the export has %d rows, want %d", rows, *meteredKeys)
 	}
 	t.Logf("the export for billing takes %v", time.Since(began).Round(10*time.Millisecond))
+	for _, page := range []string{"customers", "customers", "customers/list", "billing", "billing?page=2", "billing?page=3"} {
+		before := n.metric("process_cpu_seconds_total")
+		response, err := http.Get("http://" + n.HTTP + "/ui/" + page)
+		must(t, err)
+		_, err = io.Copy(io.Discard, response.Body)
+		must(t, errors.Join(err, response.Body.Close()))
+		t.Logf("/ui/%s: %s, %.2f s of processor time", page, response.Status, n.metric("process_cpu_seconds_total")-before)
+	}
 }
 
 // TestGrantCost prints how long it takes from sending a grant until each of three nodes answers with it.

@@ -76,7 +76,11 @@ func testTheListOfCustomers(t *testing.T) {
 	clock.visit("/ui/policies/shop/~edit", policyForm(editor, lowered), http.StatusOK, "more than $4.00 of budget in their present period: 1.")
 
 	page = s.page("/ui/billing?domain=shop", nil, http.StatusOK, "Rows 1 to 100 of 112", "Total of plan/budget", "$1,104.96")
-	s.page(s.find(page, `href="([^"]*)" rel="next"`), nil, http.StatusOK, "Rows 101 to 112", "$1,104.96")
+	second := s.find(page, `href="([^"]*)" rel="next"`)
+	s.next(keysOK, "api_key=sk-0", "microusd=1000000")
+	s.page(second, nil, http.StatusOK, "Rows 101 to 112", "$1,104.96", "The figures are those of")
+	clock.skipTo("2027-01-20 12:10:00")
+	s.page(second, nil, http.StatusOK, "Rows 101 to 112", "$1,105.96")
 
 	for _, key := range []string{"sk-inn", "sk-pre"} {
 		clock.visit("/v1/check", `{"domain":"shop","report":true,"attributes":{"api_key":"`+key+`","microusd":6000000}}`, http.StatusOK)
@@ -133,4 +137,24 @@ func testSupportStaffRunASubscription(t *testing.T) {
 	send("what=grant&limit=starter/budget&amount=7&id=pi_2&until=2028-01-01", "$0.00 of $12.00", "Take back a whole grant")
 	send("what=ungrant&id=pi_2", "$0.00 of $5.00")
 	s.next(keysOK, "api_key=sk-new", "microusd=1")
+}
+
+func TestManyCustomersAreRankedOnRequest(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		clock := newSeller(t, "2027-01-20")
+		clock.cluster.Apply(clock.cluster.Nodes[0], namedPlans)
+		s := keysSite{t, clock.cluster.Nodes[0]}
+		in := namedClients()
+		for i := range 5000 {
+			record := fmt.Appendf(nil, `{"domain":"shop","id":"sk-%d"}`, i)
+			in.Changes = append(in.Changes, &weirv1.RecordChange{What: &weirv1.RecordChange_Client{Client: record}})
+		}
+		if _, err := s.node.Admin.ChangeRecords(t.Context(), in); err != nil {
+			t.Fatal(err)
+		}
+		s.next(keysOK, "api_key=sk-ini", "microusd=4950000")
+		clock.skipTo("2027-01-22")
+		page := s.page("/ui/customers", nil, http.StatusOK, "too many customers")
+		s.page(s.find(page, `href="([^"]*)">Rank all`), nil, http.StatusOK, "initech", "$4.95 of $5.00")
+	})
 }
