@@ -3,7 +3,12 @@
 package compat
 
 import (
+	"syscall"
 	"testing"
+	"time"
+
+	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/process"
 )
 
 // A story is what a seller's scripts do with the policies in plans, and the amounts that they get. It begins at
@@ -159,7 +164,11 @@ func TestAmounts(t *testing.T) {
 			}
 			t.Run(s.name, func(t *testing.T) {
 				t.Parallel()
-				newSeller(t, r, program).play(s.steps)
+				seller := newSeller(t, r, program)
+				seller.play(s.steps)
+				if r == s.needs {
+					seller.wantSameRowsAfterUpgrade()
+				}
 			})
 		}
 	}
@@ -168,4 +177,22 @@ func TestAmounts(t *testing.T) {
 		playAll(t, thisTree)
 	})
 	forReleases(t, "plans", playAll)
+}
+
+// wantSameRowsAfterUpgrade lets further periods close under the seller's release, and expects their rows and ids from this tree.
+func (s *seller) wantSameRowsAfterUpgrade() {
+	const query = "period=closed"
+	s.setClock(storyTime(s.t, "2031-02-01 12:00"))
+	want, _, err := s.export(query)
+	must(s.t, err)
+	process.Stop(syscall.SIGTERM, s.server)
+	s.Args = append(s.Args, "--now", s.now.Add(10*time.Minute).Format(time.RFC3339))
+	start(thisTree.clockedNode(s.t), s.server)
+	poll.Eventually(s.t, "the closed rows of "+string(s.release), func() error {
+		got, _, err := s.export(query)
+		if err != nil {
+			return err
+		}
+		return lacks("rows", got, want)
+	})
 }
