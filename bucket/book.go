@@ -6,7 +6,7 @@ import (
 	"github.com/weir-io/weir/bucket/internal/ledger"
 	"github.com/weir-io/weir/bucket/internal/slots"
 	"github.com/weir-io/weir/bucket/limit"
-	"github.com/weir-io/weir/internal/base/losscause"
+	"github.com/weir-io/weir/internal/billing/losscause"
 )
 
 // An Extra is what only a few charges carry. They wait, reserve hits, report them, return them or refund them.

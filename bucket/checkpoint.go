@@ -5,7 +5,7 @@ import (
 
 	"github.com/weir-io/weir/bucket/internal/record"
 	"github.com/weir-io/weir/bucket/internal/slots"
-	"github.com/weir-io/weir/internal/base/spending"
+	"github.com/weir-io/weir/internal/billing/spending"
 )
 
 // SetCheckpoints tells the store how to find the newest checkpoints of balances. They replace the count of a balance that

@@ -7,7 +7,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/bucket/limit"
-	"github.com/weir-io/weir/internal/base/spending"
+	"github.com/weir-io/weir/internal/billing/spending"
 )
 
 // A wallet is one client's balance in a store, with the checkpoints that the log would hold.

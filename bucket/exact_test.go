@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket/limit"
-	"github.com/weir-io/weir/internal/base/losscause"
-	"github.com/weir-io/weir/internal/base/rowname"
+	"github.com/weir-io/weir/internal/billing/losscause"
+	"github.com/weir-io/weir/internal/billing/rowname"
 )
 
 // named gives the key of the books a name, which makes it a known key.

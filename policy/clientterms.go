@@ -10,9 +10,9 @@ import (
 	"unique"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/base/rowname"
-	"github.com/weir-io/weir/internal/base/terms"
 	"github.com/weir-io/weir/internal/billing/extra"
+	"github.com/weir-io/weir/internal/billing/rowname"
+	"github.com/weir-io/weir/internal/billing/terms"
 	"github.com/weir-io/weir/policy/document"
 )
 

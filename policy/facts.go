@@ -8,7 +8,7 @@ import (
 	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/attribute/reserved"
 	"github.com/weir-io/weir/internal/attribute/urlpath"
-	"github.com/weir-io/weir/internal/base/terms"
+	"github.com/weir-io/weir/internal/billing/terms"
 )
 
 // Facts are what a choice depends on besides the request and the policies. One value may

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/base/terms"
+	"github.com/weir-io/weir/internal/billing/terms"
 )
 
 // grantEnd returns when a grant ends that was given for the rest of a period. The record has the end that was known when it

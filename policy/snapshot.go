@@ -12,9 +12,9 @@ import (
 	"sync"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/base/metermonth"
-	"github.com/weir-io/weir/internal/base/rowname"
-	"github.com/weir-io/weir/internal/base/terms"
+	"github.com/weir-io/weir/internal/billing/metermonth"
+	"github.com/weir-io/weir/internal/billing/rowname"
+	"github.com/weir-io/weir/internal/billing/terms"
 	"github.com/weir-io/weir/policy/document"
 )
 

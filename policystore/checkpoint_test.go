@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/weir-io/weir/internal/base/spending"
+	"github.com/weir-io/weir/internal/billing/spending"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/policystore/state"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"

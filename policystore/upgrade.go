@@ -9,7 +9,7 @@ import (
 
 	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/base/format"
-	"github.com/weir-io/weir/internal/base/terms"
+	"github.com/weir-io/weir/internal/billing/terms"
 	"github.com/weir-io/weir/internal/source/patch"
 	"github.com/weir-io/weir/policy/records"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/base/format"
-	"github.com/weir-io/weir/internal/base/terms"
+	"github.com/weir-io/weir/internal/billing/terms"
 	"github.com/weir-io/weir/internal/test/bubble"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weir-io/weir/internal/base/terms"
+	"github.com/weir-io/weir/internal/billing/terms"
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/policy/records"
 	"github.com/weir-io/weir/policystore/state"

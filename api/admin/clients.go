@@ -11,7 +11,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/attribute/reserved"
-	"github.com/weir-io/weir/internal/base/terms"
+	"github.com/weir-io/weir/internal/billing/terms"
 	"github.com/weir-io/weir/internal/security/access"
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/internal/source/patch"

@@ -7,7 +7,7 @@ import (
 
 	"github.com/weir-io/weir/api/problem"
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/base/spending"
+	"github.com/weir-io/weir/internal/billing/spending"
 	"github.com/weir-io/weir/internal/security/audit/chain"
 	"github.com/weir-io/weir/limiter"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"

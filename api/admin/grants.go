@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/attribute/reserved"
-	"github.com/weir-io/weir/internal/base/metermonth"
-	"github.com/weir-io/weir/internal/base/spending"
-	"github.com/weir-io/weir/internal/base/terms"
+	"github.com/weir-io/weir/internal/billing/metermonth"
+	"github.com/weir-io/weir/internal/billing/spending"
+	"github.com/weir-io/weir/internal/billing/terms"
 	"github.com/weir-io/weir/internal/source/patch"
 	"github.com/weir-io/weir/internal/watch/directory"
 	"github.com/weir-io/weir/limiter"

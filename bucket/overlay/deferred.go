@@ -6,7 +6,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/bucket/limit"
-	"github.com/weir-io/weir/internal/base/losscause"
+	"github.com/weir-io/weir/internal/billing/losscause"
 )
 
 // A deferral names what is gathered in one deferred tally.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/cluster/core/event"
-	"github.com/weir-io/weir/internal/base/losscause"
+	"github.com/weir-io/weir/internal/billing/losscause"
 	"github.com/weir-io/weir/ring"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/weir-io/weir/bucket/overlay"
 	"github.com/weir-io/weir/cluster/heal"
 	"github.com/weir-io/weir/cluster/rights"
-	"github.com/weir-io/weir/internal/base/losscause"
+	"github.com/weir-io/weir/internal/billing/losscause"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 )

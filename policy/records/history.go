@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bounds"
-	"github.com/weir-io/weir/internal/base/terms"
+	"github.com/weir-io/weir/internal/billing/terms"
 	"github.com/weir-io/weir/policy"
 )
 

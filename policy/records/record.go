@@ -23,7 +23,7 @@ import (
 
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/base/terms"
+	"github.com/weir-io/weir/internal/billing/terms"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/pattern"

@@ -3,7 +3,7 @@ package records
 import (
 	"time"
 
-	"github.com/weir-io/weir/internal/base/terms"
+	"github.com/weir-io/weir/internal/billing/terms"
 )
 
 // PredatesHistory reports whether a record has a month and a time of expiry, and was written before clients had

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weir-io/weir/internal/base/spending"
+	"github.com/weir-io/weir/internal/billing/spending"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policystore/state"

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weir-io/weir/internal/base/terms"
+	"github.com/weir-io/weir/internal/billing/terms"
 	"github.com/weir-io/weir/internal/source/patch"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/records"

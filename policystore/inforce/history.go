@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/base/format"
-	"github.com/weir-io/weir/internal/base/metermonth"
-	"github.com/weir-io/weir/internal/base/terms"
+	"github.com/weir-io/weir/internal/billing/metermonth"
+	"github.com/weir-io/weir/internal/billing/terms"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policystore/state"

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/base/terms"
+	"github.com/weir-io/weir/internal/billing/terms"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policystore/state"

@@ -1,7 +1,7 @@
 package state
 
 import (
-	"github.com/weir-io/weir/internal/base/spending"
+	"github.com/weir-io/weir/internal/billing/spending"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

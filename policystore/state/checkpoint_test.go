@@ -3,7 +3,7 @@ package state
 import (
 	"testing"
 
-	"github.com/weir-io/weir/internal/base/spending"
+	"github.com/weir-io/weir/internal/billing/spending"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

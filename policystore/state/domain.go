@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/base/terms"
+	"github.com/weir-io/weir/internal/billing/terms"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/base/terms"
+	"github.com/weir-io/weir/internal/billing/terms"
 	"github.com/weir-io/weir/policy/document"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/base/spending"
+	"github.com/weir-io/weir/internal/billing/spending"
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/records"

@@ -3,7 +3,7 @@ package ledger
 import (
 	"github.com/weir-io/weir/bucket/internal/record"
 	"github.com/weir-io/weir/bucket/internal/rules"
-	"github.com/weir-io/weir/internal/base/rowname"
+	"github.com/weir-io/weir/internal/billing/rowname"
 )
 
 // Knows reports whether the key of a bucket is a known one: its client has a record, or it has a name in the ledger. Any

@@ -7,8 +7,8 @@ import (
 
 	"github.com/weir-io/weir/bucket/internal/record"
 	"github.com/weir-io/weir/bucket/internal/rules"
-	"github.com/weir-io/weir/internal/base/rowname"
-	"github.com/weir-io/weir/internal/base/terms"
+	"github.com/weir-io/weir/internal/billing/rowname"
+	"github.com/weir-io/weir/internal/billing/terms"
 )
 
 // UnknownTime is the [Booking.Admitted] of hits whose time is not known.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket/internal/record"
-	"github.com/weir-io/weir/internal/base/losscause"
+	"github.com/weir-io/weir/internal/billing/losscause"
 )
 
 // A Loss is a span of time of which the ledger may lack hits, in nanoseconds since the Unix epoch.

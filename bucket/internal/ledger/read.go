@@ -6,7 +6,7 @@ import (
 
 	"github.com/weir-io/weir/bucket/internal/record"
 	"github.com/weir-io/weir/bucket/internal/rules"
-	"github.com/weir-io/weir/internal/base/rowname"
+	"github.com/weir-io/weir/internal/billing/rowname"
 )
 
 // A LedgerQuery selects entries of the ledger.

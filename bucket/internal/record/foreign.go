@@ -6,7 +6,7 @@ import (
 	"github.com/weir-io/weir/bucket/internal/rules"
 	"github.com/weir-io/weir/bucket/internal/slots"
 	"github.com/weir-io/weir/bucket/limit"
-	"github.com/weir-io/weir/internal/base/rowname"
+	"github.com/weir-io/weir/internal/billing/rowname"
 )
 
 // A Foreign is the state that another region has of a global window or log. It has the sender's limit, and in its

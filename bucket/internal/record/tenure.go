@@ -6,7 +6,7 @@ import (
 	"github.com/weir-io/weir/bucket/internal/rules"
 	"github.com/weir-io/weir/bucket/internal/slots"
 	"github.com/weir-io/weir/bucket/limit"
-	"github.com/weir-io/weir/internal/base/losscause"
+	"github.com/weir-io/weir/internal/billing/losscause"
 )
 
 // A Tenure is the time in which one owner wrote a partition. It has its last beat in B, and 1 in C once it is closed.

@@ -8,7 +8,7 @@ import (
 	"github.com/weir-io/weir/bucket/internal/rules"
 	"github.com/weir-io/weir/bucket/internal/slots"
 	"github.com/weir-io/weir/bucket/limit"
-	"github.com/weir-io/weir/internal/base/spending"
+	"github.com/weir-io/weir/internal/billing/spending"
 )
 
 // A region that has lost counts says when, in the first updates of each series. The others then hold on to the states that

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/weir-io/weir/bucket/limit"
-	"github.com/weir-io/weir/internal/base/rowname"
+	"github.com/weir-io/weir/internal/billing/rowname"
 )
 
 // ErrMalformed is wrapped by the errors of reading rules and buckets that no store wrote.

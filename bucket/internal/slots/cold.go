@@ -3,7 +3,7 @@ package slots
 import (
 	"github.com/weir-io/weir/bucket/internal/rules"
 	"github.com/weir-io/weir/bucket/limit"
-	"github.com/weir-io/weir/internal/base/spending"
+	"github.com/weir-io/weir/internal/billing/spending"
 )
 
 // Cold returns what the partition knows of the keys that it has lost. The caller changes it only by SetCold.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/weir-io/weir/bucket/internal/rules"
 	"github.com/weir-io/weir/bucket/limit"
-	"github.com/weir-io/weir/internal/base/terms"
+	"github.com/weir-io/weir/internal/billing/terms"
 )
 
 // lately is how long a neutral bucket keeps its slot after it was last used. A key far below its limit is

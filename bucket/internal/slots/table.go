@@ -6,7 +6,7 @@ import (
 
 	"github.com/weir-io/weir/bucket/internal/rules"
 	"github.com/weir-io/weir/bucket/limit"
-	"github.com/weir-io/weir/internal/base/spending"
+	"github.com/weir-io/weir/internal/billing/spending"
 )
 
 // firstSlots is how many slots a partition starts with while memory is plentiful.

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/weir-io/weir/internal/billing/ledger"
 	"github.com/weir-io/weir/internal/frontend/render"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/internal/watch/directory"
-	"github.com/weir-io/weir/internal/watch/ledger"
 	"github.com/weir-io/weir/limiter"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )

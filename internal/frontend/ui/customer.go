@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/attribute/reserved"
+	"github.com/weir-io/weir/internal/billing/ledger"
 	"github.com/weir-io/weir/internal/frontend/ui/chart"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/internal/watch/label"
-	"github.com/weir-io/weir/internal/watch/ledger"
 	"github.com/weir-io/weir/policy/records"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )

@@ -9,9 +9,9 @@ import (
 	"slices"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/billing/ledger"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/internal/watch/directory"
-	"github.com/weir-io/weir/internal/watch/ledger"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"

@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/billing/ledger"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/internal/watch/label"
-	"github.com/weir-io/weir/internal/watch/ledger"
 	"github.com/weir-io/weir/policy"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )

@@ -9,9 +9,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/weir-io/weir/internal/base/ask"
+	"github.com/weir-io/weir/internal/billing/ledger"
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/internal/watch/alert"
-	"github.com/weir-io/weir/internal/watch/ledger"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

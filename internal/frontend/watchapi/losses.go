@@ -5,9 +5,9 @@ import (
 	"errors"
 	"time"
 
+	"github.com/weir-io/weir/internal/billing/ledger"
 	"github.com/weir-io/weir/internal/security/audit"
 	"github.com/weir-io/weir/internal/security/audit/chain"
-	"github.com/weir-io/weir/internal/watch/ledger"
 	"github.com/weir-io/weir/limiter"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )

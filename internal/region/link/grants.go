@@ -7,7 +7,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/weir-io/weir/internal/base/metermonth"
+	"github.com/weir-io/weir/internal/billing/metermonth"
 	"github.com/weir-io/weir/internal/region/exchange"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/records"

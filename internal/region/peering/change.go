@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/base/spending"
+	"github.com/weir-io/weir/internal/billing/spending"
 	"github.com/weir-io/weir/policystore"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )

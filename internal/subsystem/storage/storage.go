@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/base/format"
+	"github.com/weir-io/weir/internal/billing/checkpoint"
 	"github.com/weir-io/weir/internal/security/seal"
-	"github.com/weir-io/weir/internal/storage/checkpoint"
 	"github.com/weir-io/weir/internal/storage/localcopy"
 	"github.com/weir-io/weir/internal/storage/recall"
 	"github.com/weir-io/weir/internal/storage/statefile"

@@ -13,7 +13,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/clock"
-	"github.com/weir-io/weir/internal/base/losscause"
+	"github.com/weir-io/weir/internal/billing/losscause"
 	"github.com/weir-io/weir/internal/storage/statefile"
 	"github.com/weir-io/weir/internal/subsystem"
 	"github.com/weir-io/weir/internal/subsystem/member"

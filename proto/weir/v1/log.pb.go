@@ -2604,7 +2604,7 @@ func (x *StoredAudit) GetRecorded() []byte {
 // What some prepaid balances have spent. It is also a member's answer to a CheckpointQuery.
 type Checkpoint struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The entries, as package internal/base/spending encodes them.
+	// The entries, as package internal/billing/spending encodes them.
 	Entries       []byte `protobuf:"bytes,1,opt,name=entries,proto3" json:"entries,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/base/metermonth"
-	"github.com/weir-io/weir/internal/base/terms"
+	"github.com/weir-io/weir/internal/billing/metermonth"
+	"github.com/weir-io/weir/internal/billing/terms"
 	"github.com/weir-io/weir/internal/file/filetext"
 	"github.com/weir-io/weir/internal/file/since"
 	"github.com/weir-io/weir/internal/watch"

@@ -17,8 +17,8 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/base/ask"
-	"github.com/weir-io/weir/internal/base/losscause"
-	"github.com/weir-io/weir/internal/base/terms"
+	"github.com/weir-io/weir/internal/billing/losscause"
+	"github.com/weir-io/weir/internal/billing/terms"
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/internal/watch/directory"

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/base/rowname"
-	"github.com/weir-io/weir/internal/base/terms"
+	"github.com/weir-io/weir/internal/billing/rowname"
+	"github.com/weir-io/weir/internal/billing/terms"
 	"github.com/weir-io/weir/policy/records"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/base/losscause"
-	"github.com/weir-io/weir/internal/base/rowname"
+	"github.com/weir-io/weir/internal/billing/losscause"
+	"github.com/weir-io/weir/internal/billing/rowname"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

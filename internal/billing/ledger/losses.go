@@ -13,7 +13,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/base/ask"
-	"github.com/weir-io/weir/internal/base/losscause"
+	"github.com/weir-io/weir/internal/billing/losscause"
 	"github.com/weir-io/weir/limiter"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )

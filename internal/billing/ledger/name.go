@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/base/rowname"
+	"github.com/weir-io/weir/internal/billing/rowname"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
 )

@@ -16,7 +16,7 @@ import (
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/internal/base/ask"
 	"github.com/weir-io/weir/internal/base/await"
-	"github.com/weir-io/weir/internal/base/spending"
+	"github.com/weir-io/weir/internal/billing/spending"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policystore"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"

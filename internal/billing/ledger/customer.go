@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/weir-io/weir/internal/base/rowname"
-	"github.com/weir-io/weir/internal/base/terms"
+	"github.com/weir-io/weir/internal/billing/rowname"
+	"github.com/weir-io/weir/internal/billing/terms"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/internal/watch/directory"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"

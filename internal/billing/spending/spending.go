@@ -10,7 +10,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/weir-io/weir/internal/base/rowname"
+	"github.com/weir-io/weir/internal/billing/rowname"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/base/terms"
+	"github.com/weir-io/weir/internal/billing/terms"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/internal/watch/directory"
 	"github.com/weir-io/weir/policy/records"

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/base/losscause"
+	"github.com/weir-io/weir/internal/billing/losscause"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
