@@ -217,6 +217,15 @@ func (b *Books) applyUntracked(now int64, k *Booking, c Claim) bool {
 }
 
 // settle closes the reservation of a charge that has no applied record, and reports whether the charge is the first one.
+// sure is false if it may be a repetition all the same. The first row that matches applies.
+//
+//	the reservation                                     first                          sure
+//	never had a record                                  yes                            if an applied record would still exist
+//	is open                                             yes; it is closed              yes
+//	is missing, and counts were lost since it was made  yes; it is recorded as closed  no
+//	is closed or missing                                only if it is young            yes
+//
+// A reservation is young for as long as every applied record is kept. An earlier settlement would have left one.
 func (b *Books) settle(now int64, k *Booking, c Claim) (first, sure bool) {
 	age := now - c.Issued
 	young := c.Issued == 0 || age < shortestApplied-lossMargin // its applied record would still exist

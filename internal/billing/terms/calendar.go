@@ -255,7 +255,17 @@ func (w *walk) next() Period {
 	return p
 }
 
-// apply makes a change within the open period, and returns that period if the change has ended it.
+// apply makes a change within the open period, and returns that period if the change has ended it. The first row that
+// matches applies. In the examples, the open period is 5 January to 4 February, and the change comes on 20 January.
+//
+//	transition   condition                                      the open period                  example
+//	Leave                                                       ends as planned                  to 4 Feb
+//	MoveOnDate                                                  ends before the new day          day 25: to 24 Jan
+//	Begin        same own day, and the period has renewed today goes on, as in a Move
+//	Begin                                                       ends now, and a new one begins   to 19 Jan; 20 Jan to 19 Feb
+//	Adopt        the new day has passed within the period       is divided at that day           day 9: to 8 Jan; 9 Jan to 8 Feb
+//	Move, Adopt  it would last longer than LongestPeriod        ends as planned
+//	Move, Adopt                                                 ends before the new day          day 9: to 8 Feb
 func (w *walk) apply(c *change) (ended Period, over bool) {
 	p := &w.open
 	w.following = c.next
