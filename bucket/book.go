@@ -7,7 +7,7 @@ import (
 	"github.com/weir-io/weir/bucket/internal/slots"
 	"github.com/weir-io/weir/bucket/limit"
 	"github.com/weir-io/weir/internal/base/chargekind"
-	"github.com/weir-io/weir/internal/base/losscause"
+	"github.com/weir-io/weir/internal/billing/losscause"
 )
 
 // An Extra is what only a few charges carry. They wait, reserve hits, report them, return them or refund them.

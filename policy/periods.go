@@ -10,9 +10,9 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/bucket/limit"
-	"github.com/weir-io/weir/internal/base/metermonth"
-	"github.com/weir-io/weir/internal/base/rowname"
-	"github.com/weir-io/weir/internal/base/terms"
+	"github.com/weir-io/weir/internal/billing/metermonth"
+	"github.com/weir-io/weir/internal/billing/rowname"
+	"github.com/weir-io/weir/internal/billing/terms"
 )
 
 // movedCalendars is what a policy needs if an edit has changed the month of one of its limits.
@@ -112,8 +112,8 @@ func (p *CompiledPolicy) limitsInPeriod(
 		b.from, b.until = max(b.from, period.Start.UnixNano()), min(b.until, until.UnixNano())
 		if numbers.Calendar == bucket.Month {
 			window := period
-			if ofQuota, differs := calendarOfQuota(&numbers, calendar); differs {
-				window = ofQuota.At(now)
+			if ofQuota, differs := calendarOfQuota(&numbers, calendar); differs || calendar.Own.Ends() != nil {
+				window = ofQuota.WindowAt(now)
 			}
 			b.until = min(b.until, window.End.UnixNano())
 			numbers = inWindow(numbers, &window)

@@ -10,11 +10,11 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/weir-io/weir/internal/billing/ledger"
 	"github.com/weir-io/weir/internal/frontend/render"
 	"github.com/weir-io/weir/internal/security/audit"
 	"github.com/weir-io/weir/internal/security/audit/chain"
 	"github.com/weir-io/weir/internal/watch"
-	"github.com/weir-io/weir/internal/watch/ledger"
 	"github.com/weir-io/weir/limiter"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -104,6 +104,9 @@ func (s *Service) WriteBilling(ctx context.Context, w http.ResponseWriter, in *w
 	extend := func() { _ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(pageTime)) } // if it fails, so does the write
 	if err := s.FillBill(ctx, bill, extend); err != nil {
 		return err
+	}
+	if err := bill.CheckCopies(); err != nil {
+		return &limiter.Error{Code: limiter.Shed, Message: err.Error()}
 	}
 	if err := bill.CheckKept(); err != nil {
 		return watch.Invalid("since", "%v: weir billing --since prints what is left of them", err)

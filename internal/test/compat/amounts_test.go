@@ -3,7 +3,12 @@
 package compat
 
 import (
+	"syscall"
 	"testing"
+	"time"
+
+	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/process"
 )
 
 // A story is what a seller's scripts do with the policies in plans, and the amounts that they get. It begins at
@@ -100,6 +105,34 @@ var stories = []story{
 		clients("grant api acme wallet/balance 50 --id payment-2"),
 		left("acme", "images", 750),
 	}},
+	{name: "the webhooks of a subscription come late and twice", needs: "v0.6.0", steps: []step{
+		at("2030-12-17 12:00"),
+		clients("grant api acme plan/budget 2000 --id payment-1"),
+		clients("set api acme --tier pro --start 2030-12-17T11:59:00Z"),
+		left("acme", "chat", 22000).except("v0.6.0", "20000"),
+		use("acme", "chat", 100),
+		clients("set api acme --tier pro --start now"),
+		left("acme", "chat", 21900).except("v0.6.0", "20000"),
+		at("2031-01-18 12:00"),
+		use("acme", "chat", 30),
+		clients("set api acme --start 2031-01-17T11:59:00Z"),
+		left("acme", "chat", 19970).except("v0.6.0", "20000"),
+	}},
+	{name: "allowances end", needs: "v0.6.0", steps: []step{
+		clients("set api acme --tier pro --start 2030-12-15T11:59:00Z --until 2031-01-15T11:59:00Z"),
+		use("acme", "chat", 19000),
+		clients("grant api refunded plan/budget 500 --id payment-1 --until 2031-12-01"),
+		clients("withdraw api refunded plan/budget 500 --id refund-1"),
+		clients("grant api gifted plan/budget 2000 --id gift --until 2030-12-16"),
+		use("gifted", "chat", 6000),
+		at("2030-12-20 12:00"),
+		clients("grant api gifted plan/budget 400 --id payment-1"),
+		left("gifted", "chat", 400).except("v0.6.0", "0"),
+		at("2031-01-15 00:10"),
+		left("acme", "chat", 1000).except("v0.6.0", "20000"),
+		left("refunded", "chat", 5000).except("v0.6.0", "5500"),
+		billedOverHTTP("closed", "acme 2030-12-15..2031-01-14 19000, gifted 2030-12-01..2030-12-31 6000"),
+	}},
 	{name: "a subscription starts and ends", needs: "v0.6.0", steps: []step{
 		use("acme", "chat", 700),
 		clients("grant api acme plan/budget 2000 --id payment-1"),
@@ -131,7 +164,11 @@ func TestAmounts(t *testing.T) {
 			}
 			t.Run(s.name, func(t *testing.T) {
 				t.Parallel()
-				newSeller(t, r, program).play(s.steps)
+				seller := newSeller(t, r, program)
+				seller.play(s.steps)
+				if r == s.needs {
+					seller.wantSameRowsAfterUpgrade()
+				}
 			})
 		}
 	}
@@ -140,4 +177,22 @@ func TestAmounts(t *testing.T) {
 		playAll(t, thisTree)
 	})
 	forReleases(t, "plans", playAll)
+}
+
+// wantSameRowsAfterUpgrade lets further periods close under the seller's release, and expects their rows and ids from this tree.
+func (s *seller) wantSameRowsAfterUpgrade() {
+	const query = "period=closed"
+	s.setClock(storyTime(s.t, "2031-02-01 12:00"))
+	want, _, err := s.export(query)
+	must(s.t, err)
+	process.Stop(syscall.SIGTERM, s.server)
+	s.Args = append(s.Args, "--now", s.now.Add(10*time.Minute).Format(time.RFC3339))
+	start(thisTree.clockedNode(s.t), s.server)
+	poll.Eventually(s.t, "the closed rows of "+string(s.release), func() error {
+		got, _, err := s.export(query)
+		if err != nil {
+			return err
+		}
+		return lacks("rows", got, want)
+	})
 }

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -75,7 +76,11 @@ func testTheListOfCustomers(t *testing.T) {
 	clock.visit("/ui/policies/shop/~edit", policyForm(editor, lowered), http.StatusOK, "more than $4.00 of budget in their present period: 1.")
 
 	page = s.page("/ui/billing?domain=shop", nil, http.StatusOK, "Rows 1 to 100 of 112", "Total of plan/budget", "$1,104.96")
-	s.page(s.find(page, `href="([^"]*)" rel="next"`), nil, http.StatusOK, "Rows 101 to 112", "$1,104.96")
+	second := s.find(page, `href="([^"]*)" rel="next"`)
+	s.next(keysOK, "api_key=sk-0", "microusd=1000000")
+	s.page(second, nil, http.StatusOK, "Rows 101 to 112", "$1,104.96", "The figures are those of")
+	clock.skipTo("2027-01-20 12:10:00")
+	s.page(second, nil, http.StatusOK, "Rows 101 to 112", "$1,105.96")
 
 	for _, key := range []string{"sk-inn", "sk-pre"} {
 		clock.visit("/v1/check", `{"domain":"shop","report":true,"attributes":{"api_key":"`+key+`","microusd":6000000}}`, http.StatusOK)
@@ -94,9 +99,18 @@ func testSupportStaffRunASubscription(t *testing.T) {
 	s.next(keysOK, "api_key=sk-new", "microusd=1000000")
 	s.page(list, formOf(create), http.StatusBadRequest, "first record of the domain")
 	s.page(list, formOf(create+"&first=on&day=32"), http.StatusBadRequest, "from 1 to 31", `value="Umbrella"`)
-	page := s.page(list, formOf(create+"&first=on"), http.StatusOK, "<h1>Umbrella</h1>", "Jan 20 to Feb 19, 2027", "$0.00 of $20.00")
+	page := s.page(list, formOf(create+"&first=on&start=on"), http.StatusOK, "<h1>Umbrella</h1>", "Jan 20 to Feb 19, 2027", "$0.00 of $20.00")
 	s.page(list, formOf(create), http.StatusBadRequest, "has a record already")
 	s.page(list, formOf("what=new&id=sk-old&name=Old&day=9&zone=Asia/Tokyo"), http.StatusOK, "Jan 9 to Feb 8, 2027", "Asia/Tokyo")
+	s.page(list, formOf("what=new&id=sk-typo&name=Typo&tier=Pro"), http.StatusOK, "was created", "the policies name prepaid, pro")
+	s.page(list, formOf("what=new&id=sk-hook&name=Hook"), http.StatusOK, "Jan 1 to Jan 31, 2027")
+	signUp := `{"domain":"shop","id":"sk-hook","tier":"pro","start":"2027-01-20T11:00:00Z"}`
+	webhook := []*weirv1.RecordChange{{What: &weirv1.RecordChange_ClientFields{ClientFields: []byte(signUp)}}}
+	answer, err := s.node.Admin.ChangeRecords(t.Context(), &weirv1.ChangeRecordsRequest{Changes: webhook})
+	if err != nil || !slices.Contains(answer.GetChanges(), "+ tier: pro") {
+		t.Errorf("the sign-up after the form gets %v, %v, want the tier pro", answer, err)
+	}
+	s.page("/ui/customers", url.Values{"value": {"mbrel"}, "domain": {"shop"}, "list": {"name"}}, http.StatusOK, `value="mbrel"`)
 	change := s.find(page, `action="(/ui/customers/change[^"]*)"`)
 	send := func(form string, texts ...string) {
 		t.Helper()
@@ -110,9 +124,37 @@ func testSupportStaffRunASubscription(t *testing.T) {
 	send(withdrawal+"&ask=yes", "Withdraw $990.00 of pro/budget from Umbrella?", "$0.00 of $1,020.00")
 	send(withdrawal, "$0.00 of $30.00", "−$990.00")
 	send("what=month&day=25", "Jan 20 to Jan 24, 2027")
+	send("what=cancel&then=block", "Remove the end of the tier")
+	send("what=resume", "- next_access: block", "- tier_until")
+	send("what=block", "Lift the block")
+	send("what=unblock", "- access: block", "Block now")
 	send("what=cancel&then=block", "then blocked")
 	s.next(keysOK, "api_key=sk-new", "microusd=3000000")
 	s.page(list, nil, http.StatusOK, "$3.00 of $30.00", "until Jan 25, then blocked")
 	clock.skipTo("2027-01-25")
 	s.page(list, nil, http.StatusOK, `<span class="badge denied">blocked`)
+	send("what=unblock", "$0.00 of $5.00")
+	send("what=grant&limit=starter/budget&amount=7&id=pi_2&until=2028-01-01", "$0.00 of $12.00", "Take back a whole grant")
+	send("what=ungrant&id=pi_2", "$0.00 of $5.00")
+	s.next(keysOK, "api_key=sk-new", "microusd=1")
+}
+
+func TestManyCustomersAreRankedOnRequest(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		clock := newSeller(t, "2027-01-20")
+		clock.cluster.Apply(clock.cluster.Nodes[0], namedPlans)
+		s := keysSite{t, clock.cluster.Nodes[0]}
+		in := namedClients()
+		for i := range 5000 {
+			record := fmt.Appendf(nil, `{"domain":"shop","id":"sk-%d"}`, i)
+			in.Changes = append(in.Changes, &weirv1.RecordChange{What: &weirv1.RecordChange_Client{Client: record}})
+		}
+		if _, err := s.node.Admin.ChangeRecords(t.Context(), in); err != nil {
+			t.Fatal(err)
+		}
+		s.next(keysOK, "api_key=sk-ini", "microusd=4950000")
+		clock.skipTo("2027-01-22")
+		page := s.page("/ui/customers", nil, http.StatusOK, "too many customers")
+		s.page(s.find(page, `href="([^"]*)">Rank all`), nil, http.StatusOK, "initech", "$4.95 of $5.00")
+	})
 }
