@@ -96,6 +96,9 @@ func (d *Document) GlobalDigest() uint64 {
 	return binary.BigEndian.Uint64(sum[:]) | 1
 }
 
+// digestDays stands for a meter's default in a digest. Regions of release v0.6.0 must get the same digest from the same text.
+const digestDays = 62
+
 // meaning returns the plan that makes p of an empty policy, normalised. It thus covers every field that plans compare.
 func (p *Policy) meaning() []string {
 	plain := *p
@@ -103,6 +106,10 @@ func (p *Policy) meaning() []string {
 	for i := range plain.Limits {
 		n := &plain.Limits[i].Numbers
 		plain.Limits[i].Rate = fmt.Sprintf("%d/%d/%d", n.Count, n.Period, n.Calendar)
+	}
+	if p.Meter != nil && p.Meter.DefaultDays {
+		plain.Meter = new(*p.Meter)
+		plain.Meter.Days = digestDays
 	}
 	lines := append(change(new(Policy), &plain).Changes, strings.Join(strings.Fields(whenText(p.When)), ""))
 	for i := range p.Key {
