@@ -29,3 +29,8 @@ policies:
   - {name: network, match: {path: /network}, key: [{client_ip: [ipv4/24, ipv6/64]}], limits: [{algorithm: token_bucket, rate: 5/h}]}
   - {name: jobs, match: {path: /jobs}, key: [client], limits: [{algorithm: concurrency, permits: 2, ttl: 1h}]}
   - {name: short, match: {path: /short}, key: [client], limits: [{algorithm: concurrency, permits: 1, ttl: 3s}]}
+  - {name: search, match: {path: /search}, key: [client], limits: [{algorithm: token_bucket, rate: 5/h}]}
+  - {name: abuse, match: {path: /search}, when: 'attr["client"] == "abuser"', key: [client], limits: [{algorithm: token_bucket, rate: 1/h}]}
+  - {name: outside, match: {path: /outside}, when: 'attr["client"] != "staff"', key: [client], limits: [{algorithm: token_bucket, rate: 2/h}]}
+  - {name: small, match: {path: /tiers, client.tier: small}, key: [client], limits: [{algorithm: token_bucket, rate: 2/h}]}
+  - {name: large, match: {path: /tiers, client.tier: large}, key: [client], limits: [{algorithm: token_bucket, rate: 4/h}]}

@@ -12,6 +12,7 @@ trap 'rm -rf "$work"' EXIT
 cd "$root"
 NODE_TYPES=$(sdk/node-types.sh)
 "${GO:-go}" build -o dist/sdk-test/goapp ./sdk/test/testdata/goapp
+"${GO:-go}" build -o dist/sdk-test/goadapter ./sdk/test/testdata/goadapter
 if [[ ${1:-} == outgoing ]]; then "${GO:-go}" build -o dist/sdk-test/goworker ./sdk/test/testdata/goworker; fi
 
 # The packages are built from a clone of the working tree, so a file that git ignores cannot get into them.

@@ -29,13 +29,13 @@ def running(command, stop=signal.SIGKILL, **options):
             process.send_signal(stop)
 
 
-def eventually(read, want, patience=30):
+def eventually(read, want, patience=30, pause=0.02):
     deadline = time.monotonic() + patience
     while time.monotonic() < deadline:
         with contextlib.suppress(ConnectionError):
             if read() == want:
                 return
-        time.sleep(0.02)
+        time.sleep(pause)
     assert read() == want
 
 

@@ -1,71 +1,37 @@
-"""The mode "local" of both SDKs and of weir proxy, against a node that is cut off for a while.
+"""The mode "local" of every client, against a node that is cut off for a while.
 
-client/local_test.go runs the same cases of no-answer.json with the Go client. A case has one client, perhaps with a
+client/local_test.go also runs the cases of no-answer.json with Go's Async. A case has one client, perhaps with a
 record, and steps before, during and after the outage. The steps of start come first, before any node has answered.
 ledger is what the client has used in the end. blocked_path is put on a block list.
 
 A step sends n requests, of which so many pass. A # in its path or ip is the request's number, and as is another name of
 the client. With batch, each request is sent so many times in one call. With hold, permits are kept, and a step with
-release begins by giving the newest one back.
+release begins by giving the newest one back. With wait, the requests wait for their turns.
 """
 
-import asyncio
 import contextlib
 import json
 import os
-import socket
 import subprocess
 import sys
-import threading
 import time
 import urllib.request
 from pathlib import Path
 
 import pytest
-from stage import eventually, free_address, get, running
-from weir_client import AsyncClient, Client, Denied, Limit, Request, _backlog, _memory
+from adapters import FRONTS, USES_GRPC, Caller, adapter_of, side_by_side
+from cable import Cable
+from stage import eventually, free_address, running
+from weir_client import Client, Limit, Request, _backlog, _memory
 from weir_client.testing import serve
 from weir_client.wsgi import Limiter
 
 CASES = json.loads(Path("no-answer.json").read_text("utf-8"))
 
 
-class Cable:
-    """Passes connections on to an address. While it is cut, its port refuses them."""
-
-    def __init__(self, target):
-        self.target, self.address, self.sockets = target, free_address(), []
-        self.mend()
-
-    def mend(self):
-        listener = socket.create_server(("127.0.0.1", int(self.address.split(":")[1])))
-        self.sockets.append(listener)
-        threading.Thread(target=self.accept, args=[listener], daemon=True).start()
-
-    def accept(self, listener):
-        with contextlib.suppress(OSError):
-            while True:
-                pair = listener.accept()[0], socket.create_connection(tuple(self.target.split(":")))
-                self.sockets += pair
-                for ends in pair, pair[::-1]:
-                    ends[0].setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-                    threading.Thread(target=self.copy, args=ends, daemon=True).start()
-
-    def copy(self, source, sink):
-        with contextlib.suppress(OSError):
-            while data := source.recv(65536):
-                sink.sendall(data)
-
-    def cut(self):
-        for one in self.sockets:
-            with contextlib.suppress(OSError), one:
-                one.shutdown(socket.SHUT_RDWR)
-        self.sockets = []
-
-
-@pytest.fixture
-def stage():
-    """A node of its own: its URL, a client of it, and cables to its ports."""
+@contextlib.contextmanager
+def own_node():
+    """Yields the URL of a new node, a client of it, and cables to its ports."""
     grpc = free_address()
     with serve("no-answer.yaml", args=["--check-timeout=10s", f"--grpc-addr={grpc}"]) as url:
         cables = {"http": Cable(url.removeprefix("http://")), "grpc": Cable(grpc)}
@@ -74,158 +40,91 @@ def stage():
             cable.cut()
 
 
-def urls(*cables):
-    return ",".join(f"http://{cable.address}" for cable in cables)
+@pytest.fixture
+def stage():
+    with own_node() as parts:
+        yield parts
 
 
-def local_client(cable, kind=Client, others=(), timeout=10, **options):
+def local_client(cable, **options):
     errors = []
-    weir = kind(urls(cable, *others), domain="outage", timeout=timeout, no_answer="local", on_error=errors.append,
-                **options)
+    weir = Client(f"http://{cable.address}", domain="outage", timeout=10, no_answer="local", on_error=errors.append,
+                  **options)
     return weir, errors
 
 
-@contextlib.contextmanager
-def python(cables, kind=Client, **options):
-    weir, _ = local_client(cables["http"], kind, before_first_verdict="closed", **options)
-    loop = asyncio.new_event_loop()
-    threading.Thread(target=loop.run_forever, daemon=True).start()
-
-    def done(call):
-        return call if kind is Client else asyncio.run_coroutine_threadsafe(call, loop).result()
-
-    held = []
-
-    def release_newest():
-        block = held.pop()
-        done((block.__exit__ if kind is Client else block.__aexit__)(None, None, None))
-
-    def decide(client, path=None, ip=None, tokens=None, cost=None, per_hour=None, wait=False, hold=False, release=False,
-               batch=0, together=False):
-        attributes = {"client": client, "path": path, "client_ip": ip, "tokens": tokens}
-        if release:
-            release_newest()
-        if batch:
-            verdicts = done(weir.batch([Request(attributes)] * batch, together=together))
-            return batch * all(verdicts) if together else sum(map(bool, verdicts)), verdicts[0].local
-        try:
-            if hold:
-                block = weir.permit(attributes)
-                verdict = done(block.__enter__() if kind is Client else block.__aenter__())
-                held.append(block)
-            elif cost:
-                reservation = done(weir.reserve(attributes))
-                done(reservation.settle(costs={"tokens": cost}))
-                verdict = reservation.verdict
-            elif wait:
-                verdict = done(weir.wait(attributes))
-            else:
-                verdict = done(weir.check(Limit(client, f"{per_hour}/h", name="code") if per_hour else attributes))
-                done(weir.release(verdict))
-        except Denied as denied:
-            verdict = denied.verdict
-        return verdict.allowed, verdict.local
-
-    yield decide
-    while held:
-        release_newest()
-    done(weir.close())
-    loop.call_soon_threadsafe(loop.stop)
+def start(caller, client, step, i):
+    """Starts the i-th request of a step."""
+    attributes = {name: str(step[field]).replace("#", str(i))
+                  for name, field in (("path", "path"), ("client_ip", "ip"), ("tokens", "tokens")) if field in step}
+    fields = {name: step[name] for name in ("cost", "per_hour", "together") if name in step}
+    if "batch" in step:
+        fields["size"] = step["batch"]
+    op = "reserve" if "cost" in step else next((op for op in ("batch", "hold", "wait") if op in step), "check")
+    return caller.start(op, attributes={"client": client, **attributes}, **fields)
 
 
-@contextlib.contextmanager
-def node_js(cables, package="weir-client", others=(), timeout=10):
-    command = ["node", "testdata/no-answer.cjs", package, urls(cables["http"], *others), str(timeout)]
-    with running(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
-        def decide(**request):
-            print(json.dumps(request), file=process.stdin, flush=True)
-            return json.loads(process.stdout.readline())
-
-        yield decide
-
-
-@contextlib.contextmanager
-def proxy(cables):
-    listen, upstream = free_address(), free_address()
-    command = (f"weir proxy --listen {listen} --upstream http://{upstream} --addr {cables['grpc'].address} "
-               "--domain outage --timeout 10s --no-answer local --attribute client=header:X-Client "
-               "--attribute tokens=header:X-Estimate --cost-field tokens=X-Tokens --before-first-verdict closed "
-               "--trusted-proxies 127.0.0.1/32")
-
-    def decide(client, path, ip="192.0.2.1", tokens="", cost=None):
-        target = f"{path}?tokens={cost}" if cost else path
-        fields = {"X-Client": client, "X-Estimate": str(tokens), "X-Forwarded-For": ip}
-        return get(listen, target, fields).status == 200, None
-
-    with running(["goapp", upstream], env={**os.environ, "NODES": ""}), running(command.split()):
-        eventually(lambda: get(listen, "/").status, 503)
-        yield decide
-
-
-FRONTS = {"python": python, "asyncio": lambda cables: python(cables, AsyncClient), "node": node_js,
-          "web": lambda cables: node_js(cables, "weir-client/web"), "proxy": proxy}
-
-
-def request_of(step, i):
-    names = ["tokens", "cost", "per_hour", "hold", "batch", "together", *(["release"] if i == 0 else [])]
-    numbered = {name: step[name].replace("#", str(i)) for name in ("path", "ip") if name in step}
-    return numbered | {name: step[name] for name in names if name in step}
-
-
-def play(decide, url, case, phase):
+def play(caller, url, case, phase, held):
     for step in case.get(phase, ()):
         time.sleep(step.get("sleep", 0))
         if step.get("reset"):
             key = {"domain": "outage", "attributes": {"client": case["client"], "path": step["path"]}}
             urllib.request.urlopen(url + "/v1/keys/reset", json.dumps(key).encode()).close()
-        outcomes = [decide(client=step.get("as", case["client"]), **request_of(step, i)) for i in range(step["n"])]
-        passed = sum(allowed for allowed, _ in outcomes)
+        if step.get("release"):
+            caller.start("release", of=held.pop()).passed()
+        passed = 0
+        for i in range(step["n"]):
+            call = start(caller, step.get("as", case["client"]), step, i)
+            if call.passed() == step.get("batch") or not step.get("together"):
+                passed += call.passed()
+            if call.passed() and step.get("hold"):
+                held.append(call.id)
+            assert call.outcome().get("local") in (None, phase in ("start", "during")), (case["name"], phase, step)
         assert passed == step.get("pass", passed), (case["name"], phase, step)
-        assert all(local in (None, phase in ("start", "during")) for _, local in outcomes), (case["name"], phase, step)
 
 
-@pytest.mark.parametrize("front", FRONTS)
-def test_cases(stage, front):
-    url, admin, cables = stage
+def play_all(front):
     cases = [case for case in CASES if front != "proxy" or case.get("needs") in (None, "settle", "reset")]
-    for case in (case for case in cases if "record" in case):
-        admin.set_client(case["client"], **case["record"])
-    entries = [{"value": case["blocked_path"]} for case in cases if "blocked_path" in case]
-    blocked = json.dumps({"attribute": "path", "action": "block", "entries": entries}).encode()
-    head = {"Content-Type": "application/json"}
-    urllib.request.urlopen(urllib.request.Request(url + "/v1/lists/outage/closed", blocked, head, method="PUT")).close()
-    for cable in cables.values():
+    with own_node() as (url, admin, cables), contextlib.ExitStack() as stack:
+        for case in (case for case in cases if "record" in case):
+            admin.set_client(case["client"], **case["record"])
+        entries = [{"value": case["blocked_path"]} for case in cases if "blocked_path" in case]
+        blocked = json.dumps({"attribute": "path", "action": "block", "entries": entries}).encode()
+        put = urllib.request.Request(url + "/v1/lists/outage/closed", blocked, {"Content-Type": "application/json"},
+                                     method="PUT")
+        urllib.request.urlopen(put).close()
+        cable, held = cables["grpc" if front in USES_GRPC else "http"], []
         cable.cut()
-    with FRONTS[front](cables) as decide:
-        for case in cases:
-            play(decide, url, case, "start")
-        for cable in cables.values():
-            cable.mend()
-        eventually(lambda: decide(client="probe", path="/")[0], True)
-        for case in cases:
-            play(decide, url, case, "before")
-        for cable in cables.values():
-            cable.cut()
-        for case in cases:
-            play(decide, url, case, "during")
-        decide(client="last", path="/fixed")  # it is reported after all others
-        for cable in cables.values():
-            cable.mend()
+        caller = Caller(adapter_of(front, stack), [cable], "local", 10)
+
+        def play_phase(phase):
+            for case in cases:
+                play(caller, url, case, phase, held)
+
+        play_phase("start")
+        cable.mend()
+        caller.await_node()
+        play_phase("before")
+        cable.cut()
+        play_phase("during")
+        start(caller, "last", {"path": "/fixed"}, 0).passed()  # it is reported after all others
+        cable.mend()
         eventually(lambda: admin.peek({"client": "last", "path": "/fixed"}).remaining, 4)
         eventually(lambda: admin.peek({"client": "fixed", "path": "/fixed"}).remaining, 0)
-        for case in cases:
-            play(decide, url, case, "after")
+        play_phase("after")
         for case in (case for case in cases if "ledger" in case):
             eventually(lambda: (case["name"], used(admin, case["client"])), (case["name"], case["ledger"]))
 
 
-@pytest.mark.parametrize("front", ["python", "node"])
-def test_the_verdicts_of_wait_are_remembered(stage, front):
-    cables = stage[2]
-    with FRONTS[front](cables) as decide:
-        assert all(decide(client="ann", path="/api/a", wait=True)[0] for _ in range(3))
-        cables["http"].cut()
-        assert sum(decide(client="ann", path="/api/a")[0] for _ in range(10)) == 2
+@pytest.fixture(scope="module")
+def local_runs(request):
+    with side_by_side(request, play_all) as runs:
+        yield runs
+
+
+@pytest.mark.parametrize("front", FRONTS)
+def test_cases(local_runs, request, front):
+    local_runs[request.node.name].result()
 
 
 def used(admin, client):

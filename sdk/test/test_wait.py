@@ -1,6 +1,5 @@
 """Turns, pauses and permits in Python, and the recipe of docs/outgoing.md. The last test runs those of Node.js."""
 
-import asyncio
 import gc
 import json
 import os
@@ -19,7 +18,7 @@ from types import SimpleNamespace
 import pytest
 from outgoing import provider, recipe
 from stage import eventually, free_address
-from weir_client import AsyncClient, BadRequest, Client, Denied, Limit, PermitLost, Unavailable, wsgi
+from weir_client import BadRequest, Client, Denied, Limit, PermitLost, Unavailable, wsgi
 from weir_client.testing import serve
 
 POLICIES = """---
@@ -59,22 +58,6 @@ def test_recipe(node, language, command):
         env = {**os.environ, "LIMITER_URL": node, "API_URL": api.url}
         assert subprocess.check_output([*command, recipe(language)], env=env, timeout=60) == b"200\n"
         assert [call.refused for call in api.log] == [True, False]
-
-
-def test_a_cancelled_wait_gives_its_turn_back(node, weir, key):
-    async def main():
-        async with AsyncClient(node, domain="out", timeout=10) as other:
-            await other.wait({"slow": key, "payer": key}, 10)
-            sleeper = asyncio.create_task(other.wait({"slow": key, "payer": key}, 10))
-            while (await other.peek({"payer": key})).remaining != 80:
-                await asyncio.sleep(0.01)
-            with pytest.raises(Denied):  # a small request comes after the large one
-                await other.wait({"slow": key}, timeout=30)
-            sleeper.cancel()
-
-    asyncio.run(main())
-    eventually(lambda: weir.peek({"payer": key}).remaining, 90)
-    assert weir.peek({"slow": key}).retry_after <= 6
 
 
 def test_a_pause_reaches_a_sleeper(weir, key):
@@ -153,23 +136,6 @@ def test_a_permit_lasts_as_long_as_the_work(node, weir, key):
             other.release(verdict)
         assert lost.wait(30) and verdict.lost
     assert [type(error) for error in weir.errors] == [PermitLost]
-
-
-def test_waiting_for_a_permit_in_asyncio(node, key):
-    async def main():
-        async with AsyncClient(node, domain="out", timeout=10) as weir:
-            events = []
-
-            async def job(seconds):
-                async with weir.permit({"job": key}, wait=60):
-                    events.append("begin")
-                    await asyncio.sleep(seconds)
-                    events.append("end")
-
-            await asyncio.gather(job(4), job(0), job(0))
-            return events
-
-    assert asyncio.run(main()) == ["begin", "end"] * 3
 
 
 def test_middleware_tells_when_a_block_ends(weir, key):

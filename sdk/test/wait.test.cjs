@@ -22,18 +22,6 @@ async function budgetBecomes(weir, payer, want) {
   for (; (await weir.peek({ payer })).remaining !== want; await sleep(20)) assert(Date.now() < deadline, `${want}`);
 }
 
-test("an aborted wait gives its turn back", async () => {
-  const [weir, key, abort] = [connect(), randomUUID(), new AbortController()];
-  await weir.wait({ slow: key, payer: key }, { hits: 10 });
-  const sleeper = weir.wait({ slow: key, payer: key }, { hits: 10, signal: abort.signal });
-  await budgetBecomes(weir, key, 80);
-  await assert.rejects(weir.wait({ slow: key }, { timeout: 30000 }), Denied); // it comes after the large one
-  abort.abort();
-  await assert.rejects(sleeper, { name: "AbortError" });
-  await budgetBecomes(weir, key, 90);
-  assert((await weir.peek({ slow: key })).retryAfter <= 6);
-});
-
 test("a pause reaches a sleeper", async () => {
   const [weir, key] = [connect(), randomUUID()];
   await weir.report({ second: key }, { hits: 3 });

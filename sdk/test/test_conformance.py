@@ -1,0 +1,333 @@
+"""Every client against the rules of docs/internals/clients.md. test_no_answer.py has the cases of the mode "local".
+
+Three cables to one node stand for three nodes, because a stall of the machine would rightly mark the bills of a
+cluster. A cable holds traffic back until something has happened, and never for a set time. All cases run at once.
+"""
+
+import contextlib
+import json
+import resource
+import time
+import urllib.request
+from collections.abc import Callable, Iterator
+from concurrent.futures import Future
+from functools import partial
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+from adapters import FRONTS, LIBRARIES, USES_GRPC, Adapter, Caller, Json, Pending, Proxies, adapter_of, side_by_side
+from cable import Cable
+from stage import eventually, free_address, get
+from weir_client.testing import serve
+
+TIMEOUT = 20  # seconds; a check moves on after 12, which leaves 8 for a stall
+SHORT_TIMEOUT = 2  # of the cases in which no answer comes in time
+REQUESTS = 20  # the whole limit of /billed, so that a request which counts twice also denies another
+TURN = 150  # seconds between two turns of /turns
+SETTLING = 1  # seconds in which a wrong call would arrive; a stall can only hide such a call
+
+Node = dict[str, str]  # its addresses, by protocol
+
+
+class Scene:
+    """One case for one kind of client."""
+
+    def __init__(self, front: str, adapter: Adapter | Proxies, node: Node, locked: Node,
+                 stack: contextlib.ExitStack) -> None:
+        self.front, self.adapter, self.node, self.locked, self.stack = front, adapter, node, locked, stack
+
+    def connect(self, mode: str = "closed", timeout: float = TIMEOUT, second: Node | None = None) -> None:
+        """Makes the client, which has a connection to its first address."""
+        grpc = self.front in USES_GRPC
+        cables = [Cable(node["grpc" if grpc else "http"], grpc) for node in (self.node, second or self.node, self.node)]
+        self.first, self.second, _ = cables
+        self.caller = Caller(self.adapter, cables, mode, timeout)
+        self.stack.callback(self.caller.each, Cable.cut)
+        self.stack.callback(lambda: self.caller.start("close").outcome())
+        self.stack.callback(self.caller.each, Cable.resume)
+        self.caller.await_node()
+        self.key = f"key-{self.caller.name}"
+
+    def subject(self, path: str, suffix: str = "") -> Json:
+        return {"client": self.key + suffix, "path": path}
+
+    def start(self, op: str, path: str, **fields: object) -> Pending:
+        return self.caller.start(op, attributes=self.subject(path), **fields)
+
+    def ask(self, path: str, **flags: object) -> Json:
+        """Makes a check at the node itself."""
+        body = json.dumps({"domain": "outage", "attributes": self.subject(path), **flags}).encode()
+        with urllib.request.urlopen(f"http://{self.node['http']}/v1/check", body) as response:
+            return dict(json.load(response))
+
+    def await_taken(self, path: str, seconds: float = 0) -> None:
+        """Returns once the key has no room for more than so many seconds."""
+        eventually(lambda: self.ask(path, peek=True)["retry_after"] > seconds, True, pause=0.1)
+
+    def await_repeat(self) -> None:
+        eventually(lambda: self.second.requests.has_delivered(self.key), True, 60, pause=0.1)
+
+    def bill(self, suffix: str = "") -> tuple[int, list[str]]:
+        key = self.key + suffix
+        rows = json.loads(get(self.node["http"], f"/v1/ledger?domain=outage&key={key}").text)["rows"]
+        own = [row for row in rows if row["key"]["client"] == key]
+        return sum(row["used"] for row in own), [mark for row in own for mark in row["marks"]]
+
+    def expect_bill(self, hits: int) -> None:
+        eventually(self.bill, (hits, []), pause=0.1)
+        time.sleep(SETTLING)
+        assert self.bill() == (hits, [])
+
+
+def passed(calls: list[Pending]) -> int:
+    return sum(call.passed() for call in calls)
+
+
+def one_node_fails(scene: Scene, fault: Callable[[Cable], None]) -> None:
+    """A frozen node gets the first attempts after their repeats have been answered."""
+    scene.connect()
+    fault(scene.first)
+    assert passed(scene.caller.check_all([scene.subject("/billed")] * REQUESTS)) == REQUESTS
+    scene.first.resume()
+    scene.expect_bill(REQUESTS)
+
+
+def all_nodes_are_slow(scene: Scene) -> None:
+    """Only the first attempts are answered, and only after the checks have moved on."""
+    scene.connect()
+    scene.caller.each(Cable.delay)
+    calls = scene.caller.check_all([scene.subject("/billed")] * REQUESTS)
+    scene.await_repeat()
+    scene.first.resume()
+    assert passed(calls) == REQUESTS
+    scene.caller.each(Cable.resume)
+    scene.expect_bill(REQUESTS)
+
+
+def an_answer_is_dropped(scene: Scene) -> None:
+    scene.connect()
+    scene.first.delay()
+    call = scene.start("check", "/billed")
+    eventually(scene.bill, (1, []), pause=0.1)
+    scene.first.cut()
+    assert call.passed() == 1
+    scene.expect_bill(1)
+
+
+def no_answer_comes_in_time(scene: Scene, fault: Callable[[Cable], None], batch: bool = False) -> None:
+    """The client admits the requests by itself, and reports them with the ids of their checks."""
+    scene.connect("local", SHORT_TIMEOUT)
+    scene.caller.each(fault)
+    calls = ([scene.start("batch", "/billed", size=REQUESTS)] if batch else
+             scene.caller.check_all([scene.subject("/billed")] * REQUESTS))
+    assert passed(calls) == REQUESTS
+    scene.caller.each(Cable.resume)
+    time.sleep(SETTLING)
+    scene.caller.each(Cable.cut)
+    assert passed(scene.caller.check_all([scene.subject("/billed", "-last")])) == 1
+    scene.caller.each(Cable.mend)
+    eventually(lambda: scene.bill("-last")[0], 1, 60, pause=0.1)  # its report follows all others
+    scene.expect_bill(REQUESTS)
+
+
+def a_repeat_gets_the_same_take(scene: Scene, op: str, path: str) -> None:
+    """The repeat is not denied by the first attempt, whose late answer then gives nothing back."""
+    scene.connect()
+    scene.first.delay()
+    began = time.monotonic()
+    assert scene.start(op, path).passed() == 1
+    time.sleep(max(began + TIMEOUT + 1 - time.monotonic(), 0))
+    scene.first.resume()
+    time.sleep(SETTLING)
+    assert not scene.ask(path, peek=True)["allowed"]
+    if op == "wait":
+        scene.expect_bill(1)
+
+
+def a_denied_repeat_waits(scene: Scene, op: str, **fields: object) -> None:
+    scene.connect()
+    scene.first.delay()
+    call = scene.start(op, "/minute", **fields)
+    eventually(lambda: scene.second.answers.has_delivered("minute"), True, 60, pause=0.1)
+    time.sleep(SETTLING)
+    scene.first.resume()
+    assert call.passed() == 1
+
+
+def a_refused_repeat_waits(scene: Scene) -> None:
+    scene.connect(second=scene.locked)
+    scene.first.delay()
+    call = scene.start("check", "/billed")
+    eventually(lambda: bool(scene.second.answers.delivered), True, 60, pause=0.1)
+    time.sleep(SETTLING)
+    scene.first.resume()
+    assert call.passed() == 1
+
+
+def a_denial_holds_up_no_other_check(scene: Scene) -> None:
+    """The first attempts are answered only once the allowed repeats have returned."""
+    scene.connect()
+    scene.first.delay()
+    subjects = [scene.subject(path, f"-{i}") for i in range(10) for path in ("/hourly", "/minute")]
+    calls = scene.caller.check_all(subjects)
+    assert passed(calls[::2]) == 10
+    scene.first.resume()
+    assert passed(calls[1::2]) == 10
+
+
+def a_batch_moves_on(scene: Scene, together: bool) -> None:
+    scene.connect()
+    scene.first.delay()
+    assert scene.start("batch", "/billed", size=REQUESTS, together=together).passed() == REQUESTS
+    scene.first.resume()
+    scene.expect_bill(REQUESTS)
+
+
+def a_lost_reservation_is_cancelled(scene: Scene) -> None:
+    scene.connect()
+    scene.first.delay()
+    call = scene.start("reserve", "/billed")
+    eventually(scene.bill, (1, []), pause=0.1)
+    scene.first.cut()
+    assert call.passed() == 0  # it is not sent on
+    scene.expect_bill(0)
+
+
+def a_cancelled_wait_returns_its_turn(scene: Scene, op: str, in_flight: bool) -> None:
+    """The next caller gets that turn. A refund of hits would give it the turn of the caller behind."""
+    scene.connect()
+    scene.ask("/turns")
+    if in_flight:
+        scene.first.delay()
+    call = scene.start(op, "/turns", wait=600)
+    scene.await_taken("/turns", TURN)
+    assert scene.ask("/turns", max_wait=600)["allowed"]
+    scene.caller.start("cancel", of=call.id).passed()
+    assert call.outcome()["error"]
+    time.sleep(SETTLING)
+    scene.first.resume()
+    scene.expect_bill(2)
+    assert scene.ask("/turns", max_wait=600)["wait"] <= TURN
+    assert scene.ask("/turns", max_wait=600)["wait"] > 2 * TURN
+
+
+def a_late_turn_is_returned(scene: Scene) -> None:
+    scene.connect(timeout=SHORT_TIMEOUT)
+    scene.ask("/turns")
+    scene.caller.each(Cable.delay)
+    assert scene.start("wait", "/turns").outcome()["error"]
+    time.sleep(SETTLING)
+    scene.caller.each(Cable.resume)
+    scene.expect_bill(1)
+    assert scene.ask("/turns", max_wait=600)["wait"] <= TURN
+
+
+def a_wait_outlasts_an_outage(scene: Scene) -> None:
+    scene.connect()
+    scene.ask("/paced")
+    call = scene.start("wait", "/paced")
+    eventually(lambda: scene.first.answers.has_delivered("paced"), True)
+    scene.caller.each(Cable.cut)
+    time.sleep(4)  # the turn passes
+    scene.caller.each(Cable.mend)
+    assert call.passed() == 1
+
+
+def a_wait_never_passes_without_a_node(scene: Scene) -> None:
+    scene.connect("local")
+    scene.caller.each(Cable.cut)
+    assert scene.start("wait", "/paced").outcome()["error"]
+
+
+def a_permit_is_renewed_at_another_node(scene: Scene) -> None:
+    scene.connect()
+    holder = scene.start("hold", "/renewed")
+    assert holder.passed() == 1
+    scene.first.cut()
+    lost = scene.caller.start("lost", of=holder.id)
+    time.sleep(15)  # its ttl
+    waiter = scene.start("hold", "/renewed", wait=600)
+    time.sleep(SETTLING)
+    assert not waiter.done() and not lost.done()
+    scene.caller.start("release", of=holder.id).passed()
+    assert waiter.passed() == 1
+
+
+def a_holder_learns_of_a_loss(scene: Scene) -> None:
+    scene.connect()
+    holder = scene.start("hold", "/brief")
+    assert holder.passed() == 1
+    scene.caller.each(Cable.freeze)
+    scene.caller.start("lost", of=holder.id).passed()
+
+
+CANCELLABLE = [front for front in LIBRARIES if front != "python"]
+CASES: list[tuple[Callable[..., None], list[str], list[dict[str, Any]]]] = [
+    (one_node_fails, FRONTS, [{"fault": Cable.delay}, {"fault": Cable.freeze}]),
+    (all_nodes_are_slow, FRONTS, [{}]),
+    (an_answer_is_dropped, FRONTS, [{}]),
+    (no_answer_comes_in_time, FRONTS, [{"fault": Cable.delay}, {"fault": Cable.freeze}]),
+    (no_answer_comes_in_time, LIBRARIES, [{"fault": Cable.delay, "batch": True}]),
+    (a_repeat_gets_the_same_take, FRONTS, [{"op": "check", "path": "/hourly"}]),
+    (a_repeat_gets_the_same_take, LIBRARIES, [{"op": "hold", "path": "/job"}, {"op": "wait", "path": "/turns"}]),
+    (a_denied_repeat_waits, FRONTS, [{"op": "check"}]),
+    (a_denied_repeat_waits, LIBRARIES, [{"op": "batch", "size": 2}]),
+    (a_refused_repeat_waits, FRONTS, [{}]),
+    (a_denial_holds_up_no_other_check, FRONTS, [{}]),
+    (a_batch_moves_on, LIBRARIES, [{"together": False}, {"together": True}]),
+    (a_lost_reservation_is_cancelled, LIBRARIES, [{}]),
+    (a_cancelled_wait_returns_its_turn, CANCELLABLE,
+     [{"op": op, "in_flight": in_flight} for op in ("wait", "reserve") for in_flight in (False, True)]),
+    (a_late_turn_is_returned, LIBRARIES, [{}]),
+    (a_wait_outlasts_an_outage, LIBRARIES, [{}]),
+    (a_wait_never_passes_without_a_node, LIBRARIES, [{}]),
+    (a_permit_is_renewed_at_another_node, LIBRARIES, [{}]),
+    (a_holder_learns_of_a_loss, LIBRARIES, [{}]),
+]
+
+
+def name_of(case: Callable[..., None], options: Json, front: str) -> str:
+    words = [f"{name}={getattr(value, '__name__', value)}" for name, value in options.items()]
+    return "-".join([case.__name__, *words, front])
+
+
+@contextlib.contextmanager
+def a_node(*flags: str) -> Iterator[Node]:
+    grpc = free_address()
+    with serve("conformance.yaml", args=["--check-timeout=10s", f"--grpc-addr={grpc}", *flags]) as url:
+        yield {"http": url.removeprefix("http://"), "grpc": grpc}
+
+
+@pytest.fixture(scope="module")
+def conformance_runs(request: pytest.FixtureRequest) -> Iterator[dict[str, Future[None]]]:
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, min(hard, 8192)), hard))  # for the cables
+    with a_node() as node, a_node("--auth=on") as locked, contextlib.ExitStack() as processes:
+        adapters = {front: adapter_of(front, processes) for front in FRONTS}
+        time.sleep(3)  # until then, the node cannot rule out that another one has counted a first attempt
+
+        def play(case: Callable[[Scene], None], front: str) -> None:
+            with contextlib.ExitStack() as stack:
+                case(Scene(front, adapters[front], node, locked, stack))
+
+        with side_by_side(request, play) as runs:
+            yield runs
+
+
+@pytest.mark.parametrize("case, front", [
+    pytest.param(partial(case, **options), front, id=name_of(case, options, front))
+    for case, fronts, variants in CASES for options in variants for front in fronts])
+def test_conformance(conformance_runs: dict[str, Future[None]], request: pytest.FixtureRequest,
+                     case: Callable[[Scene], None], front: str) -> None:
+    conformance_runs[request.node.name].result()
+
+
+@pytest.mark.parametrize("front", [front for front in LIBRARIES if front not in USES_GRPC])
+def test_older_node_gets_no_ids(relay: Any, front: str) -> None:
+    relay.faults = ["no check_id"]
+    with contextlib.ExitStack() as stack:
+        address: Any = SimpleNamespace(address=relay.url.removeprefix("http://"))
+        caller = Caller(adapter_of(front, stack), [address], "closed", TIMEOUT)
+        assert [caller.start("check", attributes={"client": "ann"}).passed() for _ in range(2)] == [1, 1]
+    assert ["check_id" in call for call in relay.calls] == [True, False, False]

@@ -1,0 +1,85 @@
+"""The adapter of the Python clients for the conformance suite. Its argument is Client or AsyncClient."""
+
+import asyncio
+import contextlib
+import json
+import sys
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+
+import weir_client
+from weir_client import Denied, Limit, Request, Verdict
+
+BLOCKING = sys.argv[1] == "Client"
+clients: dict[str, Any] = {}
+tasks: dict[int, asyncio.Task[None]] = {}
+held: dict[int, tuple[Any, Verdict]] = {}
+
+
+async def invoke(method: Callable[..., Any], *args: object, **options: object) -> Any:
+    return await (asyncio.to_thread(method, *args, **options) if BLOCKING else method(*args, **options))
+
+
+async def perform(call: dict[str, Any]) -> list[Verdict]:
+    weir, subject, wait = clients.get(call["client"]), call.get("attributes"), call.get("wait", 0)
+    if "per_hour" in call:
+        subject = Limit(subject["client"], f"{call['per_hour']}/h", name="code")
+    match call["op"]:
+        case "open":
+            clients[call["client"]] = getattr(weir_client, sys.argv[1])(
+                [f"http://{node}" for node in call["nodes"]], domain="outage", timeout=call["timeout"],
+                no_answer=call["mode"], before_first_verdict="closed" if call["mode"] == "local" else "open",
+                on_error=lambda _: None)
+        case "check":
+            verdict = await invoke(weir.check, subject)
+            await invoke(weir.release, verdict)
+            return [verdict]
+        case "batch":
+            return await invoke(weir.batch, [Request(subject)] * call["size"], together=call.get("together", False))
+        case "wait":
+            return [await invoke(weir.wait, subject)]
+        case "reserve":
+            reservation = await invoke(weir.reserve, subject, wait=wait)
+            if "cost" in call:
+                await invoke(reservation.settle, costs={"tokens": call["cost"]})
+            return [reservation.verdict]
+        case "hold":
+            block = weir.permit(subject, wait=wait)
+            held[call["id"]] = block, await invoke(block.__enter__ if BLOCKING else block.__aenter__)
+            return [held[call["id"]][1]]
+        case "release":
+            block, _ = held.pop(call["of"])
+            await invoke(block.__exit__ if BLOCKING else block.__aexit__, None, None, None)
+        case "lost":
+            while not held[call["of"]][1].lost:
+                await asyncio.sleep(0.05)
+        case "cancel":
+            tasks[call["of"]].cancel()
+        case "close":
+            await invoke(weir.close)
+    return []
+
+
+async def answer(call: dict[str, Any]) -> None:
+    verdicts, failure = [], ""
+    try:
+        verdicts = await perform(call)
+    except Denied as denied:
+        verdicts = [denied.verdict]
+    except (Exception, asyncio.CancelledError) as error:
+        failure = repr(error)
+    outcome = {"passed": sum(map(bool, verdicts)), "local": any(v.local for v in verdicts), "error": failure}
+    print(json.dumps({"id": call["id"], **outcome}), flush=True)
+
+
+async def main() -> None:
+    loop = asyncio.get_running_loop()
+    loop.set_default_executor(ThreadPoolExecutor(1000))
+    with contextlib.suppress(EOFError):
+        while True:
+            for call in json.loads(await asyncio.to_thread(input)):
+                tasks[call["id"]] = loop.create_task(answer(call))
+
+
+asyncio.run(main())
