@@ -7,7 +7,6 @@ import (
 	"fmt"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -149,35 +148,18 @@ func (c *Client) batch(ctx context.Context, requests []Request, together bool) (
 		return verdicts, nil
 	}
 	asked := c.memory.now()
-	sender := newBatchSender(batch)
-	err := c.do(ctx, "check a batch", func(ctx context.Context, n *node, last bool) error {
-		var resp *weirv1.CheckBatchResponse
-		err := unary(func(ctx context.Context, conn *grpc.ClientConn) (err error) {
-			resp, err = sender.send(ctx, conn)
-			return err
-		})(ctx, n, last)
-		if err != nil {
-			return err
+	sender := newBatchSender(c, batch)
+	responses, err := sender.send(ctx)
+	for i, r := range responses {
+		request, v := &requests[places[i]], &verdicts[places[i]]
+		*v = verdict(r)
+		if c.fallsBack() && r.GetError() != nil {
+			request.sent = sender.sent(i, r.GetError(), asked)
 		}
-		if got := len(resp.GetResponses()); got != len(places) {
-			return status.Errorf(codes.Internal, "%d verdicts for %d requests", got, len(places))
+		if request.remembered {
+			v.charges = c.memory.learn(request, v, r.GetDescription(), asked)
 		}
-		for i, r := range resp.GetResponses() {
-			c.heard(n, batch.Requests[i], r)
-			request, v := &requests[places[i]], &verdicts[places[i]]
-			*v = verdict(r)
-			if c.fallsBack() && r.GetError() != nil {
-				request.sent = sender.sent(i, r.GetError(), asked)
-			}
-			if request.remembered {
-				v.charges = c.memory.learn(request, v, r.GetDescription(), asked)
-			}
-			if r.GetError().GetCode() == int32(codes.PermissionDenied) {
-				n.refused(ctx)
-			}
-		}
-		return nil
-	})
+	}
 	if err != nil && c.fallsBack() {
 		for i, place := range places {
 			requests[place].sent = sender.sent(i, nil, asked)

@@ -3,15 +3,9 @@ package client
 // This file gives checks the ids by which the key's owner counts their attempts once.
 
 import (
-	"context"
 	"errors"
 	"math/rand/v2"
 	"time"
-
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/peer"
 
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -48,44 +42,6 @@ func (e maybeCounted) Unwrap() error { return e.error }
 func sentCheckOf(err error, at float64) sentCheck {
 	if e, ok := errors.AsType[maybeCounted](err); ok {
 		return sentCheck{e.id, at}
-	}
-	return sentCheck{}
-}
-
-// A batchSender sends one batch to one node after the other.
-type batchSender struct {
-	batch *weirv1.CheckBatchRequest
-	began time.Time
-	// unanswered is set once a node may have counted the batch without an answer.
-	unanswered bool
-}
-
-func newBatchSender(batch *weirv1.CheckBatchRequest) *batchSender {
-	for _, r := range batch.GetRequests() {
-		identify(r)
-	}
-	return &batchSender{batch: batch, began: time.Now()}
-}
-
-func (s *batchSender) send(ctx context.Context, conn *grpc.ClientConn) (*weirv1.CheckBatchResponse, error) {
-	for _, r := range s.batch.GetRequests() {
-		if s.unanswered && r.GetCheckId() != 0 {
-			r.CheckAge = checkAge(s.began)
-		}
-	}
-	var trailer metadata.MD
-	var reached peer.Peer
-	resp, err := weirv1.NewLimiterClient(conn).CheckBatch(ctx, s.batch, grpc.Trailer(&trailer), grpc.Peer(&reached))
-	if reached.Addr != nil && brokeOff(err) && !undecided(err, trailer) {
-		s.unanswered = true
-	}
-	return resp, err
-}
-
-// sent returns the i-th check of the batch, which began at a time and has got no verdict. failure is its own error, or nil.
-func (s *batchSender) sent(i int, failure *weirv1.ItemError, at float64) sentCheck {
-	if s.unanswered || failure.GetCode() == int32(codes.DeadlineExceeded) {
-		return sentCheck{s.batch.GetRequests()[i].GetCheckId(), at}
 	}
 	return sentCheck{}
 }

@@ -32,7 +32,9 @@ type knownPolicy struct {
 	steps map[string]keySteps
 	// undescribed is set if an older node gave the verdict, so that the key is taken to be all attributes.
 	undescribed bool
-	response    *Response // of its last denial
+	// optional is set once a verdict has shown that it does not apply to every request that fits it.
+	optional bool
+	response *Response // of its last denial
 }
 
 // A knownLimit is a limit with the numbers that it has for a key without overrides.
@@ -59,7 +61,7 @@ func policyID(domain string, p *weirv1.AppliedPolicy) string {
 func newKnownPolicy(id string, described *weirv1.AppliedPolicy, v *Verdict, earlier *knownPolicy) *knownPolicy {
 	p := &knownPolicy{AppliedPolicy: described, id: id, version: v.PolicyVersion, match: map[string]*regexp.Regexp{}}
 	if earlier != nil {
-		p.response = earlier.response
+		p.response, p.optional = earlier.response, earlier.optional
 	}
 	p.steps = parseSteps(described.GetSteps())
 	for name, expr := range described.GetMatch() {
@@ -193,6 +195,9 @@ func (p *knownPolicy) generosity() float64 {
 	}
 	return lowest
 }
+
+// isPlan reports whether the policy depends on the caller's tier.
+func (p *knownPolicy) isPlan() bool { return slices.Contains(p.GetDependsOn(), "client.tier") }
 
 // admitsNothing reports whether one of the policy's limits is 0. A balance is not: it depends on the caller's grants.
 func (p *knownPolicy) admitsNothing() bool {

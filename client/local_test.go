@@ -158,13 +158,13 @@ type sharedCase struct {
 }
 
 type sharedStep struct {
-	Path, IP, As                   string
-	N, Batch                       int
-	Pass                           *int
-	Tokens, Cost                   uint32
-	PerHour                        uint64 `json:"per_hour"`
-	Sleep                          float64
-	Reset, Hold, Release, Together bool
+	Path, IP, As                         string
+	N, Batch                             int
+	Pass                                 *int
+	Tokens, Cost                         uint32
+	PerHour                              uint64 `json:"per_hour"`
+	Sleep                                float64
+	Reset, Hold, Release, Together, Wait bool
 }
 
 func (s *sharedStep) request(id string, i int) client.Request {
@@ -184,6 +184,9 @@ func (s *sharedStep) request(id string, i int) client.Request {
 
 // decide checks a request, or reserves it if the step has a cost or holds its permits.
 func (o *outage) decide(t *testing.T, c client.Checker, s *sharedStep, r client.Request) (client.Verdict, error) {
+	if s.Wait {
+		return o.local.Wait(t.Context(), r)
+	}
 	if s.Cost == 0 && !s.Hold {
 		v, err := c.Check(t.Context(), r)
 		_, failed := c.Release(t.Context(), v.Permits()...)
@@ -423,24 +426,6 @@ func testResetLimit(t *testing.T) {
 		if v, err := o.local.Check(t.Context(), r); err != nil || v.Allowed != want {
 			t.Errorf("check %d: got %+v, %v; want allowed to be %v", i, v, err, want)
 		}
-	}
-}
-
-func TestLocalRemembersTheVerdictsOfWait(t *testing.T) {
-	bubble.Run(t, testLocalRemembersTheVerdictsOfWait)
-}
-
-func testLocalRemembersTheVerdictsOfWait(t *testing.T) {
-	o := newOutage(t)
-	r := (&sharedStep{Path: "/api/1"}).request("ann", 0)
-	for range 3 {
-		if _, err := o.local.Wait(t.Context(), r); err != nil {
-			t.Fatal(err)
-		}
-	}
-	o.cut(true)
-	if got := passing(t, o.local, r, 10); got != 2 {
-		t.Errorf("%d passed, want the 2 that remained", got)
 	}
 }
 

@@ -208,6 +208,7 @@ func (m *memory) learnAbsent(r *Request, applied []*knownPolicy, now float64) {
 			delete(m.applies, p.idBy(p.GetDependsOn(), r))
 		case byAccess || slices.ContainsFunc(applied, outranks) || !p.fits(r):
 		case p.GetPartial() && !p.undescribed:
+			p.optional = true
 			m.applies.put(p.idBy(p.GetDependsOn(), r), &entry{}, now)
 		default:
 			removed = append(removed, p)
@@ -267,17 +268,34 @@ func (m *memory) counted(p *knownPolicy, r *Request) bool {
 }
 
 // addMostGenerous gives a caller the most generous policy that may apply in each group in which its plan is not known.
+// An optional policy that is alone in its group is an exception for some callers, and is left out. If such policies
+// are plans, a caller without another plan gets the most generous of them.
 func (m *memory) addMostGenerous(chosen, uncertain []*knownPolicy, r *Request) []*knownPolicy {
 	known := slices.DeleteFunc(slices.Clone(chosen), func(p *knownPolicy) bool { return !p.GetPartial() && !m.counted(p, r) })
+	var lonePlan *knownPolicy
 	for _, p := range uncertain {
 		switch at := placeOfGroup(chosen, p); {
+		case p.optional && m.aloneInGroup(p, r):
+			if p.isPlan() && (lonePlan == nil || p.generosity() > lonePlan.generosity()) {
+				lonePlan = p
+			}
 		case at < 0:
 			chosen = append(chosen, p)
 		case placeOfGroup(known, p) < 0 && p.generosity() > chosen[at].generosity():
 			chosen[at] = p
 		}
 	}
+	if lonePlan != nil && !slices.ContainsFunc(chosen, (*knownPolicy).isPlan) {
+		chosen = append(chosen, lonePlan)
+	}
 	return chosen
+}
+
+// aloneInGroup reports whether no other known policy of the group of p fits a request.
+func (m *memory) aloneInGroup(p *knownPolicy, r *Request) bool {
+	return !slices.ContainsFunc(m.policies[r.Domain], func(other *knownPolicy) bool {
+		return other != p && other.GetGroup() == p.GetGroup() && other.fits(r)
+	})
 }
 
 // charges returns the limits of some policies with the counts of a request's keys. mu is held.

@@ -200,6 +200,31 @@ func TestCallerIsNotDeniedByItsOwnAttempt(t *testing.T) {
 	})
 }
 
+// A request that waits for a node in vain is admitted by the counts, and reported with the id of its check.
+func TestAsyncReportsAnUnansweredCheckOnce(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		c := startSlowCluster(t)
+		async := client.NewAsync(connect(t, c.Nodes[0].Addresses().GRPC), client.AsyncOptions{OnError: func(error) {}})
+		defer func() { _ = async.Close() }() // it has no error
+		// Each request takes more than 1/32 of what is left, so it waits for a node.
+		r := client.Request{Domain: "slow", Attributes: []client.Attribute{client.Attr("client", "0")}, Hits: 100}
+		check := func() {
+			if v, err := async.Check(t.Context(), r); !v.Allowed || err != nil {
+				t.Fatalf("got %+v, %v; want the request to pass", v, err)
+			}
+			time.Sleep(time.Second)
+		}
+		check()
+		endFault := c.disturb(3, memnet.Fault{Direction: memnet.Responses, Delay: tooLate})
+		check()
+		endFault()
+		poll.Eventually(t, "the late reports", func() error { return client.Recovered(async) })
+		if used, marks := c.ledger(0); used != 200 || marks != 0 {
+			t.Errorf("%d hits are billed, in rows with %d marks; want 200 without a mark", used, marks)
+		}
+	})
+}
+
 func TestLateBatchIsBilledOnce(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		c := startSlowCluster(t)

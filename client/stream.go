@@ -160,8 +160,8 @@ func (s *stream) hear() {
 }
 
 // giveUp fails the checks that wait for a frame with err, and ends the stream. It does nothing while a caller waits for a
-// check that was sent. If a reservation is under way, the stream stays open for its late answer, but not twice without
-// any answer in between.
+// check that was sent. If a reservation or a booking is under way, the stream stays open for its late answer, but not twice
+// without any answer in between.
 func (s *stream) giveUp(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -172,7 +172,7 @@ func (s *stream) giveUp(err error) {
 	if slices.ContainsFunc(sent, func(q *question) bool { return !q.closed.Load() }) {
 		return
 	}
-	reserves := slices.ContainsFunc(sent, func(q *question) bool { return q.request.GetReserve() })
+	reserves := slices.ContainsFunc(sent, func(q *question) bool { return q.request.GetReserve() || q.request.GetMaxWait() > 0 })
 	if reserves && !s.spared.After(s.heard) {
 		for _, q := range s.waiting {
 			q.deliver(answer{err: err})

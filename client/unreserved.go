@@ -34,6 +34,9 @@ func (c *Client) cancelLate(resp *weirv1.CheckResponse) {
 	c.life.run(func(ctx context.Context) {
 		late := Reservation{Verdict: verdict(resp), client: c, token: resp.GetReservation()}
 		late.hold = c.newHold(late.Verdict, nil)
+		if turn := resp.GetTurn(); len(turn) > 0 {
+			late.token = turn
+		}
 		if err := late.Cancel(ctx); err != nil {
 			c.hidden.undecided(err)
 		}

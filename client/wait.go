@@ -7,6 +7,7 @@ import (
 	"fmt"
 	mathrand "math/rand/v2"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -138,7 +139,11 @@ func (c *Client) book(ctx context.Context, r Request) (Verdict, error) {
 	}
 	call, done := callContext(ctx)
 	defer done()
-	late := c.late
+	var answered atomic.Bool
+	late := func(resp *weirv1.CheckResponse) {
+		answered.Store(true)
+		c.late(resp)
+	}
 	if r.intent != reserve {
 		late = c.giveBackLate(r)
 	}
@@ -159,8 +164,7 @@ func (c *Client) book(ctx context.Context, r Request) (Verdict, error) {
 		resp, err = c.ask(call, "wait", r.proto(), late)
 	}
 	if r.reservationID != "" && errors.Is(err, ErrUnknownOutcome) {
-		r.maxWait = 0
-		c.cancelSoon(r)
+		c.cancelBooking(r, ctx.Err() != nil, &answered)
 	}
 	if err != nil {
 		return Verdict{}, waitError(ctx, err)
@@ -170,6 +174,22 @@ func (c *Client) book(ctx context.Context, r Request) (Verdict, error) {
 		c.memory.learn(&r, &v, resp.GetDescription(), asked)
 	}
 	return v, nil
+}
+
+// cancelBooking cancels a waiting reservation by its id. That refunds hits, whose time a later turn may have, so if the
+// caller has left early, the answer gets its full time first: it has the turn to give back.
+func (c *Client) cancelBooking(r Request, leftEarly bool, answered *atomic.Bool) {
+	r.maxWait, r.Attributes = 0, slices.Clone(r.Attributes)
+	if !leftEarly {
+		c.cancelSoon(r)
+		return
+	}
+	c.soon(func(ctx context.Context) error {
+		if err := pause(ctx, c.timeout); err == nil && !answered.Load() {
+			c.cancelSoon(r)
+		}
+		return nil
+	})
 }
 
 // sleepDenial sleeps until a denied request is worth asking for again. poll is about that time for permits.
