@@ -11,14 +11,18 @@ const MAX_CHECKS = 256;
 const MAX_LENGTH = 256 << 10; // characters, each of up to three bytes; a node reads 1 MiB
 const BUSY = 4; // calls in flight, from which on a new batch waits a millisecond for more checks
 const DEADLINE_EXCEEDED = 4; // the code of an item's error after which its hits may count
+const BOOKS = '"max_wait":'; // is in the JSON of a check that books a turn
 const GRPC_ERRORS: Record<number, typeof WeirError> = { 3: BadRequest, 8: BadRequest, 7: Refused, 16: Refused };
 
 export type Result = Verdict | WeirError;
 
+/** The results of a shared call. One that waits for an earlier attempt is a promise, so that it holds up no other. */
+type Results = (Result | Promise<Result>)[];
+
 interface Batch {
   checks: string[];
   length: number;
-  results: Promise<Result[]>;
+  results: Promise<Results>;
 }
 
 export const lacksAnswer = (result: unknown): result is WeirError => result instanceof Unavailable || result instanceof Refused;
@@ -33,17 +37,18 @@ export class Batcher {
   private open?: Batch;
   private inFlight = 0;
 
-  /** abandon is for checks that are not safe to repeat. It gets the reservations of an answer that comes too late. */
+  /** abandon gets the reservations and turns of an answer that comes too late. */
   constructor(
     private readonly cluster: Cluster,
     private readonly shares: boolean,
-    private readonly abandon?: (late: Verdict) => unknown,
+    private readonly repeatable: boolean,
+    private readonly abandon: (late: Verdict) => unknown,
   ) {}
 
   async check(check: string): Promise<Verdict> {
     const { results, place } = this.join(check);
     try {
-      return verdictOf((await results)[place]);
+      return verdictOf(await (await results)[place]);
     } catch (error) {
       const sent = sentChecks.get(error as object);
       if (!sent || sent.length === 1) throw error;
@@ -54,24 +59,34 @@ export class Batcher {
   }
 
   /** Adds a check to the next call, and returns its place in that call's results. */
-  join(check: string): { results: Promise<Result[]>; place: number } {
+  join(check: string): { results: Promise<Results>; place: number } {
     if (!this.shares) return { results: this.send([check], false), place: 0 };
     if (!this.open || this.open.checks.length === MAX_CHECKS || this.open.length + check.length > MAX_LENGTH) {
       const checks: string[] = [];
-      this.open = { checks, length: 0, results: this.sendSoon(checks) };
+      this.open = { checks, length: 0, results: this.share(checks) };
     }
     this.open.length += check.length;
     return { results: this.open.results, place: this.open.checks.push(check) - 1 };
   }
 
-  private async sendSoon(checks: string[]): Promise<Result[]> {
+  private share(checks: string[]): Promise<Results> {
+    return new Promise((resolve, reject) => {
+      const final: Promise<Result[]> = this.sendSoon(checks, (repeat) => resolve(checks.map((_, i) => {
+        const item = itemsOf(repeat)[i];
+        return item?.allowed ? readDescribed(item) : final.then((results) => results[i]);
+      })));
+      final.then(resolve, reject);
+    });
+  }
+
+  private async sendSoon(checks: string[], early: Call["early"]): Promise<Result[]> {
     await (this.inFlight === 0 ? undefined :
       new Promise((go) => (this.inFlight < BUSY ? setImmediate(go) : setTimeout(go, 1))));
     if (this.open?.checks === checks) this.open = undefined;
     const deadline = performance.now() + this.cluster.timeout;
     this.inFlight++;
     try {
-      return await this.send(checks, false, deadline);
+      return await this.send(checks, false, deadline, undefined, early);
     } catch (error) {
       // One malformed check can make a node refuse the whole batch, which then has had no effect.
       if (!(error instanceof BadRequest && error.message.startsWith("requests["))) throw error;
@@ -84,20 +99,19 @@ export class Batcher {
 
   /** Sends checks in one call. Those that are safe to repeat get new ids, unless they have some. */
   async send(
-    checks: string[], together: boolean, deadline?: number, ids = this.abandon ? [] : checks.map(newCheckId),
+    checks: string[], together: boolean, deadline?: number, ids = this.repeatable ? checks.map(newCheckId) : [],
+    early?: Call["early"],
   ): Promise<Result[]> {
     const [route, expect] = checks.length === 1 ? ["POST /v1/check", "allowed"] : ["POST /v1/check/batch", "responses"];
     const join = (parts: string[]) => (parts.length === 1 ? parts[0] : `{"together":${together},"requests":[${parts.join()}]}`);
     const [body, at] = [join(checks), performance.now() / 1000];
-    const late = (answer: Json) => {
-      const reserved: Json[] = (answer.responses ?? [answer]).filter((item: Json) => item.reservation);
-      if (!together || reserved.length === checks.length) reserved.forEach((item) => this.abandon?.(readVerdict(item)));
-    };
-    const call: Call = this.abandon ? { route, body, expect, late } :
-      { route, body, expect, again: body, together, identified: (age) => join(withIds(checks, ids, age)) };
+    const call: Call = !this.repeatable ? { route, body, expect } :
+      { route, body, expect, again: body, together, early, identified: (age) => join(withIds(checks, ids, age)) };
     let items: Json[];
     try {
-      items = itemsOf(await this.cluster.call(call, deadline));
+      const answer = this.cluster.call(call, deadline);
+      if (!this.repeatable || body.includes(BOOKS)) call.late = this.lateHandler(answer, together);
+      items = itemsOf(await answer);
     } catch (error) {
       if (call.unanswered && lacksAnswer(error)) sentChecks.set(error, ids.map((id) => ({ id, at })));
       throw error;
@@ -113,8 +127,22 @@ export class Batcher {
     return results;
   }
 
+  /** Returns what gives back the reservations and turns of late answers, unless a caller has got the same ones. */
+  private lateHandler(answer: Promise<Json>, together: boolean): Call["late"] {
+    const claims = answer.then((data) => itemsOf(data).map((item) => Boolean(item.allowed)), (): boolean[] => []);
+    return (late) => void claims.then((claimed) => {
+      const items = itemsOf(late);
+      const taken = [...items.keys()].filter((i) => (items[i].reservation || items[i].turn) && !claimed[i]);
+      if (together && taken.length < items.length) return;
+      for (const i of taken) {
+        claimed[i] = true; // both attempts may be answered late
+        this.abandon(readVerdict(items[i]));
+      }
+    });
+  }
+
   private errorOf(problem: Json): WeirError {
-    const otherwise = !this.abandon || reasonIn(problem) === OVERLOADED ? Unavailable : UnknownOutcome;
+    const otherwise = this.repeatable || reasonIn(problem) === OVERLOADED ? Unavailable : UnknownOutcome;
     return errorOf(GRPC_ERRORS[problem.code] ?? otherwise, problem);
   }
 }

@@ -12,6 +12,7 @@ export interface Call {
   expect?: string; // a field that the answer must have
   sent?: boolean;
   late?: (data: Json) => void; // gets an answer that comes after the call has timed out
+  early?: (data: Json) => void; // gets the answer of a repeat whose denials wait for the earlier attempt
   together?: boolean; // whether it is a batch whose checks count all or none
   /** Returns the body with the ids of its checks. It gets the seconds since an attempt that may have counted, or 0. */
   identified?: (age: number) => string;

@@ -133,8 +133,8 @@ export class BaseClient {
     this.failOpen = noAnswer !== "closed";
     this.onError = onError;
     this.cluster = new Cluster(urls.map((url) => nodeAt(url.trim())), timeout, options.key);
-    this.repeatable = new Batcher(this.cluster, sharesCalls);
-    this.unrepeatable = new Batcher(this.cluster, sharesCalls, (late) => this.abandon(late));
+    this.repeatable = new Batcher(this.cluster, sharesCalls, true, (late) => this.abandon(late));
+    this.unrepeatable = new Batcher(this.cluster, sharesCalls, false, (late) => this.abandon(late));
     if (noAnswer === "local") {
       this.local = new Local(new Backlog(this.repeatable, timeout, onError), onError, beforeFirstVerdict === "closed");
     }
@@ -457,7 +457,7 @@ export class BaseClient {
         if (this.local) return this.watch((await this.orLocally(this.local, [subject], hits, flags))[0]);
         if (flags.reserve) return this.watch((await this.ask([subject], hits, flags))[0]);
         const { results, place } = this.repeatable.join(encode(this.domain, subject, hits, flags));
-        return this.watch(verdictOf((await results)[place]));
+        return this.watch(verdictOf(await (await results)[place]));
       } catch (error) {
         return this.noAnswer(error);
       }

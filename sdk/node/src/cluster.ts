@@ -117,14 +117,15 @@ interface Attempt {
 
 /**
  * The attempts of one call. The call moves on if its node fails, or answers nothing at all for most of the time. In the
- * second case the attempt stays open, so at most two are. The first allow decides, and a denial of the later attempt
- * waits for the earlier one.
+ * second case the attempt stays open, so at most two are. The first allow decides, and a denial or a refusal of the
+ * later attempt waits for the earlier one.
  */
 class Failover {
   private readonly began = performance.now();
   private untried: Node[];
   private readonly open: Attempt[] = []; // the earlier one comes first
   private denial?: Json; // of the later attempt
+  private refusal?: WeirError; // of either attempt
   private readonly failures: string[] = [];
   private arrived: number; // how many attempts may have had an effect
   private wake?: () => void;
@@ -155,7 +156,7 @@ class Failover {
       this.call.unanswered ||= this.open.length > 0;
     }
     if (this.denial) return this.denial;
-    throw new Unavailable(`no node answered: ${this.failures.sort().join("; ")}`);
+    throw this.refusal ?? new Unavailable(`no node answered: ${this.failures.sort().join("; ")}`);
   }
 
   /** Reports whether the call moves on when the patience of its open attempt ends. */
@@ -236,7 +237,11 @@ class Failover {
         this.untried.unshift(node);
         return undefined;
       }
-      if (error instanceof WeirError) throw error;
+      if (error instanceof WeirError) { // no node would mend it, but the other attempt may bring a verdict
+        this.refusal = error;
+        this.untried = [];
+        return undefined;
+      }
       const refused = error instanceof NotSent || reply?.status === 503;
       this.call.unanswered ||= !refused;
       if (!this.denial) this.failed(attempt, error);
@@ -248,6 +253,7 @@ class Failover {
       if (denies(data)) {
         this.denial = data;
         this.untried = [];
+        this.call.early?.(data);
         return undefined;
       }
     }

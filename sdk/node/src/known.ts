@@ -93,6 +93,8 @@ export class KnownPolicy {
   /** That of its last denial. */
   response?: Verdict["response"];
   seenAt = 0;
+  /** Whether a verdict has shown that it does not apply to every request that fits it. */
+  optional = false;
   private readonly match: [string, RegExp][];
   private readonly steps: [name: string, steps: string[]][];
 
@@ -107,6 +109,10 @@ export class KnownPolicy {
     this.undescribed = Boolean(described.undescribed);
     this.match = Object.entries(described.match ?? {}).map(([name, expr]) => [name, new RegExp(`^(?:${expr})$`, "s")]);
     this.steps = Object.entries(described.steps ?? {}).map(([name, words]) => [name, String(words).split(", ")]);
+  }
+
+  get isPlan(): boolean {
+    return this.dependsOn.includes("client.tier");
   }
 
   /** Whether one of its limits is 0. A balance is not: it depends on the caller's grants. */

@@ -120,12 +120,7 @@ export class Memory {
       const mayBePlan = policy.limits.length > 0 && !policy.undescribed && !policy.admitsNothing;
       if (applies === undefined && mayBePlan) uncertain.push(policy);
     }
-    const known = [...chosen.values()].filter((policy) => policy.partial || this.counted(policy, ask));
-    for (const policy of uncertain) { // a caller whose plan in a group is not known gets the most generous one
-      const other = chosen.get(policy.group);
-      if (!other || (!known.includes(other) && policy.generosity > other.generosity)) chosen.set(policy.group, policy);
-    }
-    return [...chosen.values()];
+    return this.withMostGenerous(chosen, uncertain, ask);
   }
 
   charges(policies: KnownPolicy[], ask: Ask, now: number): Charge[] {
@@ -199,7 +194,7 @@ export class Memory {
       const { limitName, algorithm } = statusAt(verdict, limit.place);
       return new KnownLimit(limit, limitName, algorithm);
     }), verdict.policyVersion);
-    if (earlier) policy.response = earlier.response;
+    if (earlier) [policy.response, policy.optional] = [earlier.response, earlier.optional];
     const replaced = earlier ?? (known.length === MAX_POLICIES ? lowest(known, (other) => other.seenAt) : undefined);
     this.policies.set(domain, [...known.filter((other) => other !== replaced), policy].sort((a, b) => a.rank - b.rank));
     return policy;
@@ -215,11 +210,37 @@ export class Memory {
       } else if (outranked || !policy.fits(ask)) {
         continue;
       } else if (policy.partial && !policy.undescribed) {
+        policy.optional = true;
         this.applies.put(policy.idBy(policy.dependsOn, ask), { counts: [], applies: false }, now);
       } else {
         known.splice(known.indexOf(policy), 1);
       }
     }
+  }
+
+  /**
+   * Adds the most generous policy that may apply in each group in which the caller's plan is not known. An optional
+   * policy that is alone in its group is an exception for some callers, and is left out. If such policies are plans, a
+   * caller without another plan gets the most generous of them.
+   */
+  private withMostGenerous(chosen: Map<string, KnownPolicy>, uncertain: KnownPolicy[], ask: Ask): KnownPolicy[] {
+    const known = [...chosen.values()].filter((policy) => policy.partial || this.counted(policy, ask));
+    const lonePlans = [];
+    for (const policy of uncertain) {
+      const other = chosen.get(policy.group);
+      if (policy.optional && this.aloneInGroup(policy, ask)) {
+        if (policy.isPlan) lonePlans.push(policy);
+      } else if (!other || (!known.includes(other) && policy.generosity > other.generosity)) {
+        chosen.set(policy.group, policy);
+      }
+    }
+    const all = [...chosen.values()];
+    const needsPlan = lonePlans.length > 0 && !all.some((policy) => policy.isPlan);
+    return needsPlan ? [...all, lowest(lonePlans, (plan) => -plan.generosity)] : all;
+  }
+
+  private aloneInGroup(policy: KnownPolicy, ask: Ask): boolean {
+    return !this.policies.get(ask.domain)?.some((other) => other !== policy && other.group === policy.group && other.fits(ask));
   }
 
   /** Reports whether a policy applies to a request that fits it, or undefined if no verdict has shown that. */

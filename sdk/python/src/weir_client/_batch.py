@@ -1,12 +1,14 @@
 """Concurrent checks share one call."""
 
 import asyncio
+import contextlib
 import copy
+import itertools
 import threading
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 
-from ._call import Call
+from ._call import Call, items_of
 from ._check_id import Sent, new_ids, remember_sent, sent_in, with_ids
 from ._cluster import Cluster
 from ._errors import BadRequest, Refused, Unavailable, UnknownOutcome, WeirError
@@ -20,6 +22,7 @@ MAX_BYTES = 512 << 10  # a node reads 1 MiB
 BUSY = 4  # calls in flight, from which on a new batch waits for more checks
 LINGER = 0.001  # seconds of that wait
 DEADLINE_EXCEEDED = 4  # the code of an item's error after which its hits may count
+BOOKS = '"max_wait":'  # is in the JSON of a check that books a turn
 
 Result = Verdict | WeirError
 
@@ -33,46 +36,71 @@ def read_item(item: Json, repeatable: bool) -> Result:
     return error_of(kinds.get(error["code"], otherwise), error)
 
 
-async def decide(cluster: Cluster, io: IO, checks: Sequence[str], repeatable: bool, deadline: float = 0,
-                 together: bool = False, abandon: Callable[[Verdict], Job] | None = None,
-                 ids: Sequence[str] | None = None) -> list[Result]:
-    """Sends checks in one call. abandon gets the reservations of an answer that comes too late.
-
-    Checks that are safe to repeat get new ids, unless ids has theirs.
-    """
+def late_handler(call: Call, abandon: Callable[[Verdict], Job]) -> Callable[[Json], Job]:
+    """Returns what gives back the reservations and turns of late answers, unless a caller holds the same ones."""
+    claimed: dict[int, Json] = {}  # by their places; both attempts may be answered late
 
     async def late(data: Json) -> None:
-        verdicts = [read_verdict(item) for item in data.get("responses", (data,)) if item.get("reservation")]
-        if abandon and (not together or len(verdicts) == len(checks)):
-            for verdict in verdicts:
-                await abandon(verdict)
+        items = items_of(data)
+        held = {i for i, item in enumerate(items_of(call.answer or {})) if item.get("allowed")}
+        taken = [i for i, item in enumerate(items) if (item.get("reservation") or item.get("turn")) and i not in held]
+        if call.together and len(taken) < len(items):
+            return
+        for i in taken:
+            first = claimed.setdefault(i, items[i]) is items[i]
+            if first:
+                await abandon(read_verdict(items[i]))
+
+    return late
+
+
+async def decide(cluster: Cluster, io: IO, checks: Sequence[str], repeatable: bool, deadline: float = 0,
+                 together: bool = False, abandon: Callable[[Verdict], Job] | None = None,
+                 ids: Sequence[str] | None = None, batch: "Batch | None" = None) -> list[Result]:
+    """Sends checks in one call. abandon gets the reservations and turns of an answer that comes too late.
+
+    Checks that are safe to repeat get new ids, unless ids has theirs. batch is given if they have different callers.
+    If its rest is set afterwards, only the allows are final.
+    """
 
     def join(parts: Sequence[str]) -> str:
         return parts[0] if len(parts) == 1 else f'{{"together":{to_json(together)},"requests":[{",".join(parts)}]}}'
+
+    def results_of(data: Json) -> list[Result]:
+        items = items_of(data)
+        if len(items) != len(checks):
+            raise UnknownOutcome(f"got {len(items)} verdicts for {len(checks)} checks")
+        results = [read_item(item, repeatable) for item in items]
+        if errors := [result for result in results if isinstance(result, WeirError)]:
+            counted = [call.unanswered or item.get("error", {}).get("code") == DEADLINE_EXCEEDED for item in items]
+            sent = [Sent(one, began) if may_count else None for one, may_count in zip(own, counted)]
+            for result in errors:
+                remember_sent(result, sent)
+        return results
 
     route, expect = ("POST /v1/check", "allowed") if len(checks) == 1 else ("POST /v1/check/batch", "responses")
     body, began = join(checks), time.monotonic()
     if repeatable:
         own = new_ids(len(checks)) if ids is None else ids
-        call = Call(route, body, body, expect, together=together,
+        call = Call(route, body, body, expect, together=together, shared=batch is not None and len(checks) > 1,
                     identified=lambda age: join(with_ids(checks, own, age)))
     else:
-        own, call = [], Call(route, body, None, expect, late=late)
+        own, call = [], Call(route, body, None, expect, together=together)
+    if abandon and (not repeatable or BOOKS in body):
+        call.late = late_handler(call, abandon)
     try:
         data = await cluster.call(io, call, deadline)
     except WeirError as error:
         remember_sent(error, [Sent(one, began) for one in own] if call.unanswered else ())
         raise
-    items = data.get("responses", (data,))
-    if len(items) != len(checks):
-        raise UnknownOutcome(f"got {len(items)} verdicts for {len(checks)} checks")
-    results = [read_item(item, repeatable) for item in items]
-    if errors := [result for result in results if isinstance(result, WeirError)]:
-        counted = [call.unanswered or item.get("error", {}).get("code") == DEADLINE_EXCEEDED for item in items]
-        sent = [Sent(one, began) if may_count else None for one, may_count in zip(own, counted)]
-        for result in errors:
-            remember_sent(result, sent)
-    return results
+    if batch and call.rest:
+        final_answer = call.rest
+
+        async def rest() -> list[Result]:
+            return results_of(await final_answer())
+
+        batch.rest = rest
+    return results_of(data)
 
 
 class Batch:
@@ -82,6 +110,7 @@ class Batch:
         self.size = 0
         self.results: Sequence[Result] = ()
         self.wakers: list[Callable[[], object]] = []
+        self.rest: Callable[[], Awaitable[list[Result]]] | None = None  # the results once the earlier attempt has ended
 
     def result(self, place: int) -> Result:
         result = self.results[place] if self.results else UnknownOutcome("the call was interrupted")
@@ -100,9 +129,10 @@ class Batcher:
         self.open: dict[bool, Batch] = {}
         self.in_flight = 0
 
-    async def check(self, check: str, repeatable: bool) -> Verdict:
+    async def check(self, check: str, repeatable: bool, unanswered: Callable[[], object] | None = None) -> Verdict:
+        """unanswered is called if the caller was cancelled, and its check then ends with UnknownOutcome."""
         if not isinstance(self.io, Blocking):
-            batch, result = await self.in_loop(self.io, check, repeatable)
+            batch, result = await self.in_loop(self.io, check, repeatable, unanswered)
         elif self.in_flight < BUSY:
             return await self.alone(check, repeatable)
         else:
@@ -135,17 +165,19 @@ class Batcher:
         batch, place = self.join(check, repeatable, done.release)
         if place == 0:
             await self.send(batch)
-        else:
-            done.acquire(timeout=2 * self.cluster.timeout)
+        done.acquire(timeout=2 * self.cluster.timeout)
         return batch, batch.result(place)
 
-    async def in_loop(self, io: Looping, check: str, repeatable: bool) -> tuple[Batch, Result]:
+    async def in_loop(self, io: Looping, check: str, repeatable: bool,
+                      unanswered: Callable[[], object] | None) -> tuple[Batch, Result]:
         done: asyncio.Future[None] = io.loop.create_future()
 
         def give_back() -> None:
             result = batch.result(place)
             if isinstance(result, Verdict):
                 io.spawn(self.abandon(result))
+            elif unanswered and isinstance(result, UnknownOutcome):
+                unanswered()
 
         def wake() -> None:
             if done.cancelled():
@@ -186,11 +218,27 @@ class Batcher:
                         del self.open[batch.repeatable]
             batch.deadline = time.monotonic() + self.cluster.timeout  # a busy event loop must not use up the time
             batch.results = await decide(self.cluster, self.io, batch.checks, batch.repeatable, batch.deadline,
-                                         abandon=self.abandon)
+                                         abandon=self.abandon, batch=batch)
         except WeirError as error:
             batch.results = [error] * len(batch.checks)
         finally:
             with self.lock:
                 self.in_flight -= 1
-            for wake in batch.wakers:
+            waiting = []
+            for wake, result in itertools.zip_longest(batch.wakers, batch.results):
+                if batch.rest and not (isinstance(result, Verdict) and result.allowed):
+                    waiting.append(wake)
+                else:
+                    wake()
+            if batch.rest:
+                self.io.watch(self.finish(batch, batch.rest, waiting))
+
+    async def finish(self, batch: Batch, rest: Callable[[], Awaitable[list[Result]]],
+                     waiting: Sequence[Callable[[], object]]) -> None:
+        """Wakes the callers whose repeats were not allowed, once the earlier attempt has ended."""
+        try:
+            with contextlib.suppress(WeirError):  # the results of the repeat stand
+                batch.results = await rest()
+        finally:
+            for wake in waiting:
                 wake()

@@ -1,7 +1,7 @@
 """One call to the nodes, and how its answers are read."""
 
 import json
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 
 from ._errors import BadRequest, Refused, WeirError
@@ -25,6 +25,10 @@ class Call:
     # It returns the body with the ids of its checks. It gets the seconds since an attempt that may have counted, or 0.
     identified: Callable[[float], str] | None = None
     unanswered: bool = False  # whether an attempt may have counted although it brought no answer
+    answer: Json | None = None  # what the callers have got, which late must not give back
+    shared: bool = False  # whether its checks have different callers
+    # It is set if a shared call has returned a repeat's answer for the sake of its allows. It returns the final answer.
+    rest: Callable[[], Awaitable[Json]] | None = None
 
 
 def read(answer: Answer, expect: str) -> Json:

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from ._call import Call, combined, denies, read
-from ._errors import BadRequest, Unavailable, UnknownOutcome, WeirError
+from ._errors import Unavailable, UnknownOutcome, WeirError
 from ._http import Answer, Node
 from ._io import IO, MAX_WATCHES, Connection, Job
 from ._key import KeyFunction, present
@@ -132,8 +132,8 @@ class Failover:
     """The attempts of one call.
 
     The call moves on if its node fails, or answers nothing at all for most of the time. In the second case the attempt
-    stays open, so at most two are. The first allow decides, and a denial of the later attempt waits for the earlier
-    one.
+    stays open, so at most two are. The first allow decides, and a denial or a refusal of the later attempt waits
+    for the earlier one.
     """
 
     def __init__(self, cluster: Cluster, io: IO, call: Call, key: str, deadline: float) -> None:
@@ -142,24 +142,42 @@ class Failover:
         self.untried = deque(cluster.nodes)
         self.open: list[Attempt] = []  # the earlier one comes first
         self.denial: Json | None = None  # of the later attempt
+        self.refusal: WeirError | None = None  # of either attempt
+        self.overdue: list[Attempt] = []  # those that have timed out, and may still be answered
         self.failures: list[str] = []
         self.arrived = int(call.sent)  # how many attempts may have had an effect
 
     async def run(self) -> Json:
+        returns_early = False
         try:
             while self.untried or self.open:
                 if self.moves_on():
                     await self.begin(self.untried.popleft())
                 elif (data := await self.listen()) is not None:
+                    self.call.answer = data
                     return data
+                if self.denial is not None and self.call.shared and self.call.rest is None:
+                    self.call.rest, returns_early = self.run, True
+                    return self.denial
         finally:
-            self.call.sent = self.arrived > 0
-            self.call.unanswered |= bool(self.open)
-            for attempt in self.open:
-                attempt.connection.close()
+            if not returns_early:
+                self.end()
         if self.denial is not None:
             return self.denial
-        raise Unavailable("no node answered: " + "; ".join(sorted(self.failures)))
+        raise self.refusal or Unavailable("no node answered: " + "; ".join(sorted(self.failures)))
+
+    def end(self) -> None:
+        """Closes the open attempts, and awaits the late answers of the overdue ones in the background."""
+        call = self.call
+        call.sent = self.arrived > 0
+        call.unanswered |= bool(self.open)
+        for attempt in self.open:
+            attempt.connection.close()
+        for attempt in self.overdue:
+            if call.late and len(self.io.watches) < MAX_WATCHES:
+                self.io.watch(await_late(attempt.connection, call.expect, call.late))
+            else:
+                attempt.connection.close()
 
     def may_repeat(self) -> bool:
         """Reports whether the call moves on when the patience of its open attempt ends."""
@@ -214,12 +232,8 @@ class Failover:
         node.timeouts, node.heard = 0, time.monotonic()
         try:
             data = read(answer, self.call.expect)
-        except BadRequest as error:
-            if not needs_upgrade(error, "check_id"):
-                raise
-            node.no_ids_until = time.monotonic() + NO_IDS_TIME
-            self.arrived -= 1
-            self.untried.appendleft(node)
+        except WeirError as error:
+            self.refused(node, error)
             return None
         except OSError as error:
             self.call.unanswered |= answer.status != 503  # with that status, nodes refuse a call
@@ -229,18 +243,28 @@ class Failover:
         if overtakes:
             self.blame(self.open[0].node, TimeoutError())
             if denies(data):
-                self.denial = data
+                self.denial = self.call.answer = data
                 self.untried.clear()
                 return None
         return data if self.denial is None else combined(self.call, data, self.denial)
+
+    def refused(self, node: Node, error: WeirError) -> None:
+        """Ends the call with an error that no node would mend, unless its other attempt brings a verdict."""
+        if needs_upgrade(error, "check_id"):
+            node.no_ids_until = time.monotonic() + NO_IDS_TIME
+            self.arrived -= 1
+            self.untried.appendleft(node)
+        else:
+            self.refusal = error
+            self.untried.clear()
 
     def broke(self, attempt: Attempt, error: OSError) -> None:
         """Ends an attempt whose connection has failed, or whose time is over."""
         call, node = self.call, attempt.node
         call.unanswered = True
         self.open.remove(attempt)
-        if call.late and isinstance(error, TimeoutError) and len(self.io.watches) < MAX_WATCHES:
-            self.io.watch(await_late(attempt.connection, call.expect, call.late))
+        if isinstance(error, TimeoutError):
+            self.overdue.append(attempt)
         else:
             attempt.connection.close()
         self.io.disconnect(node)  # its other connections are probably broken too

@@ -97,13 +97,23 @@ class Core:
         named = not repeatable and time.monotonic() >= self.unnamed_until
         parts = [(one, flags | {"reservation_id": os.urandom(16).hex()} if named else flags) for one in subjects]
         checks = [encode(self.domain, subject, hits, own) for subject, own in parts]
-        try:
-            if len(checks) == 1:
-                return [await self.batcher().check(checks[0], repeatable)]
-            return list(map(verdict_of, await decide(self.cluster, self.io, checks, repeatable, 0, True, self.abandon)))
-        except (UnknownOutcome, asyncio.CancelledError):
+
+        def cancel_by_id() -> None:
             for subject, own in parts if named and len(self.io.jobs) < MAX_JOBS else ():
                 self.io.start(self.cancel(encode(self.domain, subject, hits, own | {"refund": True})))
+
+        # The id refunds hits, whose time a later turn may have. So a cancelled wait gives back its answer's turn.
+        books = bool(flags.get("max_wait"))
+        try:
+            if len(checks) == 1:
+                return [await self.batcher().check(checks[0], repeatable, cancel_by_id if books else None)]
+            return list(map(verdict_of, await decide(self.cluster, self.io, checks, repeatable, 0, True, self.abandon)))
+        except UnknownOutcome:
+            cancel_by_id()
+            raise
+        except asyncio.CancelledError:
+            if not books:
+                cancel_by_id()
             raise
         except BadRequest as error:
             if not named or not needs_upgrade(error, "reservation_id"):

@@ -98,6 +98,7 @@ class KnownPolicy:
         self.access: str = described.get("access", "")
         self.undescribed: bool = described.get("undescribed", False)  # an older node gave the verdict
         self.steps = {name: words.split(", ") for name, words in described.get("steps", {}).items()}
+        self.optional = False  # a verdict has shown that it does not apply to every request that fits it
         self.response: Json | None = None  # of its last denial
 
     def fits(self, ask: Ask) -> bool:
@@ -133,6 +134,10 @@ class KnownPolicy:
             changed = {name: normalised(ask.attributes.get(name, ""), steps) for name, steps in self.steps.items()}
             ask = ask._replace(attributes=ask.attributes | changed)
         return self.id_by(self.key, ask)
+
+    @property
+    def is_plan(self) -> bool:
+        return "client.tier" in self.depends_on
 
     @property
     def admits_nothing(self) -> bool:

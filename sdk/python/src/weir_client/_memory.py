@@ -92,7 +92,7 @@ class Memory:
         own = [KnownLimit(limit, status.limit_name, status.algorithm) for limit, status in zip(limits, statuses)]
         policy = KnownPolicy(id, described, own, verdict.policy_version)
         if earlier:
-            policy.response = earlier.response
+            policy.response, policy.optional = earlier.response, earlier.optional
         elif len(known) == MAX_POLICIES:
             earlier = min(known, key=lambda other: other.seen_at)
         self.policies[domain] = sorted([*(p for p in known if p is not earlier), policy], key=lambda p: p.rank)
@@ -155,6 +155,7 @@ class Memory:
             elif outranked or not policy.fits(ask):
                 continue
             elif policy.partial and not policy.undescribed:
+                policy.optional = True
                 self.applies.put(policy.id_by(policy.depends_on, ask), Entry(), now)
             else:
                 self.policies[ask.domain].remove(policy)
@@ -175,12 +176,31 @@ class Memory:
                 chosen[policy.group] = policy
             elif applies is None and policy.limits and not policy.undescribed and not policy.admits_nothing:
                 uncertain.append(policy)
+        return self.with_most_generous(chosen, uncertain, ask)
+
+    def with_most_generous(self, chosen: dict[str, KnownPolicy], uncertain: Sequence[KnownPolicy],
+                           ask: Ask) -> list[KnownPolicy]:
+        """Adds the most generous policy that may apply in each group in which the caller's plan is not known.
+
+        An optional policy that is alone in its group is an exception for some callers, and is left out. If such
+        policies are plans, a caller without another plan gets the most generous of them.
+        """
         known = {group for group, policy in chosen.items() if policy.partial or self.counted(policy, ask)}
-        for policy in uncertain:  # a caller whose plan in a group is not known gets the most generous one
+        lone_plans = []
+        for policy in uncertain:
             other = chosen.get(policy.group)
-            if other is None or (policy.group not in known and policy.generosity > other.generosity):
+            if policy.optional and self.alone_in_group(policy, ask):
+                if policy.is_plan:
+                    lone_plans.append(policy)
+            elif other is None or (policy.group not in known and policy.generosity > other.generosity):
                 chosen[policy.group] = policy
+        if lone_plans and not any(policy.is_plan for policy in chosen.values()):
+            return [*chosen.values(), max(lone_plans, key=lambda plan: plan.generosity)]
         return list(chosen.values())
+
+    def alone_in_group(self, policy: KnownPolicy, ask: Ask) -> bool:
+        return not any(other is not policy and other.group == policy.group and other.fits(ask)
+                       for other in self.policies[ask.domain])
 
     def applies_to(self, policy: KnownPolicy, ask: Ask) -> bool | None:
         """Reports whether a policy applies to a request that fits it, or None if no verdict has shown that."""
