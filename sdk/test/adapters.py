@@ -99,10 +99,12 @@ class Proxies:
         listen = free_address()
         command = (f"weir proxy --listen {listen} --upstream http://{self.upstream} --addr {','.join(call['nodes'])} "
                    f"--domain outage --timeout {call['timeout']}s --no-answer {call['mode']} "
-                   "--attribute client=header:X-Client --attribute tokens=header:X-Estimate "
-                   "--cost-field tokens=X-Tokens --trusted-proxies 127.0.0.1/32")
-        closed = ["--before-first-verdict", "closed"] if call["mode"] == "local" else []
-        self.proxies[call["client"]] = listen, self.stack.enter_context(running(command.split() + closed))
+                   "--attribute client=header:X-Client --trusted-proxies 127.0.0.1/32")
+        if call["mode"] == "local":
+            command += " --before-first-verdict closed"
+        if call["reserves"]:
+            command += " --attribute tokens=header:X-Estimate --cost-field tokens=X-Tokens"
+        self.proxies[call["client"]] = listen, self.stack.enter_context(running(command.split()))
         eventually(lambda: get(listen, "/").status > 0, True)
         return {"passed": 0}
 
@@ -125,9 +127,12 @@ class Caller:
 
     names = itertools.count()
 
-    def __init__(self, adapter: Adapter | Proxies, cables: Sequence[Cable], mode: str, timeout: float) -> None:
+    def __init__(self, adapter: Adapter | Proxies, cables: Sequence[Cable], mode: str, timeout: float,
+                 reserves: bool = False) -> None:
+        """With reserves, a proxy makes a reservation of each check."""
         self.adapter, self.cables, self.name = adapter, cables, f"c{next(self.names):04}"
-        self.start("open", nodes=[cable.address for cable in cables], mode=mode, timeout=timeout).passed()
+        nodes = [cable.address for cable in cables]
+        self.start("open", nodes=nodes, mode=mode, timeout=timeout, reserves=reserves).passed()
 
     def start(self, op: str, **fields: object) -> Pending:
         return self.adapter.start([{"op": op, "client": self.name, **fields}])[0]

@@ -30,7 +30,7 @@ class Cable:
         self.mend()
 
     def delay(self) -> None:
-        """Holds back the answers until resume. The node still gets the requests, and counts them."""
+        """Holds back the answers until resume, except those to probes over HTTP. The node still counts requests."""
         self.answers.flowing.clear()
 
     def freeze(self) -> None:
@@ -64,16 +64,21 @@ class Cable:
                 if sockets is not self.sockets:  # it was cut meanwhile
                     near.close()
                     return far.close()
-                for ends in (near, far, self.requests), (far, near, self.answers):
+                probing = threading.Event()
+                for ends in (near, far, self.requests, probing), (far, near, self.answers, probing):
                     ends[0].setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
                     threading.Thread(target=self.copy, args=ends, daemon=True).start()
 
-    def copy(self, source: socket.socket, sink: socket.socket, direction: Direction) -> None:
+    def copy(self, source: socket.socket, sink: socket.socket, direction: Direction, probing: threading.Event) -> None:
+        """probing is set while the last request of the connection is a probe."""
         with contextlib.suppress(OSError):
             if self.grpc and direction is self.answers:  # without the node's greeting, a client would send nothing
                 sink.sendall(source.recv(65536))
             while data := source.recv(65536):
-                direction.flowing.wait()
+                if direction is self.requests:
+                    (probing.set if data.startswith(b"GET /healthz") else probing.clear)()
+                if direction is self.requests or not probing.is_set():
+                    direction.flowing.wait()
                 sink.sendall(data)
                 direction.delivered += data
             direction.flowing.wait()

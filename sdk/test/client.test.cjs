@@ -198,7 +198,7 @@ test("an older node gets no reservation_id", async () => {
 
 test("a reservation that is not answered in time costs what is settled", async () => {
   const kinds = [Client, require("weir-client/web").Client];
-  for (const [Kind, fault] of kinds.flatMap((Kind) => [[Kind, "slow"], [Kind, "breaks"]])) {
+  for (const [Kind, fault] of kinds.flatMap((Kind) => [[Kind, "late"], [Kind, "breaks"]])) {
     await setFaults(fault);
     const [weir, budget] = [new Kind({ nodes: relay, domain: "site", timeout: 100, onError() {} }), newBudget()];
     const reservation = await weir.reserve(budget, { hits: 60 });

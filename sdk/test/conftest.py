@@ -9,7 +9,7 @@ import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
-from stage import free_address
+from stage import eventually, free_address
 from weir_client.testing import serve
 
 
@@ -65,6 +65,7 @@ class Relay(BaseHTTPRequestHandler):
     def do_POST(self):
         body = self.body()
         self.server.calls.append({"port": self.client_address[1], **json.loads(body)})
+        calls, place = self.server.calls, len(self.server.calls)
         fault = self.server.faults.pop(0) if self.server.faults else ""
         if fault == "overloaded":
             return self.answer(503, b'{"detail":"overloaded: too many calls wait"}')
@@ -85,6 +86,8 @@ class Relay(BaseHTTPRequestHandler):
             response = connection.getresponse()
             self.close_connection = fault == "breaks"  # after the node has counted the call
             time.sleep(0.2 if fault == "slow" else 0)
+            if fault == "late":  # the client has given up once it makes another call
+                eventually(lambda: len(calls) > place, True)
             if not self.close_connection:
                 self.answer(response.status, response.read())
 

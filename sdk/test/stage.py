@@ -36,7 +36,8 @@ def eventually(read, want, patience=30, pause=0.02):
             if read() == want:
                 return
         time.sleep(pause)
-    assert read() == want
+    got = read()
+    assert got == want, (got, want)
 
 
 @contextlib.contextmanager

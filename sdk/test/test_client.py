@@ -182,7 +182,7 @@ def test_an_older_node_gets_no_reservation_id(connect, relay, budget):
     assert weir.peek(budget).remaining == 80
 
 
-@pytest.mark.parametrize("fault", ["slow", "breaks"])
+@pytest.mark.parametrize("fault", ["late", "breaks"])
 def test_a_reservation_that_is_not_answered_in_time_costs_what_is_settled(connect, node, relay, budget, fault):
     relay.faults = [fault]
     weir = connect(relay.url, timeout=0.1)

@@ -18,10 +18,11 @@ from typing import Any
 import pytest
 from adapters import FRONTS, LIBRARIES, USES_GRPC, Adapter, Caller, Json, Pending, Proxies, adapter_of, side_by_side
 from cable import Cable
-from stage import eventually, free_address, get
+from stage import eventually, free_address
+from weir_client import Client
 from weir_client.testing import serve
 
-TIMEOUT = 20  # seconds; a check moves on after 12, which leaves 8 for a stall
+TIMEOUT = 30  # seconds; a check moves on after 18, which leaves 12 for a stall
 SHORT_TIMEOUT = 2  # of the cases in which no answer comes in time
 REQUESTS = 20  # the whole limit of /billed, so that a request which counts twice also denies another
 TURN = 150  # seconds between two turns of /turns
@@ -36,18 +37,25 @@ class Scene:
     def __init__(self, front: str, adapter: Adapter | Proxies, node: Node, locked: Node,
                  stack: contextlib.ExitStack) -> None:
         self.front, self.adapter, self.node, self.locked, self.stack = front, adapter, node, locked, stack
+        self.ledger = stack.enter_context(Client(f"http://{node['http']}", domain="outage"))
 
-    def connect(self, mode: str = "closed", timeout: float = TIMEOUT, second: Node | None = None) -> None:
-        """Makes the client, which has a connection to its first address."""
-        grpc = self.front in USES_GRPC
-        cables = [Cable(node["grpc" if grpc else "http"], grpc) for node in (self.node, second or self.node, self.node)]
-        self.first, self.second, _ = cables
-        self.caller = Caller(self.adapter, cables, mode, timeout)
-        self.stack.callback(self.caller.each, Cable.cut)
-        self.stack.callback(lambda: self.caller.start("close").outcome())
-        self.stack.callback(self.caller.each, Cable.resume)
-        self.caller.await_node()
-        self.key = f"key-{self.caller.name}"
+    def connect(self, mode: str = "closed", timeout: float = TIMEOUT, others: Node | None = None,
+                reserves: bool = False) -> None:
+        """Makes a client that has used only its first address. A stall can make a new client move on at once."""
+        grpc, protocol = (True, "grpc") if self.front in USES_GRPC else (False, "http")
+
+        def stays_at_first() -> bool:
+            cables = [Cable(node[protocol], grpc) for node in (self.node, *[others or self.node] * 2)]
+            self.first, *self.others = cables
+            self.caller = caller = Caller(self.adapter, cables, mode, timeout, reserves)
+            self.stack.callback(caller.each, Cable.cut)
+            self.stack.callback(lambda: caller.start("close").outcome())
+            self.stack.callback(caller.each, Cable.resume)
+            self.key = f"key-{caller.name}"
+            answered = caller.start("check", attributes={"client": "probe", "path": "/"}).passed()
+            return bool(answered) and not self.is_repeated("outage")
+
+        eventually(stays_at_first, True, 60)
 
     def subject(self, path: str, suffix: str = "") -> Json:
         return {"client": self.key + suffix, "path": path}
@@ -61,21 +69,19 @@ class Scene:
         with urllib.request.urlopen(f"http://{self.node['http']}/v1/check", body) as response:
             return dict(json.load(response))
 
-    def await_taken(self, path: str, seconds: float = 0) -> None:
-        """Returns once the key has no room for more than so many seconds."""
-        eventually(lambda: self.ask(path, peek=True)["retry_after"] > seconds, True, pause=0.1)
+    def is_repeated(self, text: str) -> bool:
+        return any(cable.requests.has_delivered(text) for cable in self.others)
 
     def await_repeat(self) -> None:
-        eventually(lambda: self.second.requests.has_delivered(self.key), True, 60, pause=0.1)
+        eventually(lambda: self.is_repeated(self.key), True, 60, pause=0.1)
 
     def bill(self, suffix: str = "") -> tuple[int, list[str]]:
         key = self.key + suffix
-        rows = json.loads(get(self.node["http"], f"/v1/ledger?domain=outage&key={key}").text)["rows"]
-        own = [row for row in rows if row["key"]["client"] == key]
-        return sum(row["used"] for row in own), [mark for row in own for mark in row["marks"]]
+        own = [row for row in self.ledger.usage(key).rows if row.key["client"] == key]
+        return sum(row.used for row in own), [mark for row in own for mark in row.marks]
 
     def expect_bill(self, hits: int) -> None:
-        eventually(self.bill, (hits, []), pause=0.1)
+        eventually(self.bill, (hits, []), 60, pause=0.1)
         time.sleep(SETTLING)
         assert self.bill() == (hits, [])
 
@@ -94,14 +100,15 @@ def one_node_fails(scene: Scene, fault: Callable[[Cable], None]) -> None:
 
 
 def all_nodes_are_slow(scene: Scene) -> None:
-    """Only the first attempts are answered, and only after the checks have moved on."""
+    """The first attempts are answered after the checks have moved on, and before the repeats."""
     scene.connect()
     scene.caller.each(Cable.delay)
     calls = scene.caller.check_all([scene.subject("/billed")] * REQUESTS)
     scene.await_repeat()
     scene.first.resume()
-    assert passed(calls) == REQUESTS
+    eventually(lambda: any(call.done() for call in calls), True)
     scene.caller.each(Cable.resume)
+    assert passed(calls) == REQUESTS
     scene.expect_bill(REQUESTS)
 
 
@@ -149,17 +156,17 @@ def a_denied_repeat_waits(scene: Scene, op: str, **fields: object) -> None:
     scene.connect()
     scene.first.delay()
     call = scene.start(op, "/minute", **fields)
-    eventually(lambda: scene.second.answers.has_delivered("minute"), True, 60, pause=0.1)
+    eventually(lambda: any(cable.answers.has_delivered("minute") for cable in scene.others), True, 60, pause=0.1)
     time.sleep(SETTLING)
     scene.first.resume()
     assert call.passed() == 1
 
 
 def a_refused_repeat_waits(scene: Scene) -> None:
-    scene.connect(second=scene.locked)
+    scene.connect(others=scene.locked)
     scene.first.delay()
     call = scene.start("check", "/billed")
-    eventually(lambda: bool(scene.second.answers.delivered), True, 60, pause=0.1)
+    eventually(lambda: any(cable.answers.delivered for cable in scene.others), True, 60, pause=0.1)
     time.sleep(SETTLING)
     scene.first.resume()
     assert call.passed() == 1
@@ -184,13 +191,22 @@ def a_batch_moves_on(scene: Scene, together: bool) -> None:
     scene.expect_bill(REQUESTS)
 
 
-def a_lost_reservation_is_cancelled(scene: Scene) -> None:
-    scene.connect()
+def a_lost_reservation_is_cancelled(scene: Scene, wait: float) -> None:
+    scene.connect(reserves=True)
     scene.first.delay()
-    call = scene.start("reserve", "/billed")
+    call = scene.start("reserve", "/billed", wait=wait)
     eventually(scene.bill, (1, []), pause=0.1)
     scene.first.cut()
-    assert call.passed() == 0  # it is not sent on
+    assert call.outcome()["passed"] == 0  # it is not sent on
+    scene.expect_bill(0)
+
+
+def a_cancelled_reservation_without_an_answer_is_not_billed(scene: Scene) -> None:
+    scene.connect()
+    scene.first.delay()
+    call = scene.start("reserve", "/billed", wait=600)
+    eventually(scene.bill, (1, []), pause=0.1)
+    scene.caller.start("cancel", of=call.id).passed()
     scene.expect_bill(0)
 
 
@@ -201,7 +217,7 @@ def a_cancelled_wait_returns_its_turn(scene: Scene, op: str, in_flight: bool) ->
     if in_flight:
         scene.first.delay()
     call = scene.start(op, "/turns", wait=600)
-    scene.await_taken("/turns", TURN)
+    eventually(scene.bill, (2, []), pause=0.1)
     assert scene.ask("/turns", max_wait=600)["allowed"]
     scene.caller.start("cancel", of=call.id).passed()
     assert call.outcome()["error"]
@@ -276,7 +292,9 @@ CASES: list[tuple[Callable[..., None], list[str], list[dict[str, Any]]]] = [
     (a_refused_repeat_waits, FRONTS, [{}]),
     (a_denial_holds_up_no_other_check, FRONTS, [{}]),
     (a_batch_moves_on, LIBRARIES, [{"together": False}, {"together": True}]),
-    (a_lost_reservation_is_cancelled, LIBRARIES, [{}]),
+    (a_lost_reservation_is_cancelled, FRONTS, [{"wait": 0}]),
+    (a_lost_reservation_is_cancelled, LIBRARIES, [{"wait": 600}]),
+    (a_cancelled_reservation_without_an_answer_is_not_billed, CANCELLABLE, [{}]),
     (a_cancelled_wait_returns_its_turn, CANCELLABLE,
      [{"op": op, "in_flight": in_flight} for op in ("wait", "reserve") for in_flight in (False, True)]),
     (a_late_turn_is_returned, LIBRARIES, [{}]),

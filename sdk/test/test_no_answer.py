@@ -95,7 +95,7 @@ def play_all(front):
         urllib.request.urlopen(put).close()
         cable, held = cables["grpc" if front in USES_GRPC else "http"], []
         cable.cut()
-        caller = Caller(adapter_of(front, stack), [cable], "local", 10)
+        caller = Caller(adapter_of(front, stack), [cable], "local", 10, reserves=True)
 
         def play_phase(phase):
             for case in cases:
