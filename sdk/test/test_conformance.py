@@ -78,7 +78,7 @@ class Scene:
     def bill(self, suffix: str = "") -> tuple[int, list[str]]:
         key = self.key + suffix
         own = [row for row in self.ledger.usage(key).rows if row.key["client"] == key]
-        return sum(row.used for row in own), [mark for row in own for mark in row.marks]
+        return sum(row.used for row in own), [row.mark for row in own if row.mark]
 
     def expect_bill(self, hits: int) -> None:
         eventually(self.bill, (hits, []), 60, pause=0.1)
