@@ -99,7 +99,7 @@ func (t *Tracker) Watch(v *tap.View) {
 func (t *Tracker) warnOfDomain(domain string) {
 	now, last := t.cfg.Clock.Now(), t.warned.Load()
 	if now-last >= int64(10*time.Minute) && t.warned.CompareAndSwap(last, now) {
-		t.cfg.Logger.Warn("too many domains have checks: some are not evaluated for attacks", "example", domain,
+		t.cfg.Logger.Warn("too many domains have checks: some are not evaluated for attacks", "domain", domain,
 			"most_with_a_document", maxDomains, "most_without", maxStrangers, trouble.Every(10*time.Minute))
 	}
 }
