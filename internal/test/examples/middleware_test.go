@@ -213,7 +213,7 @@ func (s *stage) overload(t *testing.T) {
 	busy, asked := standIn(t, func(w http.ResponseWriter, _ *http.Request) { problem.Write(w, admission.ErrOverloaded) })
 	service := s.serve(t, "WEIR_NODES="+busy.URL+","+s.url, "WEIR_TIMEOUT_MS=10000")
 	service.want(200, "/closed/a")
-	service.wantLogged("overloaded")
+	service.wantLogged("overloaded:")
 	service.want(429, "/closed/a")
 	if asked.Load() != 1 {
 		t.Errorf("the overloaded node was asked %d times, want 1", asked.Load())
