@@ -1542,6 +1542,8 @@ components:
         nodes: {type: array, items: {type: string}, description: The members that have erased it.}
         missing: {type: array, items: {type: string}, description: "The members that did not answer: ask again."}
         erased: {type: integer, format: int64, minimum: 0, description: How many entries they had.}
+        bills: {type: object, additionalProperties: {$ref: "#/components/schemas/Billing"}, description: "By domain, the rows that had the value in the open and the last closed period. Later exports have them without a payer."}
+        unread_domains: {type: array, items: {type: string}, description: The metered domains whose rows could not be read.}
     Costs:
       description: "What the nodes have used in a window, by domain."
       type: object
