@@ -35,7 +35,7 @@ func (l *log) elect(w *world) {
 	var best *node
 	for _, id := range l.voters {
 		n := w.find(id)
-		if n == nil || n.dead || n.paused || n.abstains || !l.quorum(w, id) || best != nil && n.applied <= best.applied {
+		if n == nil || n.dead || n.paused || n.abstains || !l.quorum(w, id) || (best != nil && n.applied <= best.applied) {
 			continue
 		}
 		best = n
