@@ -86,7 +86,8 @@ func (r *Regulator) lead(ctx context.Context, signals []policy.Signal) {
 			next.Loops[s.ID] = is
 		}
 		if is.Condition(s.Settings) == loop.AtMin && was.Condition(s.Settings) != loop.AtMin {
-			r.cfg.Logger.WarnContext(ctx, "adaptive limit is at its minimum and still misses its target", "domain", s.Domain, "signal", s.Settings.Signal, "factor", is.Factor,
+			r.cfg.Logger.WarnContext(ctx, "adaptive limit is at its minimum and still misses its target",
+				"domain", s.Domain, "signal", s.Settings.Signal, "factor", is.Factor,
 				trouble.While(func() bool { return r.atMinimum(s) }))
 		}
 	}

@@ -21,7 +21,8 @@ func (s *Store) askOnce(status *Status, p *partition, now int64, c *Charge, n in
 	first, found := s.takes.Find(c.takeKey(), take)
 	if !found {
 		s.chargeAsked(status, p, now, c, n, take)
-		if served := status.Allowed || c.Shadow; take && served {
+		served := status.Allowed || c.Shadow
+		if take && served {
 			s.remember(status, p, now, c)
 		}
 		return

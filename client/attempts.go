@@ -132,7 +132,8 @@ func (f *failover) ended(a *attempt, err error) {
 func (f *failover) begin(ctx context.Context, n *node, last bool) (*attempt, error) {
 	a := &attempt{node: n, asked: time.Now()}
 	a.question = &question{request: f.request, answer: make(chan answer, 1), late: f.giveBack}
-	if isRepeat := f.unanswered || f.earlier != nil; isRepeat && f.request.GetCheckId() != 0 {
+	isRepeat := f.unanswered || f.earlier != nil
+	if isRepeat && f.request.GetCheckId() != 0 {
 		a.request = proto.CloneOf(f.request)
 		a.request.CheckAge = checkAge(f.began)
 	}

@@ -184,7 +184,8 @@ func (r *report) compare(clocks skew.Survey) {
 		r.log.Info("the clock of this node agrees with those of the other members again")
 	}
 	if clocks.Split() && !r.split {
-		r.log.Error("half of the clocks or more are wrong, so no partition is moved because of them: weir cluster members shows the skews", "more_than", skew.Drain,
+		r.log.Error("half of the clocks or more are wrong, so no partition is moved because of them: weir cluster members shows the skews",
+			"more_than", skew.Drain,
 			trouble.Until(&r.split), trouble.Alert("ClockSkew"))
 	}
 	r.split = clocks.Split()
@@ -201,7 +202,8 @@ func (r *report) lead(now time.Time, leader string) {
 		trouble.End(r.log, &r.leaderless)
 	case !r.leaderless && len(r.table.Members) > 0 && now.Sub(r.led) >= leaderless:
 		r.leaderless = true
-		r.log.Warn("the cluster has no leader: policies and members cannot change until more than half of the voters answer", "since", r.led.UTC().Format(time.RFC3339),
+		r.log.Warn("the cluster has no leader: policies and members cannot change until more than half of the voters answer",
+			"since", r.led.UTC().Format(time.RFC3339),
 			trouble.Until(&r.leaderless), trouble.Alert("NoLeader"))
 	}
 }

@@ -40,7 +40,8 @@ type Node struct {
 	log  *slog.Logger
 	addr Addresses
 
-	troubles *trouble.List // is filled by log
+	// troubles is filled by the warnings of log.
+	troubles *trouble.List
 	refusals *noverdict.Tally
 
 	// The subsystems stand in the order in which they are opened. After a failed start, the later ones are nil.

@@ -30,7 +30,7 @@ func (h *Handler) claims(w http.ResponseWriter, r *http.Request, q *question) (_
 	return nil, true
 }
 
-// manyInvalid is the number of invalid tokens in a row from which the node's settings are in doubt. Single ones are ordinary.
+// manyInvalid is the number of invalid tokens in a row that suggests a wrong setting of the node. Single ones are ordinary.
 const manyInvalid = 10
 
 // noteToken warns while no token is valid, as after the secret was changed only at the issuer.

@@ -19,8 +19,9 @@ const (
 // A lateness finds a peer that answers, but often late or not at all. Such a peer is rarely silent when one looks.
 type lateness struct {
 	fastest time.Duration // used by pingAll alone, as is recent
-	recent  uint64        // has a bit for each of the last pings, which is set if it was late or failed
-	late    atomic.Bool
+	// recent has a bit for each of the last pings, which is set if that ping was late or failed.
+	recent uint64
+	late   atomic.Bool
 }
 
 // notePing records how a ping has ended, and logs if the peer has become late.

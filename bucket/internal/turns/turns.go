@@ -53,7 +53,8 @@ func (s *Schedule) find(bucket rules.Hash, l *limit.Limit, from, n int64) (place
 		return 0, 0, false
 	}
 	length := drainTime(l, n)
-	var lead int64 // is how long before its stretch a turn may begin
+	// lead is how long before its stretch a turn may begin.
+	var lead int64
 	if l.Algorithm == limit.TokenBucket {
 		lead = drainTime(l, l.Burst) - length
 	}
