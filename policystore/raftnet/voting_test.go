@@ -65,3 +65,31 @@ func TestFormerCandidateClosesItsConnections(t *testing.T) {
 	}
 	poll.Eventually(t, "the connections to the voter to be closed", poll.True(func() bool { return open() == 0 }))
 }
+
+func TestResignedNodeVotesAndStandsAgainAtATransfer(t *testing.T) {
+	resigned, _ := startVoting(t)
+	other, _ := startVoting(t)
+	// send counts the requests of a leader or a candidate that get an answer.
+	send := func(from, to *Voting) (answered int) {
+		for _, err := range []error{
+			from.AppendEntries("to", to.LocalAddr(), new(raft.AppendEntriesRequest), new(raft.AppendEntriesResponse)),
+			from.RequestPreVote("to", to.LocalAddr(), new(raft.RequestPreVoteRequest), new(raft.RequestPreVoteResponse)),
+			from.RequestVote("to", to.LocalAddr(), new(raft.RequestVoteRequest), new(raft.RequestVoteResponse)),
+		} {
+			if err == nil {
+				answered++
+			}
+		}
+		return answered
+	}
+	resigned.Abstain(true)
+	if sent, received := send(resigned, other), send(other, resigned); sent != 0 || received != 3 {
+		t.Errorf("after its resignation, a node sends %d of 3 requests and answers %d, want 0 and 3", sent, received)
+	}
+	if err := other.TimeoutNow("to", resigned.LocalAddr(), new(raft.TimeoutNowRequest), new(raft.TimeoutNowResponse)); err != nil {
+		t.Fatal(err)
+	}
+	if sent := send(resigned, other); sent != 3 {
+		t.Errorf("after a transfer of the lead, it sends %d of 3 requests, want all", sent)
+	}
+}
