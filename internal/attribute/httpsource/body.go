@@ -6,12 +6,15 @@ import (
 	"mime"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
 	"github.com/weir-io/weir/bounds"
+	"github.com/weir-io/weir/internal/attribute/urlpath"
 )
 
 // A Body has the values that the body of a request gives to sources.
@@ -27,19 +30,49 @@ func badBody(format string, args ...any) *BodyError {
 	return &BodyError{http.StatusBadRequest, fmt.Sprintf(format, args...)}
 }
 
-const formType = "application/x-www-form-urlencoded"
+const (
+	formType      = "application/x-www-form-urlencoded"
+	multipartType = "multipart/form-data"
+	jsonType      = "application/json"
+)
 
 // ParseBody returns the values of the sources in the body of r, which the caller has read.
-func ParseBody(r *http.Request, body []byte, sources []Source) (Body, *BodyError) {
-	for _, s := range sources {
-		if s.InBody() && hasField(r.URL.RawQuery, s.Form+s.JSON) {
-			return nil, badBody("the %s belongs in the body alone, and the query has it", s.place())
+func ParseBody(r *http.Request, body []byte, sources []Source) (values Body, refusal *BodyError) {
+	if len(body) > 0 {
+		values, refusal = valuesInBody(r.Header, body, sources)
+	}
+	if refusal != nil {
+		return nil, refusal
+	}
+	for pair := range strings.SplitSeq(r.URL.RawQuery, "&") {
+		for _, s := range sources {
+			if s.InBody() && hasField(pair, s.Form+s.JSON) && !values.isRepeatedBy(pair, s.Name) {
+				return nil, badBody("the query has the %s, and the body does not have the same value", s.place())
+			}
 		}
 	}
-	if len(body) == 0 {
-		return nil, nil
+	return values, nil
+}
+
+// isRepeatedBy reports whether a pair of a query has the field and the value that the body gave to an attribute. A form
+// without an action is sent to the URL of its page, which may have the field.
+func (b Body) isRepeatedBy(pair, attribute string) bool {
+	for s, inBody := range b {
+		inQuery, found, ok := formValue(pair, s.Form+strings.TrimPrefix(s.JSON, "/"))
+		if s.Name == attribute && ok && found && inQuery == inBody && !strings.Contains(pair, ";") {
+			return true
+		}
 	}
-	isForm, err := kindOfBody(r.Header, sources)
+	return false
+}
+
+// valuesInBody returns the values of the sources in a body that is not empty.
+func valuesInBody(header http.Header, body []byte, sources []Source) (Body, *BodyError) {
+	kind, onlyASCII, err := kindOfBody(header, sources)
+	if err == nil && kind == multipartType {
+		body, err = multipartAsForm(header.Get("Content-Type"), string(body), sources)
+	}
+	isForm := kind != jsonType
 	if err == nil {
 		err = checkSyntax(body, isForm)
 	}
@@ -58,8 +91,14 @@ func ParseBody(r *http.Request, body []byte, sources []Source) (Body, *BodyError
 		case s.JSON != "" && !isForm:
 			value, found, ok = jsonValue(body, strings.Split(s.JSON[1:], "/"))
 		}
-		if !ok || !utf8.ValidString(value) || strings.Contains(value, "\x00") {
+		if !ok || !utf8.ValidString(value) {
 			return nil, badBody("the %s must be there once, in that spelling, and be a string or a whole number", s.place())
+		}
+		if strings.ContainsFunc(value, isInvisible) {
+			return nil, badBody("the %s has a control character", s.place())
+		}
+		if onlyASCII && strings.ContainsFunc(value, func(r rune) bool { return r > unicode.MaxASCII }) {
+			return nil, &BodyError{http.StatusUnsupportedMediaType, "the " + s.place() + " is not ASCII, so the charset must be UTF-8"}
 		}
 		if len(value) > bounds.MaxValue { // it would count by its hash, so each padding would be a key of its own
 			return nil, badBody("the %s may have %d bytes at most", s.place(), bounds.MaxValue)
@@ -74,6 +113,12 @@ func ParseBody(r *http.Request, body []byte, sources []Source) (Body, *BodyError
 		}
 	}
 	return values, nil
+}
+
+// isInvisible reports whether a character is one that some services trim or end a value at, and that the step trim of a
+// key keeps. Python trims U+001F, for example, and JavaScript the byte order mark.
+func isInvisible(r rune) bool {
+	return (unicode.IsControl(r) && !unicode.IsSpace(r)) || r == '\ufeff'
 }
 
 // has reports whether any source has given a value to an attribute.
@@ -100,31 +145,37 @@ func inOtherType(s Source, body []byte, isForm bool) bool {
 	return false
 }
 
-// kindOfBody reports whether a body is a form or JSON, and refuses any body that the sources cannot read.
-func kindOfBody(header http.Header, sources []Source) (isForm bool, refusal *BodyError) {
+// asciiCharsets are the charsets that agree with UTF-8 on ASCII. Not every server knows the spelling utf8.
+var asciiCharsets = []string{"utf8", "us-ascii", "iso-8859-1", "windows-1252"}
+
+// kindOfBody returns the media type of a body, and refuses any body that the sources cannot read. onlyASCII is set if
+// servers agree only on values in ASCII.
+func kindOfBody(header http.Header, sources []Source) (kind string, onlyASCII bool, refusal *BodyError) {
 	if len(header["Content-Type"]) > 1 {
-		return false, badBody("the field Content-Type is there twice")
+		return "", false, badBody("the field Content-Type is there twice")
 	}
 	var accepted []string
 	if slices.ContainsFunc(sources, func(s Source) bool { return s.Form != "" }) {
-		accepted = append(accepted, formType)
+		accepted = append(accepted, formType, multipartType)
 	}
 	if slices.ContainsFunc(sources, func(s Source) bool { return s.JSON != "" }) {
-		accepted = append(accepted, "application/json")
+		accepted = append(accepted, jsonType)
 	}
 	kind, parameters, err := mime.ParseMediaType(header.Get("Content-Type"))
 	if strings.HasPrefix(kind, "application/") && strings.HasSuffix(kind, "+json") {
-		kind = "application/json"
+		kind = jsonType
 	}
 	// Servers search the field for a charset in different ways, so the word may stand in it only once.
 	charsets := strings.Count(strings.ToLower(header.Get("Content-Type")), "charset")
-	isUTF8 := charsets == 0 || (charsets == 1 && strings.EqualFold(parameters["charset"], "utf-8"))
+	charset := strings.ToLower(parameters["charset"])
+	isUTF8 := charsets == 0 || (charsets == 1 && charset == "utf-8")
+	onlyASCII = charsets == 1 && slices.Contains(asciiCharsets, charset)
 	encoded := slices.ContainsFunc(header["Content-Encoding"], func(e string) bool { return !strings.EqualFold(e, "identity") })
-	if err != nil || !slices.Contains(accepted, kind) || !isUTF8 || encoded {
-		return false, &BodyError{http.StatusUnsupportedMediaType,
+	if err != nil || !slices.Contains(accepted, kind) || (!isUTF8 && !onlyASCII) || encoded {
+		return "", false, &BodyError{http.StatusUnsupportedMediaType,
 			"the body must be " + strings.Join(accepted, " or ") + ", in UTF-8 and without Content-Encoding"}
 	}
-	return kind == formType, nil
+	return kind, onlyASCII, nil
 }
 
 // checkSyntax refuses JSON that is malformed, and a form that a service which ignores Content-Type could read as JSON.
@@ -165,12 +216,22 @@ func formValue(form, name string) (value string, found, ok bool) {
 func hasField(form, name string) bool {
 	for part := range strings.FieldsFuncSeq(form, func(r rune) bool { return r == '&' || r == ';' }) {
 		rawKey, _, hasValue := strings.Cut(part, "=")
-		key, err := url.QueryUnescape(rawKey)
-		if hasValue && (resembles(key, name) || (err != nil && strings.Contains(rawKey, "%u"))) {
+		if hasValue && resembles(looseUnescape(rawKey), name) {
 			return true
 		}
 	}
 	return false
+}
+
+var unicodeEscape = regexp.MustCompile(`%[uU][0-9a-fA-F]{4}`)
+
+// looseUnescape decodes a key as the most lenient servers do. They decode %u0061, and keep malformed escapes.
+func looseUnescape(rawKey string) string {
+	key, _ := urlpath.Unescape(unicodeEscape.ReplaceAllStringFunc(rawKey, func(escape string) string {
+		code, _ := strconv.ParseUint(escape[2:], 16, 16) // it has four hex digits
+		return string(rune(code))
+	}))
+	return key
 }
 
 // resembles reports whether some server takes a key for name. Servers ignore letter case, and differ in what they make

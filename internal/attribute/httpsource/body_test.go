@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"strings"
 	"testing"
@@ -14,7 +15,18 @@ import (
 const (
 	formType = "application/x-www-form-urlencoded"
 	jsonType = "application/json"
+
+	multipartType = "multipart/form-data; boundary=b0"
 )
+
+// field returns a part of a multipart form, as it follows its boundary.
+func field(name, value string) string {
+	return "\r\nContent-Disposition: form-data; name=\"" + name + "\"\r\n\r\n" + value
+}
+
+func multipart(fields ...string) string {
+	return "--b0" + strings.Join(fields, "\r\n--b0") + "\r\n--b0--\r\n"
+}
 
 var inBody = []httpsource.Source{{Name: "a", Form: "user_id"}, {Name: "a", JSON: "/user/id"}, {Name: "a", JSON: "/a~1b/1"}}
 
@@ -58,12 +70,39 @@ func TestParseBody(t *testing.T) {
 		{formType + "; charset=utf-16", "", "user_id=ann", "415"},
 		{formType + `; x="charset=ibm037"; charset=utf-8`, "", "user_id=ann", "415"},
 		{"multipart/form-data; boundary=a", "", "--a", "415"},
+		{formType, "", "user_id=ann%1F", "400"},
+		{formType, "", "user_id=ann%EF%BB%BF", "400"},
+		{formType, "", "user_id=ann%0A", "=ann\n"},
+		{formType, "user_id=%61nn", "user_id=ann", "=ann"},
+		{formType, "user_id=ann&user_id=bob", "user_id=ann", "400"},
+		{formType, "user_id[$ne]=ann", "user_id=ann", "400"},
+		{formType, "user_id=", "other=1", "400"},
+		{formType, "%u0075ser_id=bob", "user_id=ann", "400"},
+		{formType + "; charset=utf8", "", "user_id=ann", "=ann"},
+		{formType + "; charset=ISO-8859-1", "", "user_id=ann&password=%FC", "=ann"},
+		{formType + "; charset=ISO-8859-1", "", "user_id=j%C3%BCrgen", "415"},
+
+		{multipartType, "", multipart(field("password", "a&b=c\r\n"), field("user_id", "ann b")), "=ann b"},
+		{multipartType, "", multipart(field("other", "1")), "none"},
+		{multipartType, "", multipart(field("user_id", "x"), field("user_id", "ann")), "400"},
+		{multipartType, "", multipart(field("user_id[]", "ann")), "400"},
+		{multipartType, "", multipart(field("user%5Fid", "ann")), "415"},
+		{multipartType, "", multipart(field(`user_id"; filename="a`, "ann")), "415"},
+		{multipartType, "", multipart(field("_charset_", "ibm037"), field("user_id", "ann")), "415"},
+		{multipartType, "", multipart(field("a", "&user_id=ann&"), field("user_id", "x")), "415"},
+		{multipartType, "", multipart(field("a", "\n--b0"+field("user_id", "ann"))), "415"},
+		{multipartType, "", multipart("\r\nContent-Transfer-Encoding: base64" + field("user_id", "YW5u")), "415"},
+		{multipartType, "", multipart(field("user_id", "x")) + multipart(field("user_id", "ann")), "415"},
+		{multipartType, "", "preamble\r\n" + multipart(field("user_id", "ann")), "415"},
+		{multipartType + "; boundary=other", "", multipart(field("user_id", "ann")), "415"},
 		{"text/plain", "", "user_id=ann", "415"},
 		{"", "", "user_id=ann", "415"},
 
 		{jsonType, "", `{"id":1,"x":{"id":1,"id":2},"user":{"id":"\u0061nn"}}`, "=ann"},
 		{"application/vnd.api+json", "", ` {"user": {"id": 42 }} `, "=42"},
 		{jsonType, "", `{"a/b":["x","ann"]}`, "=ann"},
+		{jsonType, "", `{"user":{"id":"ann"},"password":"k7%uQ=2z"}`, "=ann"},
+		{jsonType, "", `{"user":{"id":"x"},"y":"&%u0075ser_id=ann&"}`, "400"},
 		{jsonType, "", `{"user":{"id":null}}`, "none"},
 		{jsonType, "", `{"a/b":["x"]}`, "none"},
 		{jsonType, "", `{"user":{"id":"x","\u0069d":"ann"}}`, "400"},
@@ -138,7 +177,14 @@ func TestParsedSourcesThatCannotWork(t *testing.T) {
 func FuzzParseBody(f *testing.F) {
 	f.Add(`{"user":{"id":"ann"}}`)
 	f.Add("a=1&user_id=ann")
+	f.Add(multipart(field("a", "1"), field("user_id", "ann")))
 	f.Fuzz(func(t *testing.T, body string) {
+		r := httptest.NewRequest(http.MethodPost, "/", strings.NewReader(body))
+		r.Header.Set("Content-Type", multipartType)
+		inParts, served := parseBody("", body, r.Header), r.PostFormValue("user_id")
+		if inParts != "400" && inParts != "415" && served != "" && inParts != "="+served {
+			t.Errorf("%q as a multipart form: got %s, and the service reads %q", body, inParts, served)
+		}
 		form, _ := url.ParseQuery(body)
 		got := parseBody("", body, http.Header{"Content-Type": {formType}})
 		if got != "400" && form.Has("user_id") && got != "="+form.Get("user_id") {
