@@ -26,13 +26,16 @@ const (
 	trim     = "trim"
 	lower    = "lower"
 	nfc      = "nfc"
+	nfkc     = "nfkc"
 	ipv4     = "ipv4"
 	ipv6     = "ipv6"
 	template = "template"
 )
 
-// Words are what a document may write, for messages.
+// Words are the usual steps that a document may write, for messages. Releases have published this value, so it stays.
 const Words = "trim, lower, nfc, ipv4/N, ipv6/N, template"
+
+const allWords = Words + ", " + nfkc
 
 // A Canon is what is done to one attribute's value. The zero Canon leaves it as it is.
 type Canon struct{ steps []step }
@@ -71,13 +74,13 @@ func Parse(words []string, address bool, templates *Templates) (Canon, error) {
 func parseStep(word string, address bool) (step, error) {
 	what, length, sized := strings.Cut(word, "/")
 	switch {
-	case !sized && (what == trim || what == lower || what == nfc || what == template):
+	case !sized && (what == trim || what == lower || what == nfc || what == nfkc || what == template):
 		if address {
 			return step{}, fmt.Errorf("%s is for texts: an address is already normalised; take ipv4/N or ipv6/N", what)
 		}
 		return step{what: what}, nil
 	case what != ipv4 && what != ipv6:
-		return step{}, fmt.Errorf("%.32q is not a normalisation step: take one of %s", word, Words)
+		return step{}, fmt.Errorf("%.32q is not a normalisation step: take one of %s", word, allWords)
 	case !address:
 		return step{}, fmt.Errorf("%s is for client_ip alone, which requests from Envoy have beside remote_address", what)
 	}
@@ -145,10 +148,9 @@ func (s *step) apply(b []byte, value string, ip *pattern.Address) []byte {
 	case lower:
 		return lowered(b)
 	case nfc:
-		if norm.NFC.IsNormal(b) {
-			return b
-		}
-		return norm.NFC.Append(nil, b...)
+		return normalised(b, norm.NFC)
+	case nfkc:
+		return normalised(b, norm.NFKC)
 	case template:
 		return append(b[:0], s.templates.Find(b)...)
 	}
@@ -157,6 +159,14 @@ func (s *step) apply(b []byte, value string, ip *pattern.Address) []byte {
 		return b
 	}
 	return network(b[:0], addr, s.bits)
+}
+
+// normalised returns a text in a normal form of Unicode. It allocates only if the text changes.
+func normalised(b []byte, form norm.Form) []byte {
+	if form.IsNormal(b) {
+		return b
+	}
+	return form.Append(nil, b...)
 }
 
 // network appends the network of an address, as 192.0.2.0/24.

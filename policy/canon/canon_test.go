@@ -46,6 +46,7 @@ func TestApply(t *testing.T) {
 		{"lower", "ȺB", "ⱥb"}, // grows from two bytes to three
 		{"lower", "A\xffB\xfe", "a\xffb\xfe"},
 		{"nfc", "e\u0301", "é"},
+		{"nfkc trim lower", "\u3000Ｃaro\u2113", "carol"},
 		{"trim lower nfc", " E\u0301 ", "é"},
 		{"ipv4/24", "192.0.2.77", "192.0.2.0/24"},
 		{"ipv4/24", "::ffff:192.0.2.77", "192.0.2.0/24"},

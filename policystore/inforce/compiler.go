@@ -155,6 +155,9 @@ func (cp *Compiler) checkOldNodes(doc *document.Document) error {
 	if err := checkBorrow(doc); err != nil && !cp.speak(format.Borrowing) {
 		return err
 	}
+	if err := checkNFKC(doc); err != nil && !cp.speak(format.NFKC) {
+		return err
+	}
 	if cp.speak(max(format.ColonsInNames, format.AnyCase, format.FreshStarts)) {
 		return nil
 	}

@@ -117,3 +117,16 @@ policies:
 		}
 	}
 }
+
+func TestNFKCWaitsForTheUpgrade(t *testing.T) {
+	doc, err := document.Parse("a.yaml", []byte("domain: a\npolicies: [{name: p, key: [{user: [trim, nfkc]}], limits: unlimited}]"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for protocol, refused := range map[uint32]bool{8: true, 9: false} {
+		err := (&Compiler{cfg: Config{Protocol: func() uint32 { return protocol }}}).checkOldNodes(doc)
+		if got := err != nil && strings.Contains(err.Error(), "finish the upgrade first"); got != refused {
+			t.Errorf("protocol %d: %v", protocol, err)
+		}
+	}
+}

@@ -66,6 +66,7 @@ const (
 	Turns         = 8 // they book turns, pause keys and renew permits
 	Borrowing     = 8 // they know the field borrow, and charges that only an owner may allow
 	CheckIDs      = 9 // they pass on and remember the ids of checks
+	NFKC          = 9 // they know the step nfkc of keys
 	Subscriptions = 9 // they know starts that begin no period, ends of subscriptions, and the earlier retention of meters
 )
 
