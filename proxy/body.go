@@ -6,9 +6,12 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/netip"
 	"slices"
+	"sync/atomic"
 	"time"
 
+	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/httpverdict"
 	"github.com/weir-io/weir/internal/attribute/httpsource"
 )
@@ -17,6 +20,8 @@ const (
 	maxBody = 64 << 10 // bytes of a body that gives attributes
 	// bodyTimeout is how long such a body may take to arrive, whatever Config.StallTimeout is.
 	bodyTimeout = 10 * time.Second
+	// manyMissing is the number of bodies in a row without an attribute that suggests a wrong setting.
+	manyMissing = 5
 )
 
 // Refusals of bodies that cannot be read.
@@ -38,6 +43,7 @@ func (p *Proxy) setBodyRoutes() (err error) {
 		return errors.New("nothing uses the bodies: take an attribute from them, as account=form:username")
 	}
 	p.bodyRoutes, err = parseRoutes(p.cfg.ReadBody)
+	p.missingFields = make([]atomic.Int64, len(p.bodyRoutes))
 	return err
 }
 
@@ -61,6 +67,7 @@ func (p *Proxy) parseBody(w http.ResponseWriter, r *http.Request) (*http.Request
 		values, bad = httpsource.ParseBody(r, body, p.proxied)
 	}
 	if bad == nil {
+		p.recordFields(r, values)
 		return r, values, nil
 	}
 	refused := &refusal{malformed, func(w http.ResponseWriter) { writeBodyError(w, bad) }}
@@ -75,6 +82,20 @@ func (p *Proxy) parseBody(w http.ResponseWriter, r *http.Request) (*http.Request
 	return r, nil, refused
 }
 
+// recordFields warns while the bodies of a route give no attribute, as when its form names the field otherwise.
+func (p *Proxy) recordFields(r *http.Request, values httpsource.Body) {
+	route := p.bodyRoutes.index(r)
+	if len(values) > 0 {
+		p.missingFields[route].Store(0)
+		return
+	}
+	inARow := p.missingFields[route].Add(1)
+	if inARow >= manyMissing {
+		p.log.Warn("the bodies of a route give no attribute, so its limits do not apply: compare form: and json: with the fields that clients send",
+			"route", p.bodyRoutes[route].text)
+	}
+}
+
 // readBody reads the body of a request into the budget, and replaces r.Body by the [heldBody].
 func (p *Proxy) readBody(w http.ResponseWriter, r *http.Request) ([]byte, *httpsource.BodyError) {
 	source, control := withoutStallGuard(r.Body), http.NewResponseController(w)
@@ -86,7 +107,7 @@ func (p *Proxy) readBody(w http.ResponseWriter, r *http.Request) ([]byte, *https
 	if r.ContentLength > maxBody {
 		return nil, bodyTooLarge
 	}
-	held := p.bodies.reserve(costOf(r), func() { setDeadline(time.Unix(1, 0)) })
+	held := p.bodies.reserve(p.senderOf(r), costOf(r), func() { setDeadline(time.Unix(1, 0)) })
 	if held == nil {
 		return nil, noRoomForBody
 	}
@@ -109,6 +130,13 @@ func (p *Proxy) readBody(w http.ResponseWriter, r *http.Request) ([]byte, *https
 		setDeadline(time.Time{})
 	}
 	return body, nil
+}
+
+// senderOf returns the address of a request's client, or its /64 for IPv6.
+func (p *Proxy) senderOf(r *http.Request) netip.Prefix {
+	field := httpsource.ClientField(p.proxied)
+	client := httpattr.ClientIn(httpattr.Peer(r.RemoteAddr), field, r.Header.Values(field), p.cfg.Proxies)
+	return netip.PrefixFrom(client, min(client.BitLen(), 64)).Masked()
 }
 
 func writeBodyError(w http.ResponseWriter, bad *httpsource.BodyError) {

@@ -4,6 +4,7 @@ import (
 	"container/list"
 	"io"
 	"net/http"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 )
@@ -19,7 +20,7 @@ const (
 )
 
 // A bodyBudget bounds the memory of the requests whose bodies the proxy reads before it asks any limit. If it is full,
-// it evicts the oldest unfinished bodies. Refusing new ones instead would let a few slow clients keep all others out.
+// it evicts unfinished bodies. Refusing new ones instead would let a few slow clients keep all others out.
 // The zero bodyBudget is ready, and it is safe for concurrent use.
 type bodyBudget struct {
 	// waiting counts the requests that wait for mu in reserve. It falls only while mu is held.
@@ -33,6 +34,14 @@ type bodyBudget struct {
 	queueShortened chan struct{}
 	// unfinished has a *heldBody for each body that is still arriving, the oldest first.
 	unfinished list.List
+	// senders has those that have unfinished bodies.
+	senders map[netip.Prefix]*sender
+}
+
+// A sender is a client with unfinished bodies.
+type sender struct {
+	network    netip.Prefix
+	unfinished int
 }
 
 // A heldBody is the body of one request in a budget. Once it is finished, it can be read. It leaves the budget when it
@@ -45,6 +54,8 @@ type heldBody struct {
 	cost int
 	// place is nil unless the body is in budget.unfinished.
 	place *list.Element
+	// sender is set together with place.
+	sender *sender
 	// interrupt makes the read from the client fail. It must not block, and is called only before finish or Close.
 	interrupt func()
 	// unread is what is left of a finished body, and err is what Read returns after that.
@@ -69,8 +80,8 @@ func costOf(r *http.Request) int {
 	return cost + int(r.ContentLength)
 }
 
-// reserve adds an unfinished body, and evicts older ones to make room. It returns nil if finished bodies leave no room.
-func (b *bodyBudget) reserve(cost int, interrupt func()) *heldBody {
+// reserve adds an unfinished body, and evicts others to make room. It returns nil if finished bodies leave no room.
+func (b *bodyBudget) reserve(from netip.Prefix, cost int, interrupt func()) *heldBody {
 	h := &heldBody{budget: b, cost: cost, interrupt: interrupt}
 	b.waiting.Add(1)
 	b.mu.Lock()
@@ -80,14 +91,43 @@ func (b *bodyBudget) reserve(cost int, interrupt func()) *heldBody {
 		if b.unfinished.Len() == 0 {
 			return nil
 		}
-		oldest := b.unfinished.Front().Value.(*heldBody)
-		oldest.interrupt()
-		oldest.releaseLocked(http.ErrBodyReadAfterClose)
-		oldest.evicted.Store(true)
+		evicted := b.nextToEvictLocked()
+		evicted.interrupt()
+		evicted.releaseLocked(http.ErrBodyReadAfterClose)
+		evicted.evicted.Store(true)
 	}
-	h.place = b.unfinished.PushBack(h)
+	if b.senders == nil {
+		b.senders = map[netip.Prefix]*sender{}
+	}
+	if b.senders[from] == nil {
+		b.senders[from] = &sender{network: from}
+	}
+	h.place, h.sender = b.unfinished.PushBack(h), b.senders[from]
+	h.sender.unfinished++
 	b.used.Add(int64(cost))
 	return h
+}
+
+// nextToEvictLocked returns the oldest body of the senders with the most unfinished ones. By age alone, a sender that
+// replaces its evicted bodies at once would evict those of all others. The budget holds at most 512 bodies.
+func (b *bodyBudget) nextToEvictLocked() *heldBody {
+	next := b.unfinished.Front().Value.(*heldBody)
+	for e := b.unfinished.Front(); e != nil; e = e.Next() {
+		if h := e.Value.(*heldBody); h.sender.unfinished > next.sender.unfinished {
+			next = h
+		}
+	}
+	return next
+}
+
+// leaveUnfinishedLocked takes a body off the list of unfinished ones.
+func (h *heldBody) leaveUnfinishedLocked() {
+	h.budget.unfinished.Remove(h.place)
+	h.sender.unfinished--
+	if h.sender.unfinished == 0 {
+		delete(h.budget.senders, h.sender.network)
+	}
+	h.place, h.sender = nil, nil
 }
 
 // leaveQueueLocked records that a request has stopped waiting for the lock.
@@ -123,8 +163,8 @@ func (h *heldBody) finish(body []byte) bool {
 	if h.place == nil {
 		return false
 	}
-	h.budget.unfinished.Remove(h.place)
-	h.place, h.unread = nil, body
+	h.leaveUnfinishedLocked()
+	h.unread = body
 	return true
 }
 
@@ -154,10 +194,10 @@ func (h *heldBody) releaseLocked(err error) {
 		return
 	}
 	if h.place != nil {
-		h.budget.unfinished.Remove(h.place)
+		h.leaveUnfinishedLocked()
 	}
 	h.budget.used.Add(-int64(h.cost))
-	h.cost, h.place, h.unread, h.err = 0, nil, nil, err
+	h.cost, h.unread, h.err = 0, nil, err
 }
 
 // releaseBody takes the body of a request out of the budget, if it is in it.

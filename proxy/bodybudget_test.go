@@ -2,10 +2,12 @@ package proxy
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"strings"
 	"testing"
 )
@@ -13,7 +15,7 @@ import (
 func TestFinishedBodiesHoldTheBudgetUntilTheyAreSent(t *testing.T) {
 	var budget bodyBudget
 	reserve := func() *heldBody {
-		return budget.reserve(bodyBudgetSize/2, func() { t.Error("a finished body was evicted") })
+		return budget.reserve(netip.Prefix{}, bodyBudgetSize/2, func() { t.Error("a finished body was evicted") })
 	}
 	sent, dropped := reserve(), reserve()
 	if !sent.finish([]byte("a=b")) || !dropped.finish([]byte("c=d")) {
@@ -44,12 +46,37 @@ func TestTheHeadCountsInTheBudget(t *testing.T) {
 
 func TestRefusalForLackOfRoomClosesTheConnection(t *testing.T) {
 	p := &Proxy{log: slog.New(slog.DiscardHandler)}
-	p.bodies.reserve(bodyBudgetSize, nil).finish(nil)
+	p.bodies.reserve(netip.Prefix{}, bodyBudgetSize, nil).finish(nil)
 	for _, version := range []int{1, 2} {
 		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/login", strings.NewReader("user=ann"))
 		r.ProtoMajor = version
 		if _, _, refused := p.parseBody(w, r); refused == nil || w.Header().Get("Connection") != "close" {
 			t.Errorf("HTTP/%d: got %v with the fields %v, want a refusal that closes the connection", version, refused, w.Header())
 		}
+	}
+}
+
+func TestSendersThatReconnectEvictOnlyTheirOwnBodies(t *testing.T) {
+	p := &Proxy{}
+	reserve := func(peer string) *heldBody {
+		r := httptest.NewRequest(http.MethodPost, "/login", strings.NewReader("user=ann"))
+		r.RemoteAddr = peer
+		return p.bodies.reserve(p.senderOf(r), costOf(r), func() {})
+	}
+	honest := []*heldBody{reserve("192.0.2.1:1"), reserve("192.0.2.1:2"), reserve("[2001:db8:1::1]:1")}
+	var others []*heldBody
+	for i := range 1000 {
+		others = append(others, reserve(fmt.Sprintf("198.51.100.%d:1", i%100)), reserve(fmt.Sprintf("[2001:db8::%x]:1", i)))
+	}
+	for i, h := range honest {
+		if !h.finish(nil) {
+			t.Errorf("honest body %d was evicted", i)
+		}
+	}
+	for _, h := range others {
+		_ = h.Close() // it cannot fail
+	}
+	if len(p.bodies.senders) > 0 {
+		t.Errorf("%d senders are remembered without a body", len(p.bodies.senders))
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -84,7 +85,9 @@ type Proxy struct {
 	proxied, direct []httpsource.Source
 	tokens          *tokens // nil = none are verified
 	bodyRoutes      routes
-	bodies          bodyBudget
+	// missingFields counts, for each of bodyRoutes, the bodies since the last one that gave an attribute.
+	missingFields []atomic.Int64
+	bodies        bodyBudget
 
 	metrics   *metrics     // nil if requests are neither counted nor logged
 	accessLog *jsonlog.Log // nil = none
@@ -97,7 +100,7 @@ func New(cfg Config) (*Proxy, error) {
 	}
 	p := &Proxy{cfg: cfg, log: slog.New(slog.DiscardHandler)}
 	if cfg.Logger != nil { // while a node or the service is away, every request would make a line
-		p.log = slog.New(collapse.New(cfg.Logger.Handler(), "attribute"))
+		p.log = slog.New(collapse.New(cfg.Logger.Handler(), "attribute", "route"))
 	}
 	if err := p.setSources(); err != nil {
 		return nil, err

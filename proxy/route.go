@@ -3,6 +3,7 @@ package proxy
 import (
 	"fmt"
 	"net/http"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -14,6 +15,7 @@ import (
 
 // A route selects requests by their path, and perhaps their method.
 type route struct {
+	text   string // as it was configured
 	method string // "" = any
 	path   pattern.Set
 }
@@ -34,7 +36,7 @@ func parseRoutes(texts []string) (routes, error) {
 		if err != nil {
 			return nil, fmt.Errorf("route %.80q: %w", text, err)
 		}
-		all = append(all, route{strings.ToUpper(parts[1]), pattern.One(path)})
+		all = append(all, route{parts[0], strings.ToUpper(parts[1]), pattern.One(path)})
 	}
 	return all, nil
 }
@@ -49,14 +51,20 @@ func loosePath(path string) string {
 	return strings.ToLower(path)
 }
 
-// match reports whether a request has one of the routes. A route for GET also has HEAD.
-func (all routes) match(r *http.Request) bool {
+// match reports whether a request has one of the routes.
+func (all routes) match(r *http.Request) bool { return all.index(r) >= 0 }
+
+// index returns the place of the first route that a request has, or -1. A route for GET also has HEAD.
+func (all routes) index(r *http.Request) int {
 	if len(all) == 0 {
-		return false
+		return -1
 	}
-	path, _ := httpattr.Path(targetOf(r))
-	exact, loose, method := strings.ToLower(path), loosePath(path), strings.ToUpper(r.Method)
-	return slices.ContainsFunc(all, func(one route) bool {
+	sent, plain := httpattr.Path(targetOf(r))
+	if !plain { // a long segment has become its hash, which would not match a glob such as /login.*
+		sent = path.Clean(r.URL.Path)
+	}
+	exact, loose, method := strings.ToLower(sent), loosePath(sent), strings.ToUpper(r.Method)
+	return slices.IndexFunc(all, func(one route) bool {
 		hasMethod := one.method == "" || one.method == method || (one.method == http.MethodGet && method == http.MethodHead)
 		fits := func(path string) bool { return one.path.Matches(path, new(pattern.Address)) }
 		return hasMethod && (fits(exact) || fits(loose) || fits(loose+"/"))

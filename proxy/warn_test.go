@@ -3,6 +3,7 @@ package proxy_test
 import (
 	"bytes"
 	"log/slog"
+	"net/url"
 	"strings"
 	"testing"
 
@@ -43,5 +44,24 @@ func TestMissingClientFieldIsLoggedOnce(t *testing.T) {
 	}
 	if got := strings.Count(log.String(), "names no client"); got != 1 {
 		t.Errorf("%d lines, want 1: %s", got, &log)
+	}
+}
+
+func TestBodiesWithoutTheFieldAreLogged(t *testing.T) {
+	t.Parallel()
+	var log bytes.Buffer
+	s := start(t, 1, echoTarget, func(cfg *proxy.Config) {
+		cfg.Logger, cfg.ReadBody = slog.New(slog.NewTextHandler(&log, nil)), []string{"POST /login", "POST /reset"}
+		cfg.Attributes = []proxy.Attribute{{Name: "account", Form: "account"}}
+	})
+	for i := range 10 {
+		_ = must(s.client.PostForm("http://"+s.addr+"/login", url.Values{"username": {"ann"}})).Body.Close()
+		_ = must(s.client.PostForm("http://"+s.addr+"/reset", url.Values{[]string{"account", "other"}[i%2]: {"ann"}})).Body.Close()
+	}
+	if err := s.stop(); err != nil {
+		t.Fatal(err)
+	}
+	if strings.Count(log.String(), "give no attribute") != 1 || !strings.Contains(log.String(), `route="POST /login"`) {
+		t.Errorf("want one warning, for POST /login: %s", &log)
 	}
 }
