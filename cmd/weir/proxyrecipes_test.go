@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/weir-io/weir/internal/test/oidctest"
@@ -28,29 +29,31 @@ type recipeProxy struct {
 	document string
 	cluster  *nodetest.Cluster
 	sent     int
+	served   atomic.Int64 // requests that reached the service
 	nodeLog  *os.File
 }
 
-// runRecipe runs a recipe of docs/recipes.md. replace has old and new texts of its command.
-func runRecipe(t *testing.T, title string, replace ...string) *recipeProxy {
-	page, err := os.ReadFile("../../docs/recipes.md")
+// runRecipe runs a recipe of the manual. replace has old and new texts of its policies and its command.
+func runRecipe(t *testing.T, file, title string, replace ...string) *recipeProxy {
+	page, err := os.ReadFile("../../docs/" + file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	recipe := regexp.MustCompile("(?s)## " + title + "\n.*?```yaml\n(.*?)```.*?```sh\nweir (.*?)```").FindStringSubmatch(string(page))
+	recipe := regexp.MustCompile("(?s)# " + title + "\n.*?```yaml\n(.*?)```.*?\nweir (proxy .*?)(?: &\n|```)").FindStringSubmatch(string(page))
+	dir := t.TempDir()
+	p := &recipeProxy{t: t, document: strings.NewReplacer(replace...).Replace(recipe[1]), status: filepath.Join(dir, "s")}
 	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		p.served.Add(1)
 		body, _ := io.ReadAll(r.Body) // an error shows in the answer
 		_, _ = fmt.Fprintf(w, "%d %s", r.ContentLength, body)
 	}))
 	t.Cleanup(service.Close)
-	dir := t.TempDir()
-	p := &recipeProxy{t: t, document: recipe[1], status: filepath.Join(dir, "s")}
 	if p.nodeLog, err = os.Create(filepath.Join(dir, "log")); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = p.nodeLog.Close() })
 	p.cluster = nodetest.Start(t, 1, func(c *node.Config) { c.Logger = slog.New(slog.NewTextHandler(p.nodeLog, nil)) })
-	p.cluster.Apply(p.cluster.Nodes[0], recipe[1])
+	p.cluster.Apply(p.cluster.Nodes[0], p.document)
 	command := strings.NewReplacer(append(replace, "http://127.0.0.1:8080", service.URL, "\\\n", " ")...).Replace(recipe[2])
 	var args []string
 	for _, word := range regexp.MustCompile(`'[^']*'|\S+`).FindAllString(command, -1) {
@@ -84,7 +87,7 @@ func (p *recipeProxy) want(status int, line string, body io.Reader, fields ...st
 		p.t.Fatal(err)
 	}
 	p.sent++
-	r.Header.Set("X-Forwarded-For", fmt.Sprint("192.0.2.", p.sent)) // so that no limit by address denies
+	r.Header.Set("X-Forwarded-For", fmt.Sprint("192.0.2.", p.sent%256)) // so that no limit by address denies
 	for i := 0; i < len(fields); i += 2 {
 		r.Header.Add(fields[i], fields[i+1])
 	}
@@ -103,7 +106,7 @@ func (p *recipeProxy) want(status int, line string, body io.Reader, fields ...st
 func TestRecipeUserFromToken(t *testing.T) {
 	provider, forger := oidctest.New(t), oidctest.New(t)
 	provider.Start()
-	p := runRecipe(t, "The user of a token", "https://id.example.com", provider.URL, "shop-api", "weir")
+	p := runRecipe(t, "recipes.md", "The user of a token", "https://id.example.com", provider.URL, "shop-api", "weir")
 	p.await("/metrics", 200, "weir_jwt_keys_stale 0")
 	left := func(status int, line, token, want string) {
 		t.Helper()
@@ -147,7 +150,7 @@ func TestProxyWithoutTheKeysOfTokens(t *testing.T) {
 	provider := oidctest.New(t)
 	provider.Bearer = "which the proxy lacks"
 	provider.Start()
-	p := runRecipe(t, "The user of a token", "https://id.example.com", provider.URL, "shop-api", "weir")
+	p := runRecipe(t, "recipes.md", "The user of a token", "https://id.example.com", provider.URL, "shop-api", "weir")
 	p.await("/readyz", 503, "status 403")
 	p.await("/metrics", 200, "weir_jwt_keys_stale 1")
 	p.want(503, "GET /v1/a", nil, "Authorization", "Bearer "+provider.Token())
@@ -155,12 +158,12 @@ func TestProxyWithoutTheKeysOfTokens(t *testing.T) {
 }
 
 func TestRecipeLoginBehindTheProxy(t *testing.T) {
-	p := runRecipe(t, "Login")
+	p := runRecipe(t, "login.md", "Protecting a login")
 	const form, json = "application/x-www-form-urlencoded", "application/json"
 	for i := range 20 {
-		status, kind, body := 200, form, fmt.Sprintf("account=%%41nn&password=%d", i)
+		status, kind, body := 200, form, fmt.Sprintf("username=%%41nn&password=%d", i)
 		if i%2 == 1 {
-			kind, body = json, fmt.Sprintf(`{ "account": "ann", "password": "%d" }`, i)
+			kind, body = json, fmt.Sprintf(`{ "username": "ann", "password": "%d" }`, i)
 		}
 		reader, length := io.Reader(strings.NewReader(body)), len(body)
 		if i%3 == 2 {
@@ -178,20 +181,52 @@ func TestRecipeLoginBehindTheProxy(t *testing.T) {
 		t.Helper()
 		p.want(status, line, strings.NewReader(body), "Content-Type", form)
 	}
-	for _, line := range []string{"POST /login/", "POST /LOGIN", "POST /login;v=1", "post /login"} {
-		post(429, line, "account=ann")
+	for _, line := range []string{"POST /login/", "POST /LOGIN", "POST /login;v=1", "post /login",
+		"POST /login.json", "POST /login.a%2Fb", "POST /login." + strings.Repeat("x", 3000), "POST /index.php/login"} {
+		post(429, line, "username=ann")
 	}
-	post(400, "POST /login", "account=ann"+strings.Repeat("+", 3000))
-	post(200, "POST /login", "account=bob")
-	post(400, "POST /login", "account=x&account=ann")
-	post(400, "POST /login?account=ann", "")
-	post(200, "GET /login?account=ann", "")
-	full := "account=eve&a=" + strings.Repeat("a", 64<<10-14)
+	post(400, "POST /login", "username=ann"+strings.Repeat("+", 3000))
+	post(200, "POST /login", "username=bob")
+	post(400, "POST /login", "username=x&username=ann")
+	post(400, "POST /login?username=ann", "")
+	post(200, "GET /login?username=ann", "")
+	full := "username=eve&a=" + strings.Repeat("a", 64<<10-15)
 	post(200, "POST /login", full)
 	post(413, "POST /login", full+"a")
 	p.want(413, "POST /login", io.MultiReader(strings.NewReader(full+"a")), "Content-Type", form)
-	p.want(415, "POST /login", strings.NewReader("account=ann"), "Content-Type", "text/plain")
-	post(200, "POST /upload", full+"&account=ann")
+	p.want(415, "POST /login", strings.NewReader("username=ann"), "Content-Type", "text/plain")
+	post(200, "POST /upload", full+"&username=ann")
+}
+
+// Each spelling is one that Rails, Symfony, Express, Django or Spring serves as the same login.
+func TestRecipeLoginHoldsForEverySpelling(t *testing.T) {
+	p := runRecipe(t, "login.md", "Protecting a login", "1m}]", "1h}]") // so that no try expires on a slow machine
+	const form = "application/x-www-form-urlencoded"
+	for i, line := range []string{
+		"POST /login", "POST /login/", "POST /LOGIN", "POST /login;v=1", "POST //%6cogin", "post /login", "POST /login.json",
+		"POST /login.html", "POST /login." + strings.Repeat("x", 3000), "POST /index.php/login",
+	} {
+		for try := range 50 {
+			status := http.StatusOK
+			if try >= 30 {
+				status = http.StatusTooManyRequests
+			}
+			body := strings.NewReader(fmt.Sprintf("username=u%d-%d", i, try))
+			p.want(status, line, body, "Content-Type", form, "X-Forwarded-For", fmt.Sprint("198.51.100.", i))
+		}
+	}
+	for _, try := range []struct {
+		account string
+		status  int
+	}{
+		{"carol", 200}, {"carol%1F", 400}, {"carol%1F%1F", 400}, {"%EF%BD%83arol", 200}, {"+Carol%0A", 200},
+		{"caro%E2%84%93", 200}, {"carol%C2%A0", 200}, {"c%EF%BD%81rol", 429}, {"carol", 429},
+	} {
+		p.want(try.status, "POST /login", strings.NewReader("username="+try.account), "Content-Type", form)
+	}
+	if got, want := p.served.Load(), int64(10*30+5); got != want {
+		t.Errorf("the service got %d logins, want %d", got, want)
+	}
 }
 
 func TestProxyRefusesSourcesThatCannotWork(t *testing.T) {
