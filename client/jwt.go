@@ -19,7 +19,7 @@ import (
 type JWTOptions struct {
 	// Issuer is the iss of the tokens. Without Keys and SecretFile, it is the URL of an OpenID provider that has the keys.
 	Issuer string
-	// Audience must be in the aud of the tokens. Issuer and Audience may be empty only with SecretFile.
+	// Audience must be in the aud of the tokens. Issuer and all audiences may be empty only with SecretFile.
 	Audience string
 	Keys     string // file or URL of a JSON Web Key Set
 	// SecretFile has the shared secret of tokens that are signed with HMAC.
@@ -27,6 +27,10 @@ type JWTOptions struct {
 	RootCAs    *x509.CertPool // verify the server of the keys; nil = those of the system
 	// Logger gets a warning when the keys cannot be read. nil stands for [slog.Default].
 	Logger *slog.Logger
+	// Audiences has further audiences, separated by commas. A token needs one of them, or Audience.
+	Audiences string
+	// AudienceClaim names the claim that has the audience of a token without aud, such as client_id.
+	AudienceClaim string
 }
 
 // A JWTVerifier verifies the JWT in a request's field "Authorization: Bearer", and remembers valid tokens until they
@@ -63,8 +67,8 @@ func (v *JWTVerifier) Err() error { return v.tokens.KeysErr() }
 // Invalid returns how many requests had no valid token, by reasons such as "expired".
 func (v *JWTVerifier) Invalid() map[string]uint64 { return v.tokens.Faults() }
 
-// Require answers 401 to requests without a valid token, except CORS preflights, and 503 if the keys have never been
-// read. Put it outside [Middleware], so that a token which only the handler accepts is no way around a limit.
+// Require answers 401 to requests without a valid token, except CORS preflights, and 503 while the key of a token
+// may still have to be read. Put it outside [Middleware], so that a token which only the handler accepts is no way around a limit.
 func (v *JWTVerifier) Require(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !usertoken.IsPreflight(r.Method, r.Header) {

@@ -157,6 +157,10 @@ type Config struct {
 	JWTAudience   string `yaml:"jwt_audience" nodes:"equal"`
 	JWTKeys       string `yaml:"jwt_keys" nodes:"set"`
 	JWTSecretFile string `yaml:"jwt_secret_file" nodes:"set"`
+	// JWTAudiences are accepted beside JWTAudience.
+	JWTAudiences []string `yaml:"jwt_audiences" nodes:"equal"`
+	// JWTAudienceClaim names the claim that has the audience of a token without aud. Default: such tokens have none.
+	JWTAudienceClaim string `yaml:"jwt_audience_claim" nodes:"equal"`
 	// MetricsOpen serves /metrics without credentials.
 	MetricsOpen bool `yaml:"metrics_open" nodes:"equal"`
 	// AuditFile is where the audit log is written. Default: audit.jsonl in DataDir; without one, nowhere.

@@ -143,7 +143,10 @@ func (c *Config) validateTLS() error {
 
 // userTokens returns the settings for the tokens of end users.
 func (c *Config) userTokens() usertoken.Config {
-	return usertoken.Config{Issuer: c.JWTIssuer, Audience: c.JWTAudience, Keys: c.JWTKeys, SecretFile: c.JWTSecretFile}
+	return usertoken.Config{
+		Issuer: c.JWTIssuer, Audience: c.JWTAudience, Keys: c.JWTKeys, SecretFile: c.JWTSecretFile,
+		Audiences: strings.Join(c.JWTAudiences, ","), AudienceClaim: c.JWTAudienceClaim,
+	}
 }
 
 // checkJWT reports settings for the tokens of end users that cannot work, or that would make them credentials.
@@ -155,7 +158,8 @@ func (c *Config) checkJWT() error {
 	if err := tokens.Check(); err != nil {
 		return fmt.Errorf("--jwt-*: %w", err)
 	}
-	ofLogin := c.JWTAudience == c.OIDCAudience || c.JWTAudience == c.OIDCClientID
+	audiences := tokens.AllAudiences()
+	ofLogin := slices.Contains(audiences, c.OIDCAudience) || slices.Contains(audiences, c.OIDCClientID)
 	if c.JWTSecretFile == "" && c.JWTIssuer == c.OIDCIssuer && ofLogin {
 		return errors.New("--jwt-audience: the users' tokens would be credentials for weir too: " +
 			"give --oidc-audience and --oidc-client-id another audience")

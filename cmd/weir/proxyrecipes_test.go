@@ -146,6 +146,24 @@ func TestRecipeUserFromToken(t *testing.T) {
 	})
 }
 
+func TestRecipeWithUsualTokens(t *testing.T) {
+	provider := oidctest.New(t)
+	provider.Start()
+	p := runRecipe(t, "recipes.md", "The user of a token", "https://id.example.com", provider.URL,
+		"--jwt-audience shop-api", "--jwt-audiences web,ios --jwt-audience-claim client_id")
+	p.await("/metrics", 200, "weir_jwt_keys_stale 0")
+	p.want(200, "GET /v1/a", nil, "Authorization", "Bearer "+provider.Token(oidctest.Claims{"aud": "web"}))
+	p.want(200, "GET /v1/a", nil, "Authorization", "Bearer "+provider.Token(oidctest.Claims{"aud": nil, "client_id": "ios"}))
+	p.want(401, "GET /v1/a", nil, "Authorization", "Bearer "+provider.Token(oidctest.Claims{"aud": nil}))
+}
+
+func TestRepeatedTokenFlagsAreNoted(t *testing.T) {
+	for _, flag := range []string{"--jwt-issuer", "--jwt-audience"} {
+		weirIn(t.Context(), "", "proxy", "--upstream", "nowhere", "--domain", "site", flag, "a", flag, "b").
+			want(t, exitUsage, "only the last "+flag)
+	}
+}
+
 func TestProxyWithoutTheKeysOfTokens(t *testing.T) {
 	provider := oidctest.New(t)
 	provider.Bearer = "which the proxy lacks"

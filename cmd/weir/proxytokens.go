@@ -2,6 +2,9 @@ package main
 
 import (
 	"crypto/x509"
+	"strings"
+
+	"github.com/alecthomas/kong"
 
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
@@ -11,18 +14,21 @@ import (
 
 // proxyTokens has the flags that say which tokens of users are valid.
 type proxyTokens struct {
-	JWTIssuer     string   `name:"jwt-issuer" placeholder:"URL" help:"The iss of the tokens. Without --jwt-keys and --jwt-secret-file, the keys are those of this OpenID provider."`
-	JWTAudience   string   `name:"jwt-audience" placeholder:"NAME" help:"Audience that the tokens must name."`
-	JWTKeys       string   `name:"jwt-keys" placeholder:"FILE|URL" help:"JSON Web Key Set that verifies the tokens."`
-	JWTSecretFile string   `name:"jwt-secret-file" placeholder:"FILE" help:"Shared secret that verifies the tokens, in place of public keys."`
-	ExtraCA       string   `name:"extra-ca" placeholder:"FILE" help:"CA certificates trusted in addition to the system's, for the server of the keys."`
-	RequireToken  []string `sep:"none" placeholder:"ROUTE" help:"Answer 401 to requests of this route without a valid token, such as /v1/** or 'POST /orders'. Repeatable."`
+	JWTIssuer        string   `name:"jwt-issuer" placeholder:"URL" help:"The iss of the tokens. Without --jwt-keys and --jwt-secret-file, the keys are those of this OpenID provider."`
+	JWTAudience      string   `name:"jwt-audience" placeholder:"NAME" help:"Audience that the tokens must name."`
+	JWTAudiences     []string `name:"jwt-audiences" placeholder:"NAME" help:"Several audiences, of which a token must name one."`
+	JWTAudienceClaim string   `name:"jwt-audience-claim" placeholder:"CLAIM" help:"Claim that has the audience of a token without aud, such as client_id."`
+	JWTKeys          string   `name:"jwt-keys" placeholder:"FILE|URL" help:"JSON Web Key Set that verifies the tokens."`
+	JWTSecretFile    string   `name:"jwt-secret-file" placeholder:"FILE" help:"Shared secret that verifies the tokens, in place of public keys."`
+	ExtraCA          string   `name:"extra-ca" placeholder:"FILE" help:"CA certificates trusted in addition to the system's, for the server of the keys."`
+	RequireToken     []string `sep:"none" placeholder:"ROUTE" help:"Answer 401 to requests of this route without a valid token, such as /v1/** or 'POST /orders'. Repeatable."`
 }
 
 // apply writes the flags to cfg.
 func (t *proxyTokens) apply(cfg *proxy.Config) (err error) {
 	cfg.RequireToken = t.RequireToken
 	cfg.JWT = client.JWTOptions{Issuer: t.JWTIssuer, Audience: t.JWTAudience, Keys: t.JWTKeys, SecretFile: t.JWTSecretFile}
+	cfg.JWT.Audiences, cfg.JWT.AudienceClaim = strings.Join(t.JWTAudiences, ","), t.JWTAudienceClaim
 	if t.ExtraCA == "" {
 		return nil
 	}
@@ -33,4 +39,20 @@ func (t *proxyTokens) apply(cfg *proxy.Config) (err error) {
 		return console.Usage("--extra-ca: %v", err)
 	}
 	return nil
+}
+
+// warnOfRepeatedTokenFlags warns of a second issuer or audience, which replaces the first one.
+func warnOfRepeatedTokenFlags(s *console.Streams, parsed *kong.Context) {
+	given := map[string]int{}
+	for _, step := range parsed.Path {
+		if step.Flag != nil && !step.Resolved {
+			given[step.Flag.Name]++
+		}
+	}
+	if given["jwt-issuer"] > 1 {
+		s.Warn("only the last --jwt-issuer counts: the tokens of other issuers are invalid")
+	}
+	if given["jwt-audience"] > 1 {
+		s.Warn("only the last --jwt-audience counts: give several with --jwt-audiences")
+	}
 }

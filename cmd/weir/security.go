@@ -34,10 +34,12 @@ type securitySettings struct {
 	OIDCClientSecretFile string `group:"auth" name:"oidc-client-secret-file" env:"WEIR_OIDC_CLIENT_SECRET_FILE" placeholder:"FILE" help:"Secret of that client, if it has one (${env})."`
 	OIDCScopes           string `group:"auth" name:"oidc-scopes" env:"WEIR_OIDC_SCOPES" placeholder:"LIST" help:"Scopes of that login, separated by spaces; default: those that the grants need (${env})."`
 
-	JWTIssuer     string `group:"auth" name:"jwt-issuer" env:"WEIR_JWT_ISSUER" placeholder:"URL" help:"Issuer of the users' tokens whose claims are attributes of /v1/decide (${env})."`
-	JWTAudience   string `group:"auth" name:"jwt-audience" env:"WEIR_JWT_AUDIENCE" placeholder:"NAME" help:"Audience that the users' tokens must name (${env})."`
-	JWTKeys       string `group:"auth" name:"jwt-keys" env:"WEIR_JWT_KEYS" placeholder:"FILE|URL" help:"JSON Web Key Set that verifies them; default: that of --jwt-issuer (${env})."`
-	JWTSecretFile string `group:"auth" name:"jwt-secret-file" env:"WEIR_JWT_SECRET_FILE" placeholder:"FILE" help:"Shared secret that verifies them, in place of public keys (${env})."`
+	JWTIssuer        string   `group:"auth" name:"jwt-issuer" env:"WEIR_JWT_ISSUER" placeholder:"URL" help:"Issuer of the users' tokens whose claims are attributes of /v1/decide (${env})."`
+	JWTAudience      string   `group:"auth" name:"jwt-audience" env:"WEIR_JWT_AUDIENCE" placeholder:"NAME" help:"Audience that the users' tokens must name (${env})."`
+	JWTAudiences     []string `group:"auth" name:"jwt-audiences" env:"WEIR_JWT_AUDIENCES" placeholder:"NAME" help:"Several audiences, of which a token must name one (${env})."`
+	JWTAudienceClaim string   `group:"auth" name:"jwt-audience-claim" env:"WEIR_JWT_AUDIENCE_CLAIM" placeholder:"CLAIM" help:"Claim that has the audience of a token without aud, such as client_id (${env})."`
+	JWTKeys          string   `group:"auth" name:"jwt-keys" env:"WEIR_JWT_KEYS" placeholder:"FILE|URL" help:"JSON Web Key Set that verifies them; default: that of --jwt-issuer (${env})."`
+	JWTSecretFile    string   `group:"auth" name:"jwt-secret-file" env:"WEIR_JWT_SECRET_FILE" placeholder:"FILE" help:"Shared secret that verifies them, in place of public keys (${env})."`
 
 	AuditFile      string        `group:"logs" env:"WEIR_AUDIT_FILE" placeholder:"FILE" help:"Where the audit log is written; default: audit.jsonl in the data dir (${env})."`
 	AuditRetention time.Duration `group:"logs" env:"WEIR_AUDIT_RETENTION" placeholder:"TIME" help:"How long rotated audit files are kept; default: 400d (${env})."`
@@ -53,6 +55,7 @@ func (s *securitySettings) fillSecurity(cfg *node.Config) {
 	cfg.OIDCGrants, cfg.OIDCTokenFile = s.OIDCGrants, s.OIDCTokenFile
 	cfg.OIDCClientID, cfg.OIDCClientSecretFile, cfg.OIDCScopes = s.OIDCClientID, s.OIDCClientSecretFile, s.OIDCScopes
 	cfg.JWTIssuer, cfg.JWTAudience, cfg.JWTKeys, cfg.JWTSecretFile = s.JWTIssuer, s.JWTAudience, s.JWTKeys, s.JWTSecretFile
+	cfg.JWTAudiences, cfg.JWTAudienceClaim = s.JWTAudiences, s.JWTAudienceClaim
 	cfg.SPIFFENodes, cfg.SPIFFEClients, cfg.ExtraCA = s.SPIFFENodes, s.SPIFFEClients, s.ExtraCA
 	cfg.AuditFile, cfg.AuditRetention = s.AuditFile, s.AuditRetention
 }

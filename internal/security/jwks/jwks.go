@@ -28,7 +28,6 @@ import (
 const (
 	maxBody   = 1 << 20  // bytes
 	maxHeader = 64 << 10 // bytes
-	maxKeys   = 100
 )
 
 // Algorithms are those that a token may be signed with. All are asymmetric, whatever the provider announces.
@@ -121,6 +120,10 @@ func (r Reader) Discover(ctx context.Context, issuer string) (*Discovery, error)
 	if err := r.getJSON(ctx, strings.TrimSuffix(issuer, "/")+"/.well-known/openid-configuration", found); err != nil {
 		return nil, fmt.Errorf("discovery: %w", err)
 	}
+	if strings.Contains(found.Issuer, "{tenantid}") { // as at /common of Microsoft Entra
+		return nil, fmt.Errorf("discovery: each tenant of this provider is an issuer of its own: %s must be %q with the id of one tenant",
+			r.IssuerSetting, found.Issuer)
+	}
 	if found.Issuer != issuer {
 		return nil, fmt.Errorf("discovery: the provider calls itself %q: %s must be exactly that", found.Issuer, r.IssuerSetting)
 	}
@@ -145,7 +148,7 @@ func Parse(text []byte) ([]jose.JSONWebKey, error) {
 		return nil, errors.New(`it is not a JSON Web Key Set, which has the form {"keys": [...]}`)
 	}
 	var keys []jose.JSONWebKey
-	for _, raw := range set.Keys[:min(len(set.Keys), maxKeys)] {
+	for _, raw := range set.Keys {
 		var key jose.JSONWebKey
 		if key.UnmarshalJSON(raw) == nil && key.IsPublic() && key.Use != "enc" { // a key of an unknown type spoils no other
 			keys = append(keys, key)

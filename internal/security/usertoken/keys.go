@@ -2,12 +2,14 @@ package usertoken
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net/url"
 	"reflect"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -30,6 +32,8 @@ const (
 	readWait = 250 * time.Millisecond
 
 	minSecret = 32 // bytes, as RFC 7518 demands for HS256
+	// maxUnknown bounds the ids of unknown keys that are remembered. A forgotten one needs another read.
+	maxUnknown = 4096
 )
 
 // A source is where keys come from. It has either public keys or a secret, so no public key can serve as a secret.
@@ -113,7 +117,9 @@ type keySet struct {
 	keys []jose.JSONWebKey // of the last read that succeeded
 	// version is 0 before any read has succeeded. It rises when a key is removed or added.
 	version uint64
-	err     error // of the last read
+	// read is the number of the last read that succeeded. See keyring.begun.
+	read uint64
+	err  error // of the last read
 }
 
 // A read is one read of the keys that is due or in progress.
@@ -139,26 +145,35 @@ type keyring struct {
 	log     *slog.Logger
 	current atomic.Pointer[keySet] // stored by run alone
 	next    atomic.Pointer[read]   // nil during the pause after a read
+	// begun counts the reads that run has begun.
+	begun atomic.Uint64
+	// needed is the highest result of firstReadAfter.
+	needed atomic.Uint64
+
+	mu sync.Mutex
+	// unknown has the result of firstReadAfter, by the hash of a key's id. It is guarded by mu.
+	unknown map[[sha256.Size]byte]uint64
 }
 
 // newKeyring returns an error if the source is a file that cannot be used.
 func newKeyring(from source, log *slog.Logger) (*keyring, error) {
-	k := &keyring{source: from, log: log}
+	k := &keyring{source: from, log: log, unknown: map[[sha256.Size]byte]uint64{}}
 	k.next.Store(newRead())
 	k.current.Store(&keySet{err: errNotRead})
 	if !from.isFile {
 		return k, nil
 	}
-	k.current.Store(k.current.Load().after(from.read(context.Background())))
+	keys, err := from.read(context.Background())
+	k.current.Store(k.current.Load().after(0, keys, err))
 	return k, k.current.Load().err
 }
 
-// after returns the set that follows s after a read. An empty key set is an error, and still withdraws all keys.
-func (s *keySet) after(keys []jose.JSONWebKey, err error) *keySet {
+// after returns the set that follows s after the read of a number. An empty key set is an error, and still withdraws all keys.
+func (s *keySet) after(number uint64, keys []jose.JSONWebKey, err error) *keySet {
 	if err != nil {
-		return &keySet{keys: s.keys, version: s.version, err: fmt.Errorf("%.300s", err.Error())}
+		return &keySet{keys: s.keys, version: s.version, read: s.read, err: fmt.Errorf("%.300s", err.Error())}
 	}
-	next := &keySet{keys: keys, version: s.version}
+	next := &keySet{keys: keys, version: s.version, read: number}
 	same := func(a, b jose.JSONWebKey) bool { return a.KeyID == b.KeyID && reflect.DeepEqual(a.Key, b.Key) }
 	if !slices.EqualFunc(keys, s.keys, same) {
 		next.version++
@@ -167,6 +182,22 @@ func (s *keySet) after(keys []jose.JSONWebKey, err error) *keySet {
 		next.err = errEmpty
 	}
 	return next
+}
+
+// firstReadAfter returns the number of the first read that begins after a token first named a key. Only that read can
+// show that the provider does not have the key.
+func (k *keyring) firstReadAfter(keyID string) uint64 {
+	id := sha256.Sum256([]byte(keyID))
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.unknown[id] == 0 {
+		if len(k.unknown) == maxUnknown {
+			clear(k.unknown)
+		}
+		k.unknown[id] = k.begun.Load() + 1
+		k.needed.Store(k.unknown[id])
+	}
+	return k.unknown[id]
 }
 
 // await asks for a read, unless one has just ended, and returns the newest keys. It waits readWait at most.
@@ -189,7 +220,8 @@ func (k *keyring) run(ctx context.Context) {
 		wait(ctx, readPause, nil)
 		r = newRead()
 		k.next.Store(r)
-		if !k.source.isFile && k.current.Load().err == nil {
+		overdue := k.needed.Load() > k.begun.Load() // a token named an unknown key during the last read or pause
+		if !k.source.isFile && k.current.Load().err == nil && !overdue {
 			wait(ctx, fetchEvery-readPause, r.asked)
 		}
 	}
@@ -197,8 +229,9 @@ func (k *keyring) run(ctx context.Context) {
 
 // refresh reads the keys once, and logs when reads begin or cease to fail.
 func (k *keyring) refresh(ctx context.Context) {
-	had := k.current.Load()
-	next := had.after(k.source.read(ctx))
+	had, number := k.current.Load(), k.begun.Add(1)
+	keys, err := k.source.read(ctx)
+	next := had.after(number, keys, err)
 	if ctx.Err() != nil {
 		return
 	}

@@ -14,8 +14,8 @@ func IsPreflight(method string, header http.Header) bool {
 	return method == http.MethodOptions && header["Access-Control-Request-Method"] != nil && header["Authorization"] == nil
 }
 
-// Refuse answers a request that needs a valid token and has a fault. A status of 0 means 401, or 503 if the keys have
-// never been read: a 401 would then log out users whose tokens are good.
+// Refuse answers a request that needs a valid token and has a fault. A status of 0 means 401, or 503 for [NoKeys]: a 401
+// would then log out users whose tokens are good.
 func Refuse(w http.ResponseWriter, fault Fault, status int) {
 	title, usual := "Unauthorized", http.StatusUnauthorized
 	switch fault {

@@ -27,30 +27,53 @@ import (
 type Config struct {
 	// Issuer is the iss of the tokens. Without Keys and SecretFile, it is the URL of an OpenID provider that has the keys.
 	Issuer string
-	// Audience must be in the aud of the tokens. Issuer and Audience may be empty only with SecretFile.
+	// Audience must be in the aud of the tokens. Issuer and all audiences may be empty only with SecretFile.
 	Audience string
 	Keys     string // file or URL of a JSON Web Key Set
 	// SecretFile has the shared secret of tokens that are signed with HMAC.
 	SecretFile string
 	RootCAs    *x509.CertPool // verify the server of the keys; nil = those of the system
 	Logger     *slog.Logger   // nil discards
+	// Audiences has further audiences, separated by commas. A token needs one of them, or Audience.
+	Audiences string
+	// AudienceClaim names the claim that has the audience of a token without aud, such as client_id.
+	AudienceClaim string
 }
 
 // Enabled reports whether any tokens are to be verified.
-func (c *Config) Enabled() bool { return c.Issuer+c.Audience+c.Keys+c.SecretFile != "" }
+func (c *Config) Enabled() bool {
+	return c.Issuer+c.Audience+c.Audiences+c.AudienceClaim+c.Keys+c.SecretFile != ""
+}
+
+// AllAudiences returns Audience and Audiences as one list, without empty ones.
+func (c *Config) AllAudiences() (all []string) {
+	if c.Audience != "" {
+		all = append(all, c.Audience)
+	}
+	for audience := range strings.SplitSeq(c.Audiences, ",") {
+		audience = strings.TrimSpace(audience)
+		if audience != "" {
+			all = append(all, audience)
+		}
+	}
+	return all
+}
 
 func (c *Config) keysAtURL() bool { return strings.Contains(c.Keys, "://") }
 
 // Check returns why the settings cannot work. It reads no file, and repeats no URL, which may hold a password.
 func (c *Config) Check() error {
+	hasAudience := len(c.AllAudiences()) > 0
 	switch {
+	case !hasAudience && c.Audiences+c.AudienceClaim != "":
+		return errors.New("the audience is missing: give the value that the users' tokens must have")
 	case c.SecretFile != "" && c.Keys != "":
 		return errors.New("there are both public keys and a shared secret: give one of them")
 	case c.SecretFile != "":
 		return nil
 	case c.Issuer == "":
 		return errors.New("the issuer is missing: give the iss of the users' tokens, or the file of a shared secret")
-	case c.Audience == "":
+	case !hasAudience:
 		return errors.New("the audience is missing, so tokens for other services would count: give the aud of the users' tokens")
 	case c.Keys == "":
 		if err := jwks.CheckIssuer(c.Issuer); err != nil {
@@ -81,7 +104,7 @@ const (
 	Early            // its nbf lies ahead
 	UnknownKey       // no key has its kid and type
 	Signature        // the signature is wrong
-	NoKeys           // the keys have never been read
+	NoKeys           // the keys have never been read, or not since a token first named this one
 )
 
 var faultNames = [...]string{
@@ -92,6 +115,26 @@ var faultNames = [...]string{
 
 // String returns the name of a fault in metrics.
 func (f Fault) String() string { return faultNames[f] }
+
+// manyInvalid is the number of invalid tokens in a row that suggests a wrong setting. Single ones are ordinary.
+const manyInvalid = 10
+
+// A Streak counts the invalid tokens since the last valid one. The zero Streak is ready, and it is safe for concurrent use.
+type Streak struct{ invalid atomic.Int64 }
+
+// Add records the result of a verification, and reports whether it is one of many invalid tokens in a row.
+func (s *Streak) Add(fault Fault) (many bool) {
+	switch fault {
+	case Missing, Repeated:
+		return false
+	case Valid:
+		if s.invalid.Load() != 0 {
+			s.invalid.Store(0)
+		}
+		return false
+	}
+	return s.invalid.Add(1) >= manyInvalid
+}
 
 // Claims are the payload of a valid token. They are shared between requests, and must not be changed.
 type Claims map[string]any
@@ -116,11 +159,13 @@ func (c Claims) Text(name string) string {
 
 // A Verifier verifies tokens, and remembers the valid ones.
 type Verifier struct {
-	cfg    Config
-	now    func() int64 // nanoseconds since the Unix epoch
-	keys   *keyring
-	seen   cache
-	faults [len(faultNames)]atomic.Uint64
+	cfg Config
+	// audiences is empty if any token will do.
+	audiences []string
+	now       func() int64 // nanoseconds since the Unix epoch
+	keys      *keyring
+	seen      cache
+	faults    [len(faultNames)]atomic.Uint64
 }
 
 // New returns a Verifier, or why its settings or its file cannot be used. It asks no server. now returns nanoseconds
@@ -136,7 +181,7 @@ func New(cfg Config, now func() int64) (*Verifier, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Verifier{cfg: cfg, now: now, keys: keys}, nil
+	return &Verifier{cfg: cfg, audiences: cfg.AllAudiences(), now: now, keys: keys}, nil
 }
 
 // Run keeps the keys current until ctx ends.

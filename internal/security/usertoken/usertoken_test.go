@@ -133,7 +133,6 @@ func TestVerify(t *testing.T) {
 		{"the public key as a secret", sign(t, publicAsSecret, nil), Algorithm},
 		{"another key under a known id", sign(t, newKey("a"), nil), Signature},
 		{"the signature of another token", good[0] + "." + good[1] + "." + bobs[2], Signature},
-		{"an unknown id", sign(t, newKey("b"), nil), UnknownKey},
 	} {
 		want(t, v, c.what, c.token, c.want)
 		want(t, v, c.what+", again", c.token, c.want)
@@ -188,6 +187,7 @@ func TestBadSettings(t *testing.T) {
 		"audience is missing":    {Issuer: issuer},
 		"forge the provider's":   {Issuer: "http://id.example", Audience: "shop"},
 		"forge the keys":         {Issuer: issuer, Audience: "shop", Keys: "http://id.example/keys"},
+		"give the value":         {SecretFile: "b", AudienceClaim: "client_id"},
 		"give one of them":       {Keys: "a", SecretFile: "b"},
 		"at least 32 bytes":      {SecretFile: file(t, "secret")},
 		"not a JSON Web Key Set": {Issuer: issuer, Audience: "shop", Keys: file(t, "-----BEGIN PUBLIC KEY-----")},
@@ -203,6 +203,7 @@ func TestBadSettings(t *testing.T) {
 type server struct {
 	keys  atomic.Pointer[jose.JSONWebKey] // nil = it hangs
 	reads atomic.Int64
+	delay atomic.Int64 // of a response, in nanoseconds
 }
 
 func serve(t *testing.T, key *jose.JSONWebKey) (*server, *Verifier) {
@@ -211,6 +212,7 @@ func serve(t *testing.T, key *jose.JSONWebKey) (*server, *Verifier) {
 	v.keys.source.read = func(ctx context.Context) ([]jose.JSONWebKey, error) {
 		s.reads.Add(1)
 		if key := s.keys.Load(); key != nil {
+			wait(ctx, time.Duration(s.delay.Load()), nil)
 			return []jose.JSONWebKey{key.Public()}, nil
 		}
 		wait(ctx, fetchTimeout, nil)
@@ -238,6 +240,57 @@ func TestRememberedTokensEnd(t *testing.T) {
 	})
 }
 
+// A key is unknown only once a read has shown that, however slow the provider is.
+func TestTokensJustAfterARotation(t *testing.T) {
+	for _, delay := range []time.Duration{0, time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			first, second := newKey("1"), newKey("2")
+			s, v := serve(t, &first)
+			s.delay.Store(int64(delay))
+			time.Sleep(2 * time.Second)
+			s.keys.Store(&second)
+			rotated, foreign := sign(t, second, nil), sign(t, newKey("3"), nil)
+			want(t, v, "a new key, just after a read", rotated, NoKeys)
+			want(t, v, "a foreign key, just after a read", foreign, NoKeys)
+			time.Sleep(readPause)
+			want(t, v, "a new key, after the next read", rotated, Valid)
+			want(t, v, "a foreign key, after the next read", foreign, UnknownKey)
+		})
+	}
+}
+
+func TestAudiences(t *testing.T) {
+	key := newKey("a")
+	keys := file(t, publish(key))
+	for _, c := range []struct {
+		cfg    Config
+		claims Claims
+		want   Fault
+	}{
+		{Config{Audiences: "web, ios"}, Claims{"aud": "ios"}, Valid},
+		{Config{Audience: "web", Audiences: "ios"}, Claims{"aud": []string{"web"}}, Valid},
+		{Config{Audiences: "web,ios,"}, Claims{"aud": ""}, Audience},
+		{Config{Audience: "web,ios"}, Claims{"aud": "ios"}, Audience},
+		{Config{Audience: "web"}, Claims{"aud": nil, "client_id": "web"}, Audience},
+		{Config{Audience: "web", AudienceClaim: "client_id"}, Claims{"aud": nil, "client_id": "web"}, Valid},
+		{Config{Audience: "web", AudienceClaim: "client_id"}, Claims{"aud": nil, "client_id": "ios"}, Audience},
+		{Config{Audience: "web", AudienceClaim: "client_id"}, Claims{"aud": nil}, Audience},
+		{Config{Audience: "web", AudienceClaim: "client_id"}, Claims{"aud": "mail", "client_id": "web"}, Audience},
+	} {
+		c.cfg.Issuer, c.cfg.Keys = issuer, keys
+		want(t, open(t, c.cfg), fmt.Sprintf("%+v with %v", c.cfg, c.claims), sign(t, key, c.claims), c.want)
+	}
+}
+
+func TestLargeKeySet(t *testing.T) {
+	var keys []jose.JSONWebKey
+	for i := range 101 {
+		keys = append(keys, newKey(fmt.Sprint(i)))
+	}
+	v := open(t, Config{Issuer: issuer, Audience: "shop", Keys: file(t, publish(keys...))})
+	want(t, v, "the last key", sign(t, keys[100], nil), Valid)
+}
+
 func TestFloodWhileTheProviderHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		key := newKey("1")
@@ -252,7 +305,10 @@ func TestFloodWhileTheProviderHangs(t *testing.T) {
 			before, began := s.reads.Load(), time.Now()
 			for i := 0; time.Since(began) < time.Minute; i++ {
 				asked := time.Now()
-				want(t, v, "an unknown id", sign(t, newKey(fmt.Sprint("x", i)), nil), UnknownKey)
+				_, fault := v.Verify(request("Bearer " + sign(t, newKey(fmt.Sprint("x", i, hangs)), nil)))
+				if fault != NoKeys && (hangs || fault != UnknownKey) {
+					t.Fatalf("hangs %v: an unknown id got %s", hangs, fault)
+				}
 				if took := time.Since(asked); took > readWait {
 					t.Fatalf("a request waited %v", took)
 				}
@@ -274,6 +330,13 @@ func TestKeysOfARealServer(t *testing.T) {
 		run(t, v)
 		poll.Eventually(t, "the keys", v.KeysErr)
 		want(t, v, "keys at "+keys, p.Token(), Valid)
+	}
+	tenants := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = fmt.Fprint(w, `{"issuer":"https://id.example/{tenantid}/v2.0"}`)
+	}))
+	defer tenants.Close()
+	if _, err := (&Config{Issuer: tenants.URL}).fetch(t.Context()); err == nil || !strings.Contains(err.Error(), "one tenant") {
+		t.Errorf("got %v, want the advice to name one tenant", err)
 	}
 	gone := httptest.NewServer(nil)
 	gone.Close()

@@ -55,8 +55,13 @@ func (v *Verifier) verify(ctx context.Context, token string) (verified, Fault) {
 	fault = set.verify(token, head)
 	// A wrong signature may come from a new key, unless the token names a known one.
 	if fault != Valid && (fault != Signature || head.KeyID == "") {
-		if newer := v.keys.await(ctx); newer.version != set.version {
+		neededRead := v.keys.firstReadAfter(head.KeyID)
+		newer := v.keys.await(ctx)
+		if newer.version != set.version {
 			set, fault = newer, newer.verify(token, head)
+		}
+		if fault == UnknownKey && newer.read < neededRead {
+			fault = NoKeys // the provider may have published the key after the last read
 		}
 	}
 	if fault != Valid {
@@ -79,14 +84,12 @@ func decode(part string, into any) bool {
 // checkClaims checks issuer, audience and times, and returns when the token expires.
 func (v *Verifier) checkClaims(claims Claims) (expires int64, fault Fault) {
 	issuer, _ := claims["iss"].(string)
-	audiences, _ := claims["aud"].([]any)
-	forUs := claims["aud"] == v.cfg.Audience || slices.Contains(audiences, any(v.cfg.Audience))
 	expires, hasExpiry := timeOf(claims["exp"])
 	begins, hasBeginning := timeOf(claims["nbf"])
 	switch now := v.now(); {
 	case v.cfg.Issuer != "" && !jwks.SameIssuer(issuer, v.cfg.Issuer):
 		return 0, Issuer
-	case v.cfg.Audience != "" && !forUs:
+	case len(v.audiences) > 0 && !v.hasAudience(claims):
 		return 0, Audience
 	case !hasExpiry, claims["nbf"] != nil && !hasBeginning:
 		return 0, Malformed
@@ -96,6 +99,18 @@ func (v *Verifier) checkClaims(claims Claims) (expires int64, fault Fault) {
 		return 0, Early
 	}
 	return expires, Valid
+}
+
+// hasAudience reports whether a token names one of the audiences. Another claim counts only if the token has no aud.
+func (v *Verifier) hasAudience(claims Claims) bool {
+	claim := claims["aud"]
+	if claim == nil && v.cfg.AudienceClaim != "" {
+		claim = jwks.Claim(claims, v.cfg.AudienceClaim)
+	}
+	list, _ := claim.([]any)
+	return slices.ContainsFunc(v.audiences, func(audience string) bool {
+		return claim == audience || slices.Contains(list, any(audience))
+	})
 }
 
 // timeOf returns a claim that is a time in nanoseconds since the Unix epoch.
