@@ -13,16 +13,19 @@ import (
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/attribute/httpsource"
+	"github.com/weir-io/weir/internal/base/cors"
 )
 
 // An exchange is one request of a client, and writes the answers to it.
 type exchange struct {
 	http.ResponseWriter
+	request      *http.Request
 	attributes   []client.Attribute
 	knowsInterim bool        // false for a client of HTTP/1.0, which takes the first answer for the final one
 	upload       *upload     // nil unless a body of HTTP/1 is forwarded
 	visit        *visit      // nil unless requests are counted or logged
 	redirect     http.Header // the fields of the service's answer, if that is a redirect
+	fromService  bool        // the final answer is the service's, and not the proxy's own
 }
 
 // exchangeKey is the key of a request's exchange in its context.
@@ -41,10 +44,12 @@ func (x *exchange) forward(r *httputil.ProxyRequest) {
 	}
 }
 
-// recordRedirect records in the exchange that the service answers with a redirect.
-func recordRedirect(answer *http.Response) error {
+// recordAnswer records in the exchange that the service answers, and whether with a redirect.
+func recordAnswer(answer *http.Response) error {
+	x := exchangeOf(answer.Request)
+	x.fromService = true
 	if answer.StatusCode/100 == 3 && answer.Header.Get("Location") != "" {
-		exchangeOf(answer.Request).redirect = answer.Header
+		x.redirect = answer.Header
 	}
 	return nil
 }
@@ -58,6 +63,9 @@ func (x *exchange) WriteHeader(status int) {
 		return
 	}
 	header := x.Header()
+	if !x.fromService {
+		cors.ExposeRefusal(header, x.request)
+	}
 	if x.redirect != nil { // a client without quota would wait before it follows
 		header["Ratelimit"], header["Ratelimit-Policy"] = x.redirect["Ratelimit"], x.redirect["Ratelimit-Policy"]
 	}

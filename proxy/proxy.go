@@ -22,6 +22,7 @@ import (
 	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/attribute/httpsource"
 	"github.com/weir-io/weir/internal/attribute/urlpath"
+	"github.com/weir-io/weir/internal/base/cors"
 	"github.com/weir-io/weir/internal/file/jsonlog"
 )
 
@@ -114,7 +115,7 @@ func New(cfg Config) (*Proxy, error) {
 	transport.MaxIdleConnsPerHost = 256
 	forward := &httputil.ReverseProxy{
 		Rewrite: p.rewrite, Transport: transport, FlushInterval: flushAfter, BufferPool: buffers{}, ErrorHandler: p.failed,
-		ModifyResponse: recordRedirect, ErrorLog: slog.NewLogLogger(p.log.Handler(), slog.LevelWarn),
+		ModifyResponse: recordAnswer, ErrorLog: slog.NewLogLogger(p.log.Handler(), slog.LevelWarn),
 	}
 	checker := cfg.Checker
 	if cfg.Metrics != nil || cfg.AccessLog != "" {
@@ -209,11 +210,12 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		defer p.end(v)
 		w = v
 	}
+	x := &exchange{ResponseWriter: w, request: r, attributes: attributes, knowsInterim: r.ProtoAtLeast(1, 1), visit: v}
 	if refused != nil {
-		refused.send(w, v)
+		refused.send(x, v)
 		return
 	}
-	p.answer(&exchange{ResponseWriter: w, attributes: attributes, knowsInterim: r.ProtoAtLeast(1, 1), visit: v}, r, odd)
+	p.answer(x, r, odd)
 	if v != nil {
 		v.complete = true
 	}
@@ -222,7 +224,7 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // answer answers a request that was described.
 func (p *Proxy) answer(x *exchange, r *http.Request, odd string) {
 	if odd != "" {
-		writeMalformed(x.ResponseWriter, odd)
+		writeMalformed(x, odd)
 		return
 	}
 	p.handler.ServeHTTP(x, r.WithContext(context.WithValue(r.Context(), exchangeKey{}, x)))
@@ -278,7 +280,9 @@ func (p *Proxy) denied() http.Handler {
 	}
 	return http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		releaseBody(r) // a client that does not read a long page must not hold the budget
-		p.cfg.Denied.ServeHTTP(exchangeOf(r).ResponseWriter, r)
+		w := exchangeOf(r).ResponseWriter
+		cors.ExposeRefusal(w.Header(), r)
+		p.cfg.Denied.ServeHTTP(w, r)
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"slices"
 	"sync"
@@ -21,13 +22,15 @@ type tokens struct {
 	hasClaim bool // some attribute comes from a claim
 	stop     context.CancelFunc
 	reader   sync.WaitGroup
+	invalid  usertoken.Streak
+	log      *slog.Logger
 }
 
 // openTokens checks the settings of tokens, and sets p.tokens if there are any.
 func (p *Proxy) openTokens() (err error) {
 	cfg := usertoken.Config(p.cfg.JWT)
 	cfg.Logger = cmp.Or(cfg.Logger, p.log)
-	t := &tokens{hasClaim: slices.ContainsFunc(p.proxied, httpsource.Source.InToken)}
+	t := &tokens{log: p.log, hasClaim: slices.ContainsFunc(p.proxied, httpsource.Source.InToken)}
 	switch used := t.hasClaim || len(p.cfg.RequireToken) > 0; {
 	case !used && !cfg.Enabled():
 		return nil
@@ -83,7 +86,12 @@ func (t *tokens) claims(r *http.Request) (httpsource.Claims, *refusal) {
 	if !required && !t.hasClaim {
 		return nil, nil
 	}
-	switch claims, fault := t.verifier.Verify(r); {
+	claims, fault := t.verifier.Verify(r)
+	allInvalid := t.invalid.Add(fault)
+	if allInvalid {
+		t.log.Warn("the tokens of users are all invalid: compare the --jwt flags with the issuer's settings", "reason", fault.String())
+	}
+	switch {
 	case fault == usertoken.Valid:
 		return claims, nil
 	case fault == usertoken.Repeated:

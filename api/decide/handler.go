@@ -16,6 +16,7 @@ import (
 	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/httpverdict"
 	"github.com/weir-io/weir/internal/attribute/httpsource"
+	"github.com/weir-io/weir/internal/base/cors"
 	"github.com/weir-io/weir/internal/base/noverdict"
 	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/security/auth"
@@ -44,12 +45,11 @@ type Config struct {
 
 // A Handler answers the questions of proxies.
 type Handler struct {
-	cfg    Config
-	log    *slog.Logger
-	known  atomic.Pointer[snapshotNeeds] // of the policies that were in force last
-	recent questions
-	// invalidTokens counts the invalid tokens since the last valid one.
-	invalidTokens atomic.Int64
+	cfg           Config
+	log           *slog.Logger
+	known         atomic.Pointer[snapshotNeeds] // of the policies that were in force last
+	recent        questions
+	invalidTokens usertoken.Streak
 }
 
 // New returns a Handler.
@@ -114,7 +114,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			h.log.Warn("a request to /v1/decide names different hosts and was refused: let the proxy send one",
 				"domain", q.domain, trouble.Repeats)
 		}
-		q.refuse(w, odd)
+		q.refuse(w, r, odd)
 		return
 	}
 	h.warn(r, q, x.attributes)
@@ -126,7 +126,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case v.Err != nil && v.Err.BadCost:
 		noverdict.Report(w, v.Err.Error())
-		q.refuse(w, "cost")
+		q.refuse(w, r, "cost")
 	case v.Err != nil && v.Err.Code == limiter.InvalidArgument:
 		problem.Write(w, v.Err)
 	case v.Err != nil:
@@ -134,7 +134,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	default:
 		told := quota.Of(v, x.batch.At, x.limits[:0])
 		x.limits = told.Limits
-		q.answer(w, &told)
+		q.answer(w, r, &told)
 	}
 }
 
@@ -167,7 +167,7 @@ func first(values []string) string {
 const maxFields = 2 << 10
 
 // answer answers with a verdict.
-func (q *question) answer(w http.ResponseWriter, v *httpverdict.Verdict) {
+func (q *question) answer(w http.ResponseWriter, r *http.Request, v *httpverdict.Verdict) {
 	header := w.Header()
 	values := append(make([]string, 0, 4), "no-store") // one allocation for the usual fields
 	header["Cache-Control"] = values[:1:1]
@@ -191,6 +191,7 @@ func (q *question) answer(w http.ResponseWriter, v *httpverdict.Verdict) {
 	}
 	contentType, body := v.Body(status)
 	header.Set("Content-Type", contentType)
+	cors.ExposeRefusal(header, r)
 	w.WriteHeader(status)
 	_, _ = w.Write(body) // an error means that the proxy has disconnected
 }
@@ -208,12 +209,13 @@ func canonical(name string) string {
 
 // refuse answers a request of which a part cannot be told apart from others. It is a denial
 // if the proxy said what one is: some let everything pass that ends in another status.
-func (q *question) refuse(w http.ResponseWriter, part string) {
+func (q *question) refuse(w http.ResponseWriter, r *http.Request, part string) {
 	status := q.deny
 	if status == 0 {
 		status = httpverdict.StatusMalformed
 	}
 	w.Header().Set("Content-Type", httpverdict.ContentType)
+	cors.ExposeRefusal(w.Header(), r)
 	w.WriteHeader(status)
 	_, _ = w.Write(httpverdict.Malformed(status, part)) // as in answer
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/attribute/httpsource"
+	"github.com/weir-io/weir/internal/base/cors"
 	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/security/usertoken"
 )
@@ -21,31 +22,22 @@ func (h *Handler) claims(w http.ResponseWriter, r *http.Request, q *question) (_
 	case fault == usertoken.Valid:
 		return claims, true
 	case fault == usertoken.Repeated:
-		q.refuse(w, "field Authorization")
+		q.refuse(w, r, "field Authorization")
 		return nil, false
 	case q.requiresToken && !usertoken.IsPreflight(q.method(r), r.Header):
+		cors.ExposeRefusal(w.Header(), r)
 		usertoken.Refuse(w, fault, q.deny)
 		return nil, false
 	}
 	return nil, true
 }
 
-// manyInvalid is the number of invalid tokens in a row that suggests a wrong setting of the node. Single ones are ordinary.
-const manyInvalid = 10
-
 // noteToken warns while no token is valid, as after the secret was changed only at the issuer.
 func (h *Handler) noteToken(r *http.Request, fault usertoken.Fault) {
-	switch fault {
-	case usertoken.Missing, usertoken.Repeated:
-	case usertoken.Valid:
-		if h.invalidTokens.Load() != 0 {
-			h.invalidTokens.Store(0)
-		}
-	default:
-		if inARow := h.invalidTokens.Add(1); inARow >= manyInvalid {
-			h.log.Warn("the tokens of users at /v1/decide are all invalid: compare the jwt settings with the issuer's",
-				"reason", fault.String(), "from", httpattr.Peer(r.RemoteAddr).String(), trouble.Repeats)
-		}
+	allInvalid := h.invalidTokens.Add(fault)
+	if allInvalid {
+		h.log.Warn("the tokens of users at /v1/decide are all invalid: compare the jwt settings with the issuer's",
+			"reason", fault.String(), "from", httpattr.Peer(r.RemoteAddr).String(), trouble.Repeats)
 	}
 }
 

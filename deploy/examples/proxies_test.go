@@ -25,11 +25,17 @@ import (
 type proxy func(t testing.TB, s *site, open bool) (addr string)
 
 func nginx(t testing.TB, s *site, open bool) string {
-	dir, addr := t.TempDir(), freeaddr.Free(t)
-	replace := map[string]string{"listen 80;": "listen " + addr + ";"}
+	replace := map[string]string{}
 	if !open {
 		replace["error_page 500 = @open;"] = "error_page 500 = @closed;"
 	}
+	return nginxWith(t, s, replace)
+}
+
+// nginxWith starts the example for nginx with parts of it replaced.
+func nginxWith(t testing.TB, s *site, replace map[string]string) string {
+	dir, addr := t.TempDir(), freeaddr.Free(t)
+	replace["listen 80;"] = "listen " + addr + ";"
 	site := s.configure(t, "nginx/site.conf", dir, replace)
 	runNginx(t, addr, dir, "include "+site+";")
 	return addr

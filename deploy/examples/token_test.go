@@ -82,6 +82,43 @@ func TestHAProxyLimitsByTheClaimOfAToken(t *testing.T) {
 	}
 }
 
+// A page of another origin must be able to tell a bad token from a spent limit. Its preflights have no token.
+func TestExamplesLetAPageReadRefusals(t *testing.T) {
+	query := func() map[string]string {
+		return map[string]string{"header.api_key=X-Api-Key": "jwt.user=sub&token=required"}
+	}
+	for name, start := range map[string]func(testing.TB, *site, map[string]string) string{
+		"nginx": nginxWith, "caddy": caddyWith, "haproxy": haproxyWith,
+	} {
+		t.Run(name, func(t *testing.T) {
+			program(t, name)
+			s, provider := tokenSite(t, "{algorithm: sliding_log, rate: 1/1h}")
+			addr := start(t, s, query())
+			for _, c := range []struct {
+				token, field string
+				status       int
+			}{
+				{provider.Token(oidctest.Claims{"exp": 1}), "WWW-Authenticate", 401}, {provider.Token(), "RateLimit", 200},
+				{provider.Token(), "Retry-After", 429},
+			} {
+				got := s.get(t, addr, "/a", "Authorization", "Bearer "+c.token, "Origin", "https://app.example", "Sec-Fetch-Site", "cross-site")
+				readable := got.header.Get("Access-Control-Allow-Origin") == "*" &&
+					strings.Contains(got.header.Get("Access-Control-Expose-Headers"), c.field)
+				if got.status != c.status || got.header.Get(c.field) == "" || readable != (c.status != 200) {
+					t.Errorf("got %+v, want %d with %s", got, c.status, c.field)
+				}
+			}
+			preflight := must(http.NewRequestWithContext(t.Context(), http.MethodOptions, "http://"+addr+"/a", nil))
+			preflight.Header = http.Header{"Origin": {"https://app.example"}, "Access-Control-Request-Method": {"GET"}}
+			resp := must(s.client.Do(preflight))
+			_ = resp.Body.Close()
+			if resp.StatusCode != http.StatusOK {
+				t.Errorf("a preflight got %d, want 200", resp.StatusCode)
+			}
+		})
+	}
+}
+
 // BenchmarkTokens compares the rate of /v1/decide for a user in a claim with that for a user in a header. All requests
 // carry a token of 800 bytes, as a proxy passes it on in any case. The kinds take turns, and the medians are reported.
 //

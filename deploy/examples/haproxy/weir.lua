@@ -113,7 +113,9 @@ local function describe(txn, query)
 		fields[#fields + 1] = "X-Forwarded-Host: " .. host
 	end
 	local sent = txn.http:req_get_headers()
-	for parameter, argument in string.gmatch(query, "([^=&]+)=([^&]+)") do
+	-- With these fields, a node knows a CORS preflight, and lets a page of another origin read a refusal.
+	local asked = query .. "&header.a=Origin&header.b=Access-Control-Request-Method"
+	for parameter, argument in string.gmatch(asked, "([^=&]+)=([^&]+)") do
 		local name = fieldOf(parameter, argument)
 		if name and sent[name] then
 			for _, value in pairs(sent[name]) do -- all values: a node denies a field that is there twice
@@ -130,6 +132,9 @@ end
 
 -- deny answers the request with a node's denial.
 local function deny(txn, status, header, body)
+	if header["www-authenticate"] then -- the query has token=required, and the token is not valid
+		status, body = 401, string.gsub(body, '"status":429', '"status":401')
+	end
 	local reply = txn:reply({ status = status, body = body })
 	for name, value in pairs(header) do
 		if name ~= "content-length" and name ~= "connection" and name ~= "transfer-encoding" then
