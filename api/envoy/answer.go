@@ -90,7 +90,7 @@ func (s *Service) answer(c *call) answer {
 			l := &v.Limits[v.Deciding]
 			b = appendHeader(b, "RateLimit-Limit", strconv.FormatInt(l.Status.Limit, 10))
 			b = appendHeader(b, "RateLimit-Remaining", strconv.FormatInt(l.Remaining, 10))
-			b = appendHeader(b, "RateLimit-Reset", strconv.FormatInt(httpverdict.Seconds(l.Reset), 10))
+			b = appendHeader(b, "RateLimit-Reset", strconv.FormatInt(httpverdict.Seconds(untilReset(l)), 10))
 		}
 	}
 	return b
@@ -171,7 +171,15 @@ func appendStatus(b []byte, over bool, v *limiter.Verdict) []byte {
 	b = appendVarint(b, 3, uint64(min(l.Remaining, math.MaxUint32)))
 	var reset [12]byte
 	b = protowire.AppendTag(b, 4, protowire.BytesType)
-	return protowire.AppendBytes(b, appendVarint(reset[:0], 1, uint64(httpverdict.Seconds(l.Reset)))) // a Duration
+	return protowire.AppendBytes(b, appendVarint(reset[:0], 1, uint64(httpverdict.Seconds(untilReset(l))))) // a Duration
+}
+
+// untilReset returns the time that clients get as the reset. They wait for it after a refusal, so it is then the wait.
+func untilReset(l *limiter.LimitStatus) time.Duration {
+	if !l.Allowed && l.RetryAfter > 0 {
+		return l.RetryAfter
+	}
+	return l.Reset
 }
 
 // appendLimit appends a RateLimit.

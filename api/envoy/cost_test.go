@@ -38,3 +38,31 @@ policies:
 		}
 	}
 }
+
+func TestCostInTheHitsOfACall(t *testing.T) {
+	t.Parallel()
+	client := rlsv3.NewRateLimitServiceClient(apitest.Open(t, `domain: edge
+policies:
+  - {name: plain, match: {k: plain}, key: [], limits: [{algorithm: token_bucket, rate: 10/h}]}
+  - {name: after, match: {k: after}, key: [], labels: {envoy.response_cost: call}, limits: [{algorithm: token_bucket, rate: 10/h}]}
+`).Conn)
+	for i, tt := range []struct {
+		policy  string
+		hits    uint32
+		allowed bool
+		reset   int64 // seconds
+	}{
+		{"plain", 8, true, 2880}, {"plain", 5, false, 1080}, {"plain", 1, true, 3240},
+		{"after", 8, true, 2880}, {"after", 5, false, 0}, {"after", 1, false, 1440}, {"after", 1, false, 1440},
+	} {
+		r, err := client.ShouldRateLimit(t.Context(), &request{Domain: "edge", HitsAddend: tt.hits, Descriptors: []*descriptor{of("k", tt.policy)}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		allowed, reset := r.GetOverallCode() == rlsv3.RateLimitResponse_OK, r.GetStatuses()[0].GetDurationUntilReset().GetSeconds()
+		resetIsRight := tt.reset == 0 || (reset <= tt.reset && reset > tt.reset-300)
+		if allowed != tt.allowed || !resetIsRight {
+			t.Errorf("call %d: allowed = %v with a reset in %d s, want %+v", i, allowed, reset, tt)
+		}
+	}
+}

@@ -240,16 +240,16 @@ func (s *Service) reportUndecided(ctx context.Context, c *call) {
 // reportedAtOnce is how many limits reportUndecided counts at a time.
 const reportedAtOnce = 8192
 
-// noteReports makes a request of each descriptor whose own hits were not taken.
+// noteReports makes a request of each descriptor whose hits have happened and were not taken.
 func (s *Service) noteReports(c *call) {
 	for i := range c.descriptors {
 		d := &c.descriptors[i]
 		taken := s.cfg.CountRefused && !c.ambiguous && c.asked(i).Allowed
-		if d.request < 0 || !d.own || d.negative || d.hits == 0 || taken {
+		if d.request < 0 || d.negative || taken {
 			continue
 		}
 		r := c.batch.Requests[d.request]
-		if costsBefore(c.asked(i), r.Hits) {
+		if !haveHappened(d, r.Hits, c.asked(i)) {
 			continue
 		}
 		r.Intent, r.Peek = reported, false
@@ -257,19 +257,30 @@ func (s *Service) noteReports(c *call) {
 	}
 }
 
-// requestCostLabel is the label by which a policy says that Envoy sends a descriptor's own hits before the request.
-// Its value is "any", or that number of hits if other numbers come after the response.
-const requestCostLabel = "envoy.request_cost"
+// The labels by which a policy says when Envoy sends hits.
+const (
+	// requestCostLabel says that a descriptor's own hits come before the request. Its value is "any", or that number
+	// of hits if other numbers come after the response.
+	requestCostLabel = "envoy.request_cost"
+	// responseCostLabel has the value "call" if the hits of a call come after the response, unless they are 1.
+	responseCostLabel = "envoy.response_cost"
+)
 
-// costsBefore reports whether an enforcing policy of a verdict says that so many hits have not happened yet.
-func costsBefore(v *limiter.Verdict, hits int64) bool {
+// haveHappened reports whether the hits of a descriptor are the cost of a request that was served already.
+func haveHappened(d *descriptor, hits int64, v *limiter.Verdict) bool {
+	isCost := (d.own && d.hits > 0) || (!d.own && hits > 1 && hasLabel(v, responseCostLabel, "call"))
+	return isCost && !hasLabel(v, requestCostLabel, "any") && !hasLabel(v, requestCostLabel, strconv.FormatInt(hits, 10))
+}
+
+// hasLabel reports whether an enforcing policy of a verdict has a label with a value.
+func hasLabel(v *limiter.Verdict, name, value string) bool {
 	for i := range v.Limits {
 		spec := v.Limits[i].Policy.Spec()
 		if spec == nil || v.Limits[i].Shadow {
 			continue
 		}
 		for _, l := range spec.Labels {
-			if l.Name == requestCostLabel && (l.Value == "any" || l.Value == strconv.FormatInt(hits, 10)) {
+			if l.Name == name && l.Value == value {
 				return true
 			}
 		}
