@@ -181,7 +181,8 @@ func (c *Copier) look(ctx context.Context) time.Duration {
 }
 
 // round replays cold partitions, copies what changed and tends the store. It returns the time that
-// it took without the replay. A step that fails does not keep the others from running: a store that
+// it took without the replay, or 0 if it wrote the first copy of a partition, which says nothing about the cost of
+// the next round. A step that fails does not keep the others from running: a store that
 // is full gets room by tending.
 func (c *Copier) round(ctx context.Context) (took time.Duration, err error) {
 	met := time.Now() // partitions that come later are not in this round
@@ -190,6 +191,7 @@ func (c *Copier) round(ctx context.Context) (took time.Duration, err error) {
 	}
 	err = c.replay(ctx)
 	began := time.Now()
+	hasFirstCopies := slices.ContainsFunc(c.owned, c.lacksCopy)
 	if err = cmp.Or(err, c.saveState(ctx), c.copyRows(ctx), c.tend(ctx)); err == nil {
 		if !slices.ContainsFunc(c.owned, c.merging) {
 			c.metrics.copied(met)
@@ -199,7 +201,16 @@ func (c *Copier) round(ctx context.Context) (took time.Duration, err error) {
 	if ctx.Err() == nil {
 		c.complain.about(err)
 	}
+	if hasFirstCopies && err == nil {
+		return 0, nil
+	}
 	return time.Since(began), err
+}
+
+// lacksCopy reports whether the next round writes the first copy of a partition.
+func (c *Copier) lacksCopy(o Row) bool {
+	r := &c.rows[o.Partition]
+	return r.settled && !r.whole
 }
 
 // merging reports whether a partition is not copied yet because the Merger works on its snapshot.

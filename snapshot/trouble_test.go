@@ -6,6 +6,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/weir-io/weir/bucket"
@@ -231,4 +232,26 @@ func TestPause(t *testing.T) {
 			t.Errorf("pause(%v, %v) = %v, want %v", s.interval, s.took, got, s.want)
 		}
 	}
+}
+
+// A delayed is a store that takes a second for each write.
+type delayed struct{ snapshot.Store }
+
+func (d delayed) Put(ctx context.Context, values []snapshot.Value) error {
+	time.Sleep(time.Second)
+	return d.Store.Put(ctx, values)
+}
+
+func TestTheFirstRoundSetsNoLongPause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := start(t, delayed{file.Open(volume.InMemory(t))}, "c1", 1, hourStart)
+		for round, wantsPause := range []bool{false, true} {
+			n.take(1, twenty(bucket.SlidingLog), 1)
+			took, err := n.TimedRound(t.Context())
+			must(t, err)
+			if pause := snapshot.Pause(time.Second, took); (pause > time.Second) != wantsPause {
+				t.Errorf("round %d is followed by a pause of %v", round+1, pause)
+			}
+		}
+	})
 }

@@ -98,7 +98,8 @@ func Open(cfg Config) *Store {
 		Addrs: cfg.Addrs, CredentialsProviderContext: cfg.credentials, DB: cfg.DB, MasterName: cfg.MasterName, IsClusterMode: cfg.Cluster,
 		DialTimeout: timeout, ReadTimeout: timeout, WriteTimeout: timeout, PoolTimeout: timeout, ContextTimeoutEnabled: true,
 		MaxRetries: -1, DialerRetries: 1, PoolSize: connections, SentinelPassword: cfg.SentinelPassword,
-		Dialer: netstack.Dialer(),
+		Dialer:          netstack.Dialer(),
+		DisableIdentity: true, // CLIENT SETINFO would need a further right, and fill the server's ACL LOG without it
 	}
 	if cfg.SentinelAuth { // an error comes again with each connection
 		o.SentinelUsername, o.SentinelPassword, _ = cfg.credentials(context.Background())

@@ -38,6 +38,9 @@ func TestContractWithLeastRights(t *testing.T) {
 	}
 	s := open(t, redis.Config{Addrs: []string{server.Addr}, Username: "weir", Password: "secret", Prefix: "cold"})
 	snapshottest.Contract(t, s)
+	if got := server.Do(t, "ACL", "LOG"); got != "*0" {
+		t.Errorf("ACL LOG answers %q, want no denied command", got)
+	}
 	other := open(t, redis.Config{Addrs: []string{server.Addr}, Username: "weir", Password: "secret", Prefix: "other"})
 	if err := other.Put(t.Context(), []snapshot.Value{{Group: "a", Name: "b"}}); err == nil || !strings.Contains(err.Error(), "NOPERM") {
 		t.Errorf("another prefix: %v", err)
