@@ -32,6 +32,9 @@ var clientFields = func() (names []string) {
 	return names
 }()
 
+// objectFields are those of clientFields whose values are objects.
+var objectFields = []string{"limits", "overrides", "month", "moves", "grants", "labels"}
+
 // EndOfPeriod is the tier_until that [Patch.Apply] gives a record for the word period. The caller replaces it.
 var EndOfPeriod = time.Date(2261, 1, 1, 0, 0, 0, 0, time.UTC)
 
@@ -50,6 +53,10 @@ func Parse(text []byte) (p Patch, of records.Position, err error) {
 	for name := range p {
 		if !slices.Contains(clientFields, name) {
 			return nil, of, fmt.Errorf("%.64q is not a field of a record: take one of %s", name, strings.Join(clientFields, ", "))
+		}
+		_, isObject := p[name].(map[string]any)
+		if isObject && !slices.Contains(objectFields, name) { // an empty one would vanish in the merge, unchecked
+			return nil, of, fmt.Errorf("%s is not an object: give it a value, or null to remove it", name)
 		}
 	}
 	of.Domain, _ = p["domain"].(string)

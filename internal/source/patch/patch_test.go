@@ -1,0 +1,17 @@
+package patch_test
+
+import (
+	"testing"
+
+	"github.com/weir-io/weir/internal/source/patch"
+)
+
+func TestObjectsOnlyWhereTheyBelong(t *testing.T) {
+	for fields, valid := range map[string]bool{
+		`"expires":{}`: false, `"tier":{"a":null}`: false, `"expires":null`: true, `"labels":{}`: true, `"month":{"day":2}`: true,
+	} {
+		if _, _, err := patch.Parse([]byte(`{"domain":"api","id":"acme",` + fields + "}")); (err == nil) != valid {
+			t.Errorf("%s: got %v, want valid = %v", fields, err, valid)
+		}
+	}
+}
