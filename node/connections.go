@@ -18,10 +18,12 @@ const (
 	respConnectionBytes = 48 << 10
 )
 
-// A node needs baseMemory bytes besides its budgets. Connections may always take connectionMemory of that.
+// A node needs baseMemory bytes besides its budgets. Connections may take connectionMemory of that, and
+// leastConnectionMemory however low GOMEMLIMIT is.
 const (
-	baseMemory       = 192 << 20
-	connectionMemory = 128 << 20
+	baseMemory            = 192 << 20
+	connectionMemory      = 128 << 20
+	leastConnectionMemory = 16 << 20
 )
 
 // MemoryLimit returns the limit for Go's runtime, in bytes, within which a node with these settings stays. The program itself
@@ -35,11 +37,13 @@ func (c *Config) MemoryLimit() int64 {
 }
 
 // memoryForConnections returns how many bytes connections may take while buckets take so many: their own share, what the
-// buckets leave free, and what GOMEMLIMIT allows beyond the node's settings.
+// buckets leave free, and what GOMEMLIMIT allows beyond the node's settings. A lower GOMEMLIMIT lowers the result.
 func (c *Config) memoryForConnections(buckets int64) int64 {
 	bytes := connectionMemory + max(c.BucketMemory-buckets, 0)
 	if limit := debug.SetMemoryLimit(-1); limit != math.MaxInt64 { // -1 only reads it
 		bytes += max(limit-c.MemoryLimit(), 0)
+		leftByLimit := limit - buckets - (baseMemory - connectionMemory)
+		bytes = min(bytes, max(leftByLimit, leastConnectionMemory))
 	}
 	return bytes
 }
