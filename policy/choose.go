@@ -281,7 +281,7 @@ func (d *domainPolicies) decide(c *Choice) {
 	for i := 0; i < len(sc.matched); {
 		first := &entries[sc.matched[i]]
 		sc.order = append(sc.order, first.winner(sc.matched[i]))
-		enforced := !first.shadow
+		enforced, began := !first.shadow, i
 		for i++; i < len(sc.matched) && sc.matched[i] < first.groupEnd; i++ {
 			if e := &entries[sc.matched[i]]; !enforced && !e.shadow {
 				if first.rank.metersFor(e.rank) {
@@ -293,6 +293,11 @@ func (d *domainPolicies) decide(c *Choice) {
 				}
 				sc.order = append(sc.order, e.winner(sc.matched[i]))
 				enforced = true
+			}
+		}
+		if sc.path.value != "" {
+			if at := d.secondWinner(sc.matched[began:i], sc); at >= 0 {
+				sc.order = append(sc.order, entries[at].winner(at))
 			}
 		}
 	}

@@ -78,6 +78,7 @@ func (d *domainPolicies) explain(sc *choiceScratch) []Contest {
 	for name, entries := range groups {
 		contest := Contest{Domain: d.name, Group: name}
 		var enforced, first *entry // the winner, and the first that matches at all
+		var matched []int32
 		for _, e := range entries {
 			contender := Contender{Policy: &d.policies[e.doc]}
 			why := d.misfit(e, sc)
@@ -85,6 +86,11 @@ func (d *domainPolicies) explain(sc *choiceScratch) []Contest {
 				why = ""
 			} else if why == "" && d.withholdsExemption(e, sc) {
 				why = fmt.Sprintf("path is %s without its parameters, which an unlimited policy must match too", quoted(sc.path.value))
+			}
+			isSecond := false
+			if why == "" && e.rank.policy.Mode != document.Off && sc.path.value != "" {
+				matched = append(matched, d.place[e.doc])
+				isSecond = d.secondWinner(matched, sc) == d.place[e.doc]
 			}
 			switch {
 			case e.rank.policy.Mode == document.Off && e.rank.policy.By != "":
@@ -105,6 +111,8 @@ func (d *domainPolicies) explain(sc *choiceScratch) []Contest {
 			case enforced == nil:
 				contender.Outcome, contender.Why = Wins, "the first of its group that matches"
 				enforced = e
+			case isSecond:
+				contender.Outcome, contender.Why = Wins, "the first of its group that matches the path without its parameters"
 			default:
 				contender.Outcome, contender.Why = Loses, better(enforced, e)
 			}

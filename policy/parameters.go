@@ -53,12 +53,42 @@ func (x *index) withholdsExemption(e *entry, sc *choiceScratch) bool {
 	if p.inUse {
 		return true
 	}
+	return x.dependsOnParameters(e, sc)
+}
+
+// dependsOnParameters reports whether an entry that matches does so only because a wildcard covers the path's parameters.
+func (x *index) dependsOnParameters(e *entry, sc *choiceScratch) bool {
+	p := &sc.path
 	// The ends of a long path may lack a semicolon, so they do not show that the stripped path matches.
 	ended := sc.ended
 	sc.ended = false
 	matchesStripped := x.fitsWithPath(e, sc, p.value)
 	sc.ended = ended
 	return !matchesStripped && x.fitsWithPath(e, sc, p.masked)
+}
+
+// secondWinner returns the entry that applies beside the winner of a group, or -1. matched has the group's entries that
+// match, in ascending order.
+//
+// A service serves "/v1/orders;.css" either as "/v1/orders" or as a style sheet, and the limits of either could be the
+// stricter ones. So if the winner depends on the parameters, the winner for the stripped path applies too.
+func (x *index) secondWinner(matched []int32, sc *choiceScratch) int32 {
+	var winner *entry
+	for _, at := range matched {
+		switch e := &x.entries[at]; {
+		case e.shadow:
+		case winner == nil && !x.dependsOnParameters(e, sc):
+			return -1
+		case winner == nil:
+			winner = e
+		case !x.fitsWithPath(e, sc, sc.path.value):
+		case e.rank.policy.Unlimited, e.rank.policy.ID == winner.rank.policy.ID: // it has no buckets, or the same ones
+			return -1
+		default:
+			return at
+		}
+	}
+	return -1
 }
 
 // fitsWithPath reports whether an entry would match the loaded request if that had another path.

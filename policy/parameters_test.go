@@ -65,6 +65,24 @@ func TestPathParameters(t *testing.T) {
 	}
 }
 
+func TestParametersGetNoMoreGenerousLimit(t *testing.T) {
+	s := compile(t, doc("shop", "name: v1, group: api, match: {path: /v1/**}",
+		"name: styles, group: api, priority: 1, match: {path: ['**.css', '/v1/free;v=1']}", "name: rest, group: api, priority: -1"))
+	for path, want := range map[string]string{
+		"/v1/orders;.css": "v1 styles", "/a;.css": "styles rest", "/v1/a.css": "styles", "/v1;x/a.css": "styles", "/v1/free;v=1": "styles",
+	} {
+		if got := chosen(s, "shop", "path", path); got != want {
+			t.Errorf("%s: chose %q, want %q", path, got, want)
+		}
+		contenders := s.Explain(policy.Facts{}, "shop", attributes("path", path))[0].Contenders
+		for _, c := range contenders {
+			if (c.Outcome == policy.Wins) != strings.Contains(want, c.Policy.Name) {
+				t.Errorf("%s: %s is explained as %s, want the winners %q", path, c.Policy.Name, c.Outcome, want)
+			}
+		}
+	}
+}
+
 func TestLongParametersGetNoExemption(t *testing.T) {
 	s := compile(t, doc("shop", "name: v1, group: api, match: {path: /v1/**}",
 		"name: styles, group: api, priority: 1, match: {path: '**.css'}, limits: unlimited"))

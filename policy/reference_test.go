@@ -109,6 +109,21 @@ func referenceOrder(a, b *document.Policy) int {
 	return cmp.Or(cmp.Compare(b.Priority, a.Priority), slices.Compare(mb[:], ma[:]))
 }
 
+// referenceWinsSecond reports whether p wins for the path without parameters, while the winner of its group needs them.
+func referenceWinsSecond(d *document.Document, p *document.Policy, request map[string]string) bool {
+	stripped := mapsWith(request, "path", pathParameters.ReplaceAllString(request["path"], ""))
+	masked := mapsWith(request, "path", strings.ReplaceAll(request["path"], ";", "\x00"))
+	var matching []*document.Policy
+	for i := range d.Policies {
+		if q := &d.Policies[i]; q.Group == p.Group && q.Mode == document.Enforce && referenceMatches(q, request) {
+			matching = append(matching, q)
+		}
+	}
+	slices.SortFunc(matching, referenceOrder)
+	second := slices.IndexFunc(matching, func(q *document.Policy) bool { return referenceMatchesAsSent(q, stripped) })
+	return second > 0 && matching[second] == p && !p.Unlimited && referenceMatchesAsSent(matching[0], masked)
+}
+
 func referenceChoose(docs []*document.Document, domain string, request map[string]string) string {
 	var all []string
 	exempt, known := false, false
@@ -135,7 +150,7 @@ func referenceChoose(docs []*document.Document, domain string, request map[strin
 						wins = false
 					}
 				}
-				if !wins {
+				if !wins && !referenceWinsSecond(d, p, request) {
 					continue
 				}
 				if p.Unlimited {
