@@ -216,8 +216,12 @@ docs-test: ## Tests: run the tutorial and the commands of the docs with the real
 	$(GO) test ./internal/test/repo -count=1 -args -commands
 
 .PHONY: examples-test
-examples-test: ## Integrations: run the example middleware and the configurations of nginx, Caddy and HAProxy against real nodes
+examples-test: ## Integrations: run the example middleware and the configurations of nginx, Caddy, HAProxy and Traefik against real nodes
 	$(GO) test -tags slow -p 1 ./deploy/examples ./examples/http ./internal/test/examples
+
+.PHONY: envoy-test
+envoy-test: ## Integrations: run the examples and recipes for Envoy in a real Envoy, also while nodes fail
+	$(GO) test -tags slow -count=1 ./deploy/examples/envoy
 
 .PHONY: sdk
 sdk: ## Releases: the packages for Python and Node.js in dist/sdk/; sdk/build.sh says what it needs

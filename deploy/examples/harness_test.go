@@ -41,6 +41,9 @@ const unpacked = "../../dist/proxies"
 // program finds a proxy that is installed or unpacked, or skips the test.
 func program(t testing.TB, name string) string {
 	t.Helper()
+	if name == "traefik" {
+		return process.Pinned(t, "../../dist/gateways/traefik", "deploy/examples/fetch-gateways.sh")
+	}
 	if path, err := exec.LookPath(name); err == nil {
 		return path
 	}

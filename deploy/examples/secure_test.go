@@ -68,7 +68,7 @@ func (s *site) useKey(t *testing.T, key string) {
 }
 
 func TestExamplesWithTLSAndAKey(t *testing.T) {
-	for name, start := range map[string]proxy{"nginx": nginx, "caddy": caddy, "haproxy": haproxy} {
+	for name, start := range map[string]proxy{"nginx": nginx, "caddy": caddy, "haproxy": haproxy, "traefik": traefik} {
 		t.Run(name, func(t *testing.T) {
 			program(t, name)
 			s, newKey := newSecureSite(t)
@@ -79,8 +79,9 @@ func TestExamplesWithTLSAndAKey(t *testing.T) {
 			own := []string{"Authorization", "Bearer of-the-user", "Weir-Authorization", "Bearer forged", "Connection", "Weir-Authorization"}
 			for i := range 4 {
 				got := s.get(t, addr, "/v1/orders/7", own...)
+				wantsFields := name != "traefik" || i == 3 // Traefik passes them on only with a denial
 				if i < 3 && !strings.Contains(got.body, "Bearer of-the-user") || i == 3 && got.status != http.StatusTooManyRequests ||
-					got.header.Get("RateLimit") == "" || strings.Contains(fmt.Sprint(got), key) {
+					(wantsFields && got.header.Get("RateLimit") == "") || strings.Contains(fmt.Sprint(got), key) {
 					t.Errorf("request %d of a limit of 3: %+v", i+1, got)
 				}
 			}

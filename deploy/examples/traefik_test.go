@@ -1,143 +1,76 @@
+//go:build slow
+
 package examples
 
 import (
-	"bytes"
-	"encoding/json"
-	"os"
-	"slices"
-	"strings"
+	"fmt"
+	"net/http"
 	"testing"
 
-	"github.com/goccy/go-yaml"
+	"github.com/weir-io/weir/internal/base/freeaddr"
+	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/process"
 )
 
-type traefikStatic struct {
-	EntryPoints map[string]struct {
-		Address          string
-		HTTP             struct{ MaxHeaderBytes int }
-		ForwardedHeaders struct{ TrustedIPs []string }
+func traefik(t testing.TB, s *site, open bool) string {
+	dir, addr := t.TempDir(), freeaddr.Free(t)
+	static := map[string]string{`":80"`: fmt.Sprintf("%q", addr)}
+	dynamic := map[string]string{"Host(`shop.example.com`)": "PathPrefix(`/`)"}
+	for _, internal := range []string{"127.0.0.1:7080", "127.0.0.1:7081", "127.0.0.1:7082"} {
+		static[internal] = process.Addr(t)
+		dynamic[internal] = static[internal]
 	}
-	Ping      struct{ ManualRouting bool }
-	Providers struct{ File struct{ Filename string } }
+	if !open {
+		dynamic["middlewares: [weir-open]"] = "middlewares: [weir-closed]"
+	}
+	file := "dynamic.yaml"
+	if s.etc != "" {
+		file = "secure.yaml"
+	}
+	static["filename: dynamic.yaml"] = "filename: " + s.configure(t, "traefik/"+file, dir, dynamic)
+	run(t, addr, dir, program(t, "traefik"), "--configFile", s.configure(t, "traefik/traefik.yaml", dir, static))
+	poll.Eventually(t, "Traefik has its routes, and has checked the nodes", poll.True(func() bool {
+		status := s.get(t, addr, "/elsewhere").status
+		return status != http.StatusNotFound && status != http.StatusInternalServerError
+	}))
+	return addr
 }
 
-type traefikDynamic struct {
-	HTTP struct {
-		Middlewares map[string]struct {
-			ForwardAuth struct {
-				Address            string
-				TrustForwardHeader *bool
+func TestTraefik(t *testing.T) {
+	t.Parallel()
+	program(t, "traefik")
+	s := newSite(t, 3, policies)
+	addr, closed := traefik(t, s, true), traefik(t, s, false)
+	served := 0
+	for i, target := range []string{
+		"/v1/orders/7?x=1", "/v1//orders/8", "/v1;x/%6frders/9", "/v1/orders/7", "/%761/orders/7", "/x/../v1/orders/7",
+		"/x/..;/v1/orders/7", "/a%2f..%2fv1/orders/7",
+	} {
+		got := s.get(t, addr, target, "X-Forwarded-For", fmt.Sprint("203.0.113.", i), "X-Forwarded-Uri", "/elsewhere")
+		if got.body == "served POST hello" {
+			served++
+		}
+	}
+	if got := s.get(t, addr, "/v1/orders/7"); served != 3 || got.status != http.StatusTooManyRequests || got.header.Get("Retry-After") == "" {
+		t.Errorf("%d requests were served, and then came %+v; want 3, and 429 with Retry-After", served, got)
+	}
+	tryHostileHeads(t, addr)
+
+	s.cluster.Nodes[0].Kill()
+	poll.Eventually(t, "Traefik avoids the dead node", func() error {
+		for range 6 {
+			if got := s.get(t, addr, "/shut"); got.status != http.StatusTooManyRequests {
+				return fmt.Errorf("got %+v, want 429", got)
 			}
-			Headers struct{ CustomRequestHeaders map[string]string }
-			Errors  struct {
-				Status         []string
-				StatusRewrites map[string]int
-				Service, Query string
-			}
 		}
-		ServersTransports map[string]struct {
-			RootCAs      []string
-			DisableHTTP2 bool
-
-			ForwardingTimeouts struct{ DialTimeout, ResponseHeaderTimeout string }
-		}
-		Routers map[string]struct {
-			Rule, Service            string
-			EntryPoints, Middlewares []string
-		}
-		Services map[string]struct {
-			Failover struct {
-				Service, Fallback string
-				Errors            struct{ Status []string }
-			}
-			LoadBalancer struct {
-				HealthCheck      struct{ Path, Interval, Timeout string }
-				ServersTransport string
-				Servers          []struct{ URL string }
-			}
-		}
+		return nil
+	})
+	s.cluster.Nodes[1].Kill()
+	s.cluster.Nodes[2].Kill()
+	if got := s.get(t, addr, "/v1/orders/7"); got.body != "served POST hello" {
+		t.Errorf("open, while no node answers: %+v", got)
 	}
-}
-
-// readTraefik reads a file and refuses unknown fields. Like Traefik, it ignores the case of their names.
-func readTraefik[T any](t *testing.T, name string) (config T) {
-	t.Helper()
-	text, err := os.ReadFile("traefik/" + name)
-	if err == nil {
-		text, err = yaml.YAMLToJSON(text)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	d := json.NewDecoder(bytes.NewReader(text))
-	d.DisallowUnknownFields()
-	if err := d.Decode(&config); err != nil {
-		t.Fatalf("%s: %v", name, err)
-	}
-	return config
-}
-
-func TestTraefikSendsItsKeyToNodesAlone(t *testing.T) {
-	config := readTraefik[traefikDynamic](t, "secure.yaml").HTTP
-	for name, status := range map[string]int{"open": 200, "closed": 503} {
-		refused := config.Middlewares["refused-"+name].Errors
-		if !slices.Equal(config.Routers["weir-"+name].Middlewares, []string{"refused-" + name, "weir-key"}) ||
-			refused.StatusRewrites["401"] != status || refused.StatusRewrites["403"] != status ||
-			!strings.Contains(config.Middlewares["weir-"+name].ForwardAuth.Address, "deny=429") {
-			t.Errorf("%s: router %+v, refusals %+v", name, config.Routers["weir-"+name], refused)
-		}
-	}
-	if got := config.Middlewares["weir-key"].Headers.CustomRequestHeaders["Weir-Authorization"]; !strings.HasPrefix(got, "Bearer ") ||
-		slices.Contains(config.Routers["shop"].Middlewares, "weir-key") {
-		t.Errorf("the key is %q, and the service's router %+v", got, config.Routers["shop"])
-	}
-	nodes := config.Services["nodes"].LoadBalancer
-	for _, server := range nodes.Servers {
-		if !strings.HasPrefix(server.URL, "https://") || len(config.ServersTransports[nodes.ServersTransport].RootCAs) == 0 {
-			t.Errorf("%s is not verified", server.URL)
-		}
-	}
-}
-
-// A node that is dead, silent or overloaded must not show in a visitor's answer.
-func TestTraefikFailsOverByStatus(t *testing.T) {
-	for _, name := range []string{"dynamic.yaml", "secure.yaml"} {
-		config := readTraefik[traefikDynamic](t, name).HTTP
-		failover := config.Services["nodes-or-allow"].Failover
-		timeouts := config.ServersTransports[config.Services["nodes"].LoadBalancer.ServersTransport].ForwardingTimeouts
-		if !slices.Equal(failover.Errors.Status, []string{"502-504"}) || timeouts.ResponseHeaderTimeout == "" {
-			t.Errorf("%s: failover %+v, timeouts %+v", name, failover, timeouts)
-		}
-	}
-}
-
-// Traefik is not run: its files are parsed, and the references between their parts are followed.
-func TestTraefikIsValid(t *testing.T) {
-	static := readTraefik[traefikStatic](t, "traefik.yaml")
-	config := readTraefik[traefikDynamic](t, static.Providers.File.Filename).HTTP
-	for name, service := range map[string]string{"weir-open": "nodes-or-allow", "weir-closed": "nodes", "allow": "ping@internal"} {
-		r, entry := config.Routers[name], static.EntryPoints[name]
-		if r.Service != service || r.Rule != "Path(`/v1/decide`)" || !slices.Equal(r.EntryPoints, []string{name}) || !strings.HasPrefix(entry.Address, "127.0.0.1:") {
-			t.Errorf("router %s is %+v at %q, want service %s on loopback", name, r, entry.Address, service)
-		}
-	}
-	for _, name := range []string{"weir-open", "weir-closed"} {
-		auth, entry := config.Middlewares[name].ForwardAuth, static.EntryPoints[name]
-		if auth.Address != "http://"+entry.Address+"/v1/decide?domain=site&deny=429&header.api_key=X-Api-Key" ||
-			auth.TrustForwardHeader == nil || *auth.TrustForwardHeader ||
-			!slices.Equal(entry.ForwardedHeaders.TrustedIPs, []string{"127.0.0.1/32"}) {
-			t.Errorf("%s: forwardAuth is %+v, its entry point %+v", name, auth, entry)
-		}
-	}
-	failover := config.Services["nodes-or-allow"].Failover
-	if failover.Service != "nodes" || config.Services["nodes"].LoadBalancer.HealthCheck.Path != "/readyz" {
-		t.Errorf("failover is %+v, want the nodes with a health check", failover)
-	}
-	if s := config.Services[failover.Fallback].LoadBalancer.Servers; len(s) != 1 || s[0].URL != "http://"+static.EntryPoints["allow"].Address || !static.Ping.ManualRouting {
-		t.Errorf("the fallback is %+v, want Traefik's ping", s)
-	}
-	r := config.Routers["shop"]
-	if _, ok := config.Services[r.Service]; !ok || r.Rule == "" || !slices.Equal(r.Middlewares, []string{"weir-open"}) || !slices.Equal(r.EntryPoints, []string{"web"}) {
-		t.Errorf("router shop is %+v", r)
+	if got := s.get(t, closed, "/elsewhere"); got.status < http.StatusInternalServerError {
+		t.Errorf("closed, while no node answers: %+v", got)
 	}
 }

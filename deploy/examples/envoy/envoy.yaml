@@ -2,8 +2,8 @@
 #
 #   envoy -c envoy.yaml
 #
-# docs/envoy.md has policies for it. For nodes with TLS and credentials, remove the word #secure and
-# the space behind it from the lines that begin with it, and put in Envoy's key.
+# It needs Envoy 1.36 or later, and docs/envoy.md has policies for it. For nodes with TLS and credentials, remove
+# the word #secure and the space behind it from the lines that begin with it, and put in Envoy's key.
 static_resources:
   listeners:
     - name: site
@@ -20,14 +20,33 @@ static_resources:
                     typed_config:
                       "@type": type.googleapis.com/envoy.extensions.filters.http.ratelimit.v3.RateLimit
                       domain: edge
-                      timeout: 0.1s
+                      timeout: 1s                 # for all attempts together
                       # false: requests pass while no node answers; true: they are refused with 500.
                       failure_mode_deny: false
+                      # A request has one of two descriptors: its key, or its address if it has no key.
+                      rate_limits:
+                        - actions: [{request_headers: {header_name: x-api-key, descriptor_key: api_key}}]
+                        - actions:
+                            - header_value_match:
+                                descriptor_value: no_key
+                                expect_match: false
+                                headers: [{name: x-api-key, present_match: true}]
+                            - remote_address: {}
                       rate_limit_service:
                         transport_api_version: V3
                         grpc_service:
                           envoy_grpc: {cluster_name: weir}
                           #secure initial_metadata: [{key: authorization, value: Bearer weir_...}]
+                          # A call that meets a dead or silent node goes to another. A refusal for overload does not.
+                          retry_policy:
+                            retry_on: connect-failure,refused-stream,reset
+                            num_retries: 2
+                            # max_interval is also the timeout of each attempt. Keep it above the nodes' forward_timeout.
+                            retry_back_off: {base_interval: 0.001s, max_interval: 0.4s}
+                            host_selection_retry_max_attempts: 3
+                            retry_host_predicate:
+                              - name: previous
+                                typed_config: {"@type": type.googleapis.com/envoy.extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate}
                   - name: envoy.filters.http.router
                     typed_config:
                       "@type": type.googleapis.com/envoy.extensions.filters.http.router.v3.Router
@@ -35,19 +54,11 @@ static_resources:
                   virtual_hosts:
                     - name: site
                       domains: ["*"]
-                      routes:
-                        - match: {prefix: /}
-                          route:
-                            cluster: service
-                            rate_limits:
-                              # A request has one of two descriptors: its key, or its address if it has no key.
-                              - actions: [{request_headers: {header_name: x-api-key, descriptor_key: api_key}}]
-                              - actions:
-                                  - header_value_match:
-                                      descriptor_value: no_key
-                                      expect_match: false
-                                      headers: [{name: x-api-key, present_match: true}]
-                                  - remote_address: {}
+                      # Envoy counts only the first of two keys, so the service must not get the second.
+                      # A request without a key gets an empty one.
+                      request_headers_to_add:
+                        - {header: {key: x-api-key, value: "%REQ(x-api-key)%"}, append_action: OVERWRITE_IF_EXISTS, keep_empty_value: true}
+                      routes: [{match: {prefix: /}, route: {cluster: service}}]
   clusters:
     - name: service
       type: STRICT_DNS
@@ -67,8 +78,9 @@ static_resources:
         endpoints:
           - lb_endpoints:
               - endpoint: {address: {socket_address: {address: 127.0.0.1, port_value: 7070}}}
-      # A node that is dead, silent or not ready gets no calls, however few nodes are left.
-      common_lb_config: {healthy_panic_threshold: {value: 0}}
+      circuit_breakers: {thresholds: [{max_retries: 1024}]}    # by default, only three calls at a time are retried
+      # While no node is ready, all are asked: a node without a quorum still denies spent keys.
+      common_lb_config: {healthy_panic_threshold: {value: 1}}
       health_checks:
         - grpc_health_check: {service_name: ratelimit}
           interval: 1s

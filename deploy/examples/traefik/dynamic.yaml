@@ -1,5 +1,5 @@
 # Traefik asks weir before each request: dynamic configuration for the file provider.
-# traefik.yaml has the entry points. It needs Traefik 3.7. The tests parse both files and do not run it.
+# traefik.yaml has the entry points. It needs Traefik 3.7.
 # Change: the nodes' --http-addr, the domain of your policies, the rule and your service.
 # secure.yaml is this file for nodes with TLS and credentials.
 #
@@ -12,10 +12,12 @@ http:
       forwardAuth:
         address: "http://127.0.0.1:7080/v1/decide?domain=site&deny=429&header.api_key=X-Api-Key"
         trustForwardHeader: false # the client's own X-Forwarded-For is not believed
+        maxResponseBodySize: 1048576 # bytes of a denial
     weir-closed: # refuses them with 503
       forwardAuth:
         address: "http://127.0.0.1:7081/v1/decide?domain=site&deny=429&header.api_key=X-Api-Key"
         trustForwardHeader: false
+        maxResponseBodySize: 1048576
 
   serversTransports:
     weir:

@@ -1,6 +1,6 @@
 # dynamic.yaml for nodes with TLS and credentials; name this file in traefik.yaml.
 # It needs Traefik 3.7 or later.
-# The tests parse it and do not run Traefik. Give Traefik its key in the variable WEIR_KEY.
+# Give Traefik its key in the variable WEIR_KEY.
 # Change: the nodes' --http-addr, the domain of your policies, the rule and your service.
 #
 # The key is added to questions at the internal entry points, so it never reaches the service.
@@ -12,10 +12,12 @@ http:
       forwardAuth:
         address: "http://127.0.0.1:7080/v1/decide?domain=site&deny=429&header.api_key=X-Api-Key"
         trustForwardHeader: false # the client's own X-Forwarded-For is not believed
+        maxResponseBodySize: 1048576 # bytes of a denial
     weir-closed: # refuses them with 503
       forwardAuth:
         address: "http://127.0.0.1:7081/v1/decide?domain=site&deny=429&header.api_key=X-Api-Key"
         trustForwardHeader: false
+        maxResponseBodySize: 1048576
     weir-key:
       headers:
         customRequestHeaders:

@@ -2,6 +2,8 @@
 #
 #   traefik --configFile traefik.yaml
 
+global: {checkNewVersion: false, sendAnonymousUsage: false}
+
 entryPoints:
   web:
     address: ":80"

@@ -1,0 +1,109 @@
+//go:build slow
+
+package envoy
+
+import (
+	"encoding/json"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/goccy/go-yaml"
+
+	"github.com/weir-io/weir/internal/security/certs"
+	"github.com/weir-io/weir/internal/test/poll"
+)
+
+// threeADay returns the policies of the page, with rates that do not refill during a test.
+func threeADay() string {
+	return regexp.MustCompile(`rate: \d+/s`).ReplaceAllString(blocks("Limits in Envoy")[0], "rate: 3/day")
+}
+
+// tryKeys checks the limits of threeADay.
+func (s *site) tryKeys() {
+	s.t.Helper()
+	s.wantServed(3, "X-Api-Key", "spent")
+	s.wantServed(3, "X-Forwarded-For", "192.0.2.1")
+	s.wantServed(0, "X-Forwarded-For", "192.0.2.2")
+	if resp := s.get("/", "X-Api-Key", "spent"); resp.StatusCode != http.StatusTooManyRequests || resp.Header.Get("Retry-After") == "" {
+		s.t.Errorf("a spent key got %d with %v, want 429 with Retry-After", resp.StatusCode, resp.Header)
+	}
+	for _, first := range []string{"fresh", ""} {
+		s.get("/", "X-Api-Key", first, "X-Api-Key", "spent")
+		for _, header := range s.takeServed() {
+			if got := header["X-Api-Key"]; slices.Contains(got, "spent") {
+				s.t.Errorf("the service got the keys %q, want only the one that was counted", got)
+			}
+		}
+	}
+}
+
+func TestExample(t *testing.T) {
+	s := newSite(t, 1)
+	s.apply(threeADay())
+	s.start(s.withAddresses(read("envoy.yaml")))
+	s.tryKeys()
+}
+
+func TestExampleWithTLSAndAKey(t *testing.T) {
+	etc, valid := t.TempDir(), certs.ValidFor(time.Now(), time.Hour)
+	ca := must(certs.NewAuthority(etc, valid))
+	files := must(ca.IssueNode("n1", nil, valid))
+	s := newSite(t, 1, "--auth", "on", "--tls-ca", ca.Files.Cert, "--tls-cert", files.Cert, "--tls-key", files.Key)
+	s.flags = []string{"--tls-ca", ca.Files.Cert}
+	s.nodes[0].Await(t, "a leader", poll.True(func() bool { return strings.Contains(s.nodes[0].Logged(), "cluster members loaded") }))
+	keyIn := regexp.MustCompile(`weir_\S+`).FindString
+	s.flags = append(s.flags, "--key-file", s.file("key", keyIn(s.command(s.nodes[0], "auth", "bootstrap"))))
+	s.apply(threeADay())
+	key := keyIn(s.command(s.nodes[0], "auth", "key", "create", "--name", "envoy", "--role", "limiter", "--domain", "edge"))
+	config := regexp.MustCompile(`(?m)^(\s*)#secure `).ReplaceAllString(read("envoy.yaml"), "$1")
+	s.start(s.withAddresses(strings.NewReplacer("weir_...", key, "/etc/weir", etc).Replace(config)))
+	s.tryKeys()
+}
+
+// at returns the part of a decoded document to which keys and indexes lead.
+func at[T any](document any, path ...any) T {
+	for _, step := range path {
+		if index, ok := step.(int); ok {
+			document = document.([]any)[index]
+		} else {
+			document = document.(map[string]any)[step.(string)]
+		}
+	}
+	return document.(T)
+}
+
+type object = map[string]any
+
+func decoded(t *testing.T, text string) (document object) {
+	if err := yaml.Unmarshal([]byte(text), &document); err != nil {
+		t.Fatal(err)
+	}
+	return document
+}
+
+// managerOf returns the HTTP connection manager of a configuration like envoy.yaml.
+func managerOf(config object) object {
+	return at[object](config, "static_resources", "listeners", 0, "filter_chains", 0, "filters", 0, "typed_config")
+}
+
+// The example's own filter stands for that of Envoy Gateway here. It has another domain and cluster.
+func TestPatchesForEnvoyGateway(t *testing.T) {
+	s := newSite(t, 1)
+	s.apply(threeADay() + "---\ndomain: own\npolicies: [{name: shut, match: {api_key: shut}, key: [], limits: [{algorithm: token_bucket, rate: 0/s}]}]")
+	own := strings.NewReplacer("domain: edge", "domain: own", "name: weir", "name: own").Replace(read("envoy.yaml"))
+	config := decoded(t, s.withAddresses(own))
+	policy := decoded(t, replaced(t, read("gateway.yaml"), `\{address: weir\S+ port_value: 7070}`, socketAddress(s.nodes[0].GRPC)))
+	patch := func(i int) any { return at[any](policy, "spec", "jsonPatches", i, "operation", "value") }
+	manager, resources := managerOf(config), at[object](config, "static_resources")
+	manager["http_filters"] = slices.Insert(at[[]any](manager, "http_filters"), 0, patch(0))
+	delete(at[object](manager, "route_config", "virtual_hosts", 0), "request_headers_to_add")
+	at[object](manager, "route_config")["request_headers_to_add"] = patch(1)
+	resources["clusters"] = append(at[[]any](resources, "clusters"), patch(2))
+	s.start(string(must(json.Marshal(config))))
+	s.tryKeys()
+	s.wantServed(0, "X-Api-Key", "shut")
+}
