@@ -478,7 +478,7 @@ paths:
         "200":
           description: The document as it was written.
           headers: {ETag: {schema: {type: string}, description: "A policy version in quotes, for If-Match."}}
-          content: {application/yaml: {schema: {type: string}}}
+          content: {application/yaml: {schema: {type: string, format: binary}}} # generated clients would parse a string as JSON
         default: {$ref: "#/components/responses/Problem"}
     put:
       operationId: putPolicies
@@ -971,7 +971,7 @@ components:
       examples: [{allowed: false, reason: limited, policy: login, limit_name: tries, algorithm: sliding_window, limit: 5, remaining: 0, reset: 58.2, retry_after: 57.9, wait: 0, window: 60, degraded: false, policy_version: 1, others: []}]
       type: object
       required: [allowed, reason, degraded, policy_version, others]
-      properties:
+      properties: &verdictFields
         allowed: {type: boolean}
         reason: {$ref: "#/components/schemas/Reason"}
         policy: {type: string}
@@ -1072,12 +1072,14 @@ components:
       properties:
         responses:
           type: array
-          items: {anyOf: [{$ref: "#/components/schemas/Verdict"}, {$ref: "#/components/schemas/FailedCheck"}]}
-    FailedCheck:
-      description: A request of a batch that could not be decided.
+          items: {$ref: "#/components/schemas/BatchItem"}
+    BatchItem: # one schema, because generated clients read an error as the first of two alternatives
+      description: The fields of a verdict, or only error if the request could not be decided.
       type: object
-      required: [error]
+      if: {not: {required: [error]}}
+      then: {required: [allowed, reason, degraded, policy_version, others]}
       properties:
+        <<: *verdictFields
         error: {$ref: "#/components/schemas/ItemError"}
     ItemError:
       description: Why a request could not be decided.
