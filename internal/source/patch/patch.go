@@ -32,8 +32,16 @@ var clientFields = func() (names []string) {
 	return names
 }()
 
-// objectFields are those of clientFields whose values are objects.
-var objectFields = []string{"limits", "overrides", "month", "moves", "grants", "labels"}
+// takesObject reports whether the value of a record's field is an object in JSON.
+func takesObject(name string) bool {
+	for field := range reflect.TypeFor[records.Client]().Fields() {
+		if tag, _, _ := strings.Cut(field.Tag.Get("json"), ","); tag == name {
+			kind := field.Type.Kind()
+			return kind == reflect.Map || (kind == reflect.Struct && field.Type != reflect.TypeFor[time.Time]())
+		}
+	}
+	return false
+}
 
 // EndOfPeriod is the tier_until that [Patch.Apply] gives a record for the word period. The caller replaces it.
 var EndOfPeriod = time.Date(2261, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -55,7 +63,7 @@ func Parse(text []byte) (p Patch, of records.Position, err error) {
 			return nil, of, fmt.Errorf("%.64q is not a field of a record: take one of %s", name, strings.Join(clientFields, ", "))
 		}
 		_, isObject := p[name].(map[string]any)
-		if isObject && !slices.Contains(objectFields, name) { // an empty one would vanish in the merge, unchecked
+		if isObject && !takesObject(name) { // an empty one would vanish in the merge, unchecked
 			return nil, of, fmt.Errorf("%s is not an object: give it a value, or null to remove it", name)
 		}
 	}
