@@ -35,6 +35,9 @@ func (s *Store) adjust(status *Status, p *partition, now int64, c *Charge, take 
 		s.adjustFull(status, now, c)
 	}
 	status.Allowed, status.RetryAfter = true, 0
+	if !take && c.Hits == 0 && c.once() {
+		status.Tracked = p.books.Applied(p.Time(now), new(c.booking()), c.Extra.Once)
+	}
 	if take {
 		p.bookApplied(status, p.Time(now), c)
 	}

@@ -58,6 +58,9 @@ type Request struct {
 	Age float64
 	// Quiet keeps a late report from causing notices, also at later requests.
 	Quiet bool
+	// Imported makes the request a report of what one client has used in its period before weir counted. With Peek, the
+	// verdict has the limits that would count it.
+	Imported bool
 	// Elsewhere counts only in a peek.
 	Elsewhere Elsewhere
 	// IdempotencyKey, if not empty, keeps further reports or refunds with the same key from having an effect.
@@ -187,19 +190,21 @@ type Batch struct {
 	Version  bucket.PolicyVersion // of the policies in force; see VersionOf
 	At       int64                // when they were decided, by the limiter's clock
 
-	facts     policy.Facts
-	choice    policy.Choice
-	limits    []LimitStatus // of all verdicts, one for each charge of decision
-	decision  charge.Batch
-	split     bool // a request met a rollout
-	permits   bool // a request met a concurrency limit
-	borrows   bool // a request met a limit that may borrow
-	borrowing borrowing
-	compared  comparisons
-	checked   checked
-	load      load
-	tally     tally
-	lazy      *lazyDeadline
+	facts    policy.Facts
+	choice   policy.Choice
+	limits   []LimitStatus // of all verdicts, one for each charge of decision
+	decision charge.Batch
+	split    bool // a request met a rollout
+	permits  bool // a request met a concurrency limit
+	borrows  bool // a request met a limit that may borrow
+	// keyedReports is set if a report has an idempotency key.
+	keyedReports bool
+	borrowing    borrowing
+	compared     comparisons
+	checked      checked
+	load         load
+	tally        tally
+	lazy         *lazyDeadline
 
 	day        calendarDay
 	reader     policy.Reader
@@ -241,6 +246,7 @@ func (b *Batch) Reset() {
 func (b *Batch) begin(version bucket.PolicyVersion, at int64) {
 	b.Version, b.At, b.split, b.permits = version, at, false, false
 	b.day, b.unnamed, b.elsewhere = calendarDay{}, false, false
+	b.keyedReports = false
 	b.beginLoad()
 	if n := len(b.Requests); cap(b.Verdicts) < n { // slices.Grow allocates twice under the race detector
 		b.Verdicts = make([]Verdict, n, max(n, min(2*cap(b.Verdicts), bounds.MaxItems)))

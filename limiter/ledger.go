@@ -45,7 +45,7 @@ func (b *Batch) sendNames(ctx context.Context, l *Limiter, snapshot *policy.Snap
 		for j := range v.Limits {
 			s := &v.Limits[j]
 			if s.wantsName(r, v) {
-				b.reader.Load(snapshot, b.facts, r.Domain, r.Attributes)
+				b.reader.Load(snapshot, b.factsOf(r), r.Domain, r.Attributes)
 				charges = append(charges, bucket.Charge{
 					Hash: s.Hash, Rule: s.Limit.Rule, Intent: bucket.Report, Day: s.day,
 					Extra: &bucket.Extra{Name: l.namer(snapshot, &b.reader, s)},

@@ -162,6 +162,9 @@ func (l *Limiter) Check(ctx context.Context, b *Batch) {
 	if b.Shed != nil && !b.Partial {
 		return // not counted, like a message without memory: it may be decided yet
 	}
+	if b.keyedReports {
+		b.finishReports(ctx, l, snapshot)
+	}
 	if len(b.decision.Items) > 0 {
 		b.decide(ctx, l)
 	}
@@ -244,7 +247,11 @@ func (b *Batch) choose(l *Limiter, snapshot *policy.Snapshot, i int, join bool) 
 	} else if v.Err == nil && snapshot.Lacking != nil && lacks(snapshot, r.Domain) != nil {
 		v.Err = lacks(snapshot, r.Domain)
 	} else if v.Err == nil {
-		snapshot.ChooseNext(r.Domain, r.Attributes, &b.choice)
+		if r.Intent == bucket.Report || r.Imported {
+			b.chooseServed(snapshot, r)
+		} else {
+			snapshot.ChooseNext(r.Domain, r.Attributes, &b.choice)
+		}
 		if !b.choice.Known || b.choice.OnlyGlobal {
 			l.unknownLog.unknown(r.Domain, b.choice.OnlyGlobal, b.At)
 		}

@@ -19,6 +19,7 @@ const (
 	opReserveNothing                  // peek, and return a reservation that has taken no hits
 	opReport                          // count hits that have happened
 	opReportLate                      // count hits that happened Age seconds ago
+	opImport                          // count what one client has used in its period so far
 	opRefund                          // give hits back
 	opCancel                          // give back the reservation that ReservationID names
 )
@@ -30,6 +31,8 @@ func (r *Request) operation() operation {
 		return opCancel
 	case r.Intent == bucket.Return:
 		return opRefund
+	case r.Imported && !r.Peek:
+		return opImport
 	case r.Age != 0:
 		return opReportLate
 	case r.Intent != bucket.Ask:
@@ -63,6 +66,7 @@ const (
 	hasKey
 	hasCheckID
 	hasCheckAge
+	hasImported
 
 	hasCheck = hasCheckID | hasCheckAge
 )
@@ -76,12 +80,14 @@ var operations = [...]struct {
 	opTake:           {allows: hasCheck},
 	opBook:           {allows: hasMaxWait | hasCheck},
 	opReserve:        {allows: hasReserve | hasMaxWait},
-	opPeek:           {allows: hasPeek | hasMaxWait | hasCheck},
+	opPeek:           {allows: hasPeek | hasMaxWait | hasCheck | hasImported},
 	opTell:           {allows: hasPeek | hasMaxWait | hasCheck},
 	opReserveNothing: {allows: hasPeek | hasReserve | hasMaxWait},
 	opReport:         {allows: hasKey | hasRequests},
 	opRefund:         {allows: hasKey | hasRequests},
 	opReportLate:     {allows: hasKey | hasRequests | hasAge | hasQuiet | hasCheck, protocol: format.LateReports, tooEarly: errLateTooEarly},
+	// An import may have the age by which it would be a late report at a node of release v0.6.0.
+	opImport: {allows: hasImported | hasKey | hasRequests | hasAge | hasQuiet, protocol: format.LateReports, tooEarly: errLateTooEarly},
 	// A cancel repeats the request of its reservation.
 	opCancel: {allows: hasIDWithoutReserve | hasReserve | hasMaxWait | hasRequests, protocol: format.Reservations, tooEarly: errNoCancel},
 }
@@ -91,6 +97,7 @@ var misplaced = [...]struct {
 	fields fields
 	err    *Error
 }{
+	{hasImported, invalid("imported", "needs peek or an idempotency_key, and neither refund, reserve nor a limit")},
 	{hasAge, invalid("age", "only a report with an idempotency_key can have one: add the key, or leave the age out")},
 	{hasQuiet, invalid("quiet", "only a late report can be quiet: give an age, or leave it out")},
 	{hasRequests, invalid("requests", "only a report or a refund can stand for several requests: set one of them, or leave it out")},
@@ -120,7 +127,8 @@ func (r *Request) fields() fields {
 		hasMaxWait.when(r.MaxWait > 0) |
 		hasKey.when(keyed) |
 		hasCheckID.when(r.CheckID != 0) |
-		hasCheckAge.when(r.CheckAge != 0)
+		hasCheckAge.when(r.CheckAge != 0) |
+		hasImported.when(r.Imported)
 }
 
 func (f fields) when(set bool) fields {
@@ -142,6 +150,9 @@ func (op operation) check(r *Request) *Error {
 	wrong := set &^ operations[op].allows
 	if set&hasKey == 0 {
 		wrong |= set & hasAge // a late report needs a key
+	}
+	if r.Inline != nil || (op == opImport && set&hasKey == 0) {
+		wrong |= set & hasImported
 	}
 	if r.Requests > 1 {
 		wrong |= set & hasCheckID
@@ -172,6 +183,10 @@ func (op operation) normalize(r *Request) {
 	switch op {
 	case opReportLate:
 		r.Intent = bucket.Report
+	case opImport:
+		r.Intent = bucket.Report
+		r.Age = 0
+		r.Quiet = true
 	case opCancel:
 		r.Reserve = false
 		r.NoHits = true
@@ -222,7 +237,7 @@ func (b *Batch) extra(l *Limiter, op operation, by *issuer) *bucket.Extra {
 		if by.request.IdempotencyKey != "" {
 			return by.once()
 		}
-	case opReportLate:
+	case opReportLate, opImport:
 		extra := by.once()
 		extra.Age = max(by.request.age(), 1)
 		extra.Quiet = by.request.Quiet

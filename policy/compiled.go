@@ -27,6 +27,8 @@ type CompiledLimit struct {
 	Zone *time.Location
 	// Tag, unless it is 0, tells the ledger the billing period of hits whose day does not.
 	Tag int64
+	// LedgerOnly is set if the hits of a report are booked, but do not count against the limit.
+	LedgerOnly bool
 }
 
 // Hits returns what a request of some hits costs the limit. It is an error if an attribute

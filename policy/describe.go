@@ -45,8 +45,9 @@ func (s *Snapshot) Describe(domain string, attributes []Attribute, c *Choice) *a
 	for i := range c.Winners {
 		if w := &c.Winners[i]; !w.Shadow {
 			p := w.Policy.describe(client, attributes)
-			for j := range w.Policy.Limits {
-				p.Limits = append(p.Limits, w.Policy.Limits[j].describe(place+j, now))
+			for j := range w.Limits { // an import has only some of the policy's limits
+				stated := slices.IndexFunc(w.Policy.Limits, func(l CompiledLimit) bool { return l.Name == w.Limits[j].Name })
+				p.Limits = append(p.Limits, w.Policy.Limits[stated].describe(place+j, now))
 			}
 			out.Policies = append(out.Policies, p)
 		}

@@ -16,6 +16,8 @@ import (
 type Facts struct {
 	Now     int64   // nanoseconds since the Unix epoch
 	Records Records // nil = none
+	// Served, unless it is 0, is when the hits of a report were served. The block of a client's record does not apply then.
+	Served int64
 	// Geography says where addresses are; nil = requests say so themselves. Like Records it is
 	// asked on the way of checks, but only if policies name it.
 	Geography Geography
@@ -141,6 +143,9 @@ func (sc *choiceScratch) accessAsSent(s *Snapshot, d *domainPolicies) (access Ac
 	if c := sc.client; c != nil && (c.until == 0 || sc.facts.Now < c.until) {
 		access, by, sc.accessBy = c.access, byClient, d.clientAttribute()
 	}
+	if access == Block && sc.facts.Served != 0 {
+		access = NoAccess
+	}
 	if access != Block {
 		if l := sc.facts.Records.ListAccess(sc.domain, sc, sc.facts.Now); l != nil {
 			if sc.trace != nil {
@@ -171,12 +176,12 @@ func (sc *choiceScratch) findClient(s *Snapshot, attribute string) {
 	if id == "" {
 		return
 	}
-	sc.client = sc.facts.Records.Client(sc.domain, id, sc.facts.Now)
+	sc.client = sc.lookUpClient(id)
 	if sc.client == nil {
 		if source, ok := sc.facts.Records.(hashedSource); ok && source.HasHashedClients() {
 			sc.key = s.AppendValueHash(append(sc.key[:0], id...), 0, 0)
 			id = unsafe.String(&sc.key[0], len(sc.key))
-			sc.client = sc.facts.Records.Client(sc.domain, id, sc.facts.Now)
+			sc.client = sc.lookUpClient(id)
 		}
 	}
 	if sc.client != nil && sc.outlook.records != nil {

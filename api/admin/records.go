@@ -78,8 +78,8 @@ func (a *Admin) changeRecords(ctx context.Context, in *weirv1.ChangeRecordsReque
 }
 
 // oldLeader matches what a leader of an earlier release says of a record that this one can read.
-var oldLeader = regexp.MustCompile(`unknown kind of record change|unknown field "(overrides|month|moves|grants|start|tier_until)"|` +
-	`"(start|tier_until|next_tier|next_access)" is not a field of a record`)
+var oldLeader = regexp.MustCompile(`unknown kind of record change|unknown field "(overrides|month|moves|grants|start|tier_until|imported)"|` +
+	`"(start|tier_until|next_tier|next_access|imported)" is not a field of a record`)
 
 // keepsEntries refuses a list that says nothing of entries if it would replace one that has some. It leaves
 // other faults of the text to normalize.

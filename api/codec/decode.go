@@ -33,6 +33,7 @@ const (
 	varint13 = 13<<3 | uint64(protowire.VarintType)
 	varint15 = 15<<3 | uint64(protowire.VarintType)
 	varint18 = 18<<3 | uint64(protowire.VarintType)
+	varint21 = 21<<3 | uint64(protowire.VarintType)
 	double14 = 14<<3 | uint64(protowire.Fixed64Type)
 	double5  = 5<<3 | uint64(protowire.Fixed64Type)
 	double17 = 17<<3 | uint64(protowire.Fixed64Type)
@@ -144,7 +145,7 @@ func (f *Frame) decodeRequest(b []byte, r *limiter.Request) bool {
 				f.attributes = append(f.attributes, a)
 			}
 			b = rest[n:]
-		case varint3, varint4, varint5, varint6, varint7, varint10, varint11, varint13, varint15, varint18:
+		case varint3, varint4, varint5, varint6, varint7, varint10, varint11, varint13, varint15, varint18, varint21:
 			v, n := protowire.ConsumeVarint(rest)
 			if n < 0 {
 				return false
@@ -168,6 +169,8 @@ func (f *Frame) decodeRequest(b []byte, r *limiter.Request) bool {
 				r.Requests = uint32(v)
 			case varint18:
 				r.Quiet = protowire.DecodeBool(v)
+			case varint21:
+				r.Imported = protowire.DecodeBool(v)
 			case varint7:
 				r.Reserve = protowire.DecodeBool(v)
 			}

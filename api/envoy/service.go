@@ -249,7 +249,7 @@ func (s *Service) noteReports(c *call) {
 			continue
 		}
 		r := c.batch.Requests[d.request]
-		if costsBefore(c.asked(i), r.Hits) {
+		if c.asked(i).Reason == limiter.Blocked || costsBefore(c.asked(i), r.Hits) {
 			continue
 		}
 		r.Intent, r.Peek = reported, false

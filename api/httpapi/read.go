@@ -51,7 +51,7 @@ func unknownField(name, of string) *limiter.Error {
 var fieldsOfCheck = [...]string{
 	"domain", "attributes", "hits", "peek", "report", "refund", "reserve", "limit", "idempotency_key", "free", "reservation_id",
 	"describe", "age", "requests",
-	"max_wait", "quiet", "check_id", "check_age",
+	"max_wait", "quiet", "check_id", "check_age", "imported",
 }
 
 // readCheck reads a body into r, whose attributes are appended to r.Attributes[:0]. Strings
@@ -122,6 +122,8 @@ func readOne(in *reader, r *limiter.Request) *limiter.Error {
 			r.CheckAge, err = in.number(name, false)
 		case "quiet":
 			r.Quiet, err = in.bool(name)
+		case "imported":
+			r.Imported, err = in.bool(name)
 		case "requests":
 			r.Requests, err = in.requestCount()
 		case "max_wait":

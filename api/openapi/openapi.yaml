@@ -951,6 +951,7 @@ components:
         age: {type: number, minimum: 0, maximum: 604800, description: "Report hits that happened so many seconds ago. It needs an idempotency_key."}
         requests: {type: integer, format: int64, minimum: 0, maximum: 4294967295, description: "For how many requests a report or refund stands; hits is their sum."}
         quiet: {type: boolean, description: "With age: send no notice for the shares of quotas that these hits reach."}
+        imported: {type: boolean, description: "With an idempotency_key: report what one client has used in its period before weir counted."}
         max_wait: {type: number, minimum: 0, description: "Seconds that the caller would wait for a turn; more than 600 count as 600."}
         check_id: {type: string, pattern: "^[0-9a-fA-F]{16}$", description: "Random, and the same in all attempts of one check and in its late report, which then count once."}
         check_age: {type: number, minimum: 0, description: "With check_id, in a repeat: the seconds since the first attempt was sent."}
@@ -1832,6 +1833,7 @@ components:
         next_tier: {type: string, description: The tier from then on.}
         next_access: {type: string, enum: [block], description: Blocks the client from then on.}
         start: {type: string, format: date-time, description: When the subscription began. A later time begins a new period. A PATCH also takes the word now.}
+        imported: {type: string, format: date-time, description: When the client's earlier use was imported. A PUT and a removal keep it.}
         access: {$ref: "#/components/schemas/Access"}
         access_until: {type: string, format: date-time}
         limits: {$ref: "#/components/schemas/ClientLimits"}

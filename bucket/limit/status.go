@@ -30,7 +30,7 @@ type Status struct {
 	Degraded   Degraded
 	Cold       bool          // the key's count was lost, and what is supposed in its place still has an effect
 	Unnamed    bool          // the ledger wants to know what the bucket stands for
-	Tracked    bool          // the owner knows the reservation until it is settled
+	Tracked    bool          // the owner knows the reservation until it is settled; in a peek at a report, it has applied that
 	Paused     bool          // the hits were refused because a caller has paused the key
 	Limit      int64         // the most that can be had at once
 	Remaining  int64         // hits that would fit now

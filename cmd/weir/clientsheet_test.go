@@ -2,9 +2,12 @@ package main
 
 import (
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 )
 
@@ -57,6 +60,10 @@ policies:
 		"id,day\nacme,1.000.000":         `"1000000" is not a whole number from 1 to 31`,
 		"id,tier\n,pro":                  "id: the cell is empty",
 		"id,tier\n1.23457E+15,pro":       "format the column as text",
+		"id,tier\n1001.0,pro":            "a spreadsheet has rewritten",
+		"id,tier\n1.23457e+17,pro":       "a spreadsheet has rewritten",
+		"id,tier\n1E+15,pro":             "a spreadsheet has rewritten",
+		"id,plan,city\nacme,pro,Rome":    `the columns "plan", "city" are unknown`,
 		"id,name\nacme,M\xfcller":        "CSV UTF-8",
 		"id,used.cents,used.usd\nq,0,5":  "no quota counts the use of 1 client",
 	} {
@@ -100,5 +107,44 @@ policies:
 	})
 	bubble.Step(t, "the hash of a secret id", func(t *testing.T) {
 		run(t, exitError, apply("#4f5540dec9d2,15"), "customers.csv:2: id:", "is a hash")
+	})
+}
+
+// An aheadClock is so many nanoseconds ahead of the test's time.
+type aheadClock struct{ atomic.Int64 }
+
+func (c *aheadClock) Now() int64 { return time.Now().UnixNano() + c.Load() }
+
+func TestImportChargesTheLongestQuotaOnce(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		var clock aheadClock
+		clock.Store(int64(time.Until(time.Date(2031, 1, 17, 12, 0, 0, 0, time.UTC))))
+		c := nodetest.Start(t, 1, func(cfg *node.Config) { cfg.Clock = &clock })
+		c.Apply(c.Nodes[0], `domain: api
+policies:
+  - {name: plan, key: [client], meter: true, limits: [
+      {name: day, algorithm: fixed_window, rate: 500/day}, {name: month, algorithm: fixed_window, rate: 10000/month}]}
+  - {name: hour, key: [client], limits: [{algorithm: fixed_window, rate: 100/h}]}
+  - {name: service, key: [], limits: [{name: cap, algorithm: fixed_window, rate: 3000/h}]}
+`)
+		run := func(command string, want ...string) {
+			t.Helper()
+			weir(t, strings.Fields(command+" --addr "+c.Nodes[0].Addresses().GRPC)...).want(t, exitOK, want...)
+		}
+		apply := "clients apply --domain api -f " + file(t, "customers.csv", "id,day,used\nacme,19,4000\nzed,19,4000\nearly,19,50\n")
+		run("check api client=early --hits 50") // as an earlier release has imported it
+		run(apply, "the use of 2 clients was imported", "the use of 1 client was left out, because weir has counted some")
+		run("check api client=acme --hits 100 -o json", `"remaining": 0`, `"remaining": 400`, `"remaining": 5900`, `"remaining": 2850`)
+
+		clock.Add(int64(3 * 24 * time.Hour))
+		run("clients apply -f " + file(t, "acme.json", `{"domain":"api","id":"acme","month":{"day":19}}`))
+		run("clients remove api zed")
+		run(apply, "the use of 0 clients was imported", "the use of 3 clients was left out, because it was imported before")
+		run(apply+" --dry-run", "0 records would change", "the use of 0 clients would be imported")
+		run("billing --domain api --since 7d", "month,2030-12-19,2031-01-18,4100,", "month,2030-12-19,2031-01-18,4000,")
+		run("check api client=zed -o json", `"remaining": 9999`)
+
+		run("clients set api acme --unset imported")
+		run(apply, "the use of 1 client was imported")
 	})
 }

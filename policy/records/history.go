@@ -19,6 +19,9 @@ func (c *Client) checkEnds() (err error) {
 	if _, err = nanoseconds("start", c.Start); err != nil {
 		return err
 	}
+	if _, err = nanoseconds("imported", c.Imported); err != nil {
+		return err
+	}
 	c.tierEnds, err = nanoseconds("tier_until", c.TierUntil)
 	switch {
 	case err != nil:
@@ -161,7 +164,7 @@ func (c *Client) Removed(at time.Time) *Client {
 	at = c.notBeforePast(at)
 	former := Client{
 		Domain: c.Domain, ID: c.ID, Tier: c.Tier, TierUntil: c.TierUntil, NextTier: c.NextTier, Labels: c.Labels,
-		Month: c.Month, Moves: c.Moves, Start: c.Start, Grants: c.Grants, Expires: c.Expires,
+		Month: c.Month, Moves: c.Moves, Start: c.Start, Grants: c.Grants, Imported: c.Imported, Expires: c.Expires,
 		tierEnds: c.tierEnds, expires: c.expires,
 	}
 	if c.Expired(at.UnixNano()) {
@@ -181,6 +184,15 @@ func (t *Table) KnownClient(domain, id string) *Client {
 		return nil
 	}
 	return known(&t.clients, &t.former, name{domain, id})
+}
+
+// ClientHistory returns [Client.HistoryAt] of a client that has or had a record, and otherwise nil.
+func (t *Table) ClientHistory(domain, id string, now int64) terms.History {
+	c := t.KnownClient(domain, id)
+	if c == nil {
+		return nil
+	}
+	return c.HistoryAt(now)
 }
 
 // KnownClient is [Table.KnownClient] for the records of the edit so far.

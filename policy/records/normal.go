@@ -30,6 +30,7 @@ func NormalClient(text []byte) (*Client, []byte, error) {
 		AccessUntil *string `json:"access_until"`
 		TierUntil   *string `json:"tier_until"`
 		Start       *string `json:"start"`
+		Imported    *string `json:"imported"`
 		Expires     *string `json:"expires"`
 		Updated     *string `json:"updated"` // the log sets it anew
 
@@ -49,6 +50,9 @@ func NormalClient(text []byte) (*Client, []byte, error) {
 		return nil, nil, err
 	}
 	if c.Start, err = moment("start", in.Start); err != nil {
+		return nil, nil, err
+	}
+	if c.Imported, err = moment("imported", in.Imported); err != nil {
 		return nil, nil, err
 	}
 	if c.Expires, err = moment("expires", in.Expires); err != nil {

@@ -60,12 +60,14 @@ type Client struct {
 	Month terms.Month `json:"month,omitzero"`
 	Moves terms.Moves `json:"moves,omitempty"`
 	// Grants are by their ids. Those with a negative amount are withdrawals. All of them outlive the record.
-	Grants  map[string]terms.Grant `json:"grants,omitzero"`
-	Labels  map[string]string      `json:"labels,omitempty"`
-	Expires *time.Time             `json:"expires,omitempty"` // nil = never; then the record counts as absent
-	Note    string                 `json:"note,omitempty"`
-	Version bucket.PolicyVersion   `json:"version,omitempty"` // policy version that made it what it is; set by the log
-	Updated time.Time              `json:"updated,omitzero"`  // when that was; set by the log
+	Grants map[string]terms.Grant `json:"grants,omitzero"`
+	// Imported is when the client's earlier use was imported, or nil. It outlives the record.
+	Imported *time.Time           `json:"imported,omitempty"`
+	Labels   map[string]string    `json:"labels,omitempty"`
+	Expires  *time.Time           `json:"expires,omitempty"` // nil = never; then the record counts as absent
+	Note     string               `json:"note,omitempty"`
+	Version  bucket.PolicyVersion `json:"version,omitempty"` // policy version that made it what it is; set by the log
+	Updated  time.Time            `json:"updated,omitzero"`  // when that was; set by the log
 
 	compiled *policy.Client
 	expires  int64 // ns, 0 = never

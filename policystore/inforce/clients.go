@@ -122,6 +122,9 @@ func (w *clientWriter) put(text []byte) ([]byte, error) {
 		return text, nil
 	}
 	keepGrants(c, was)
+	if was != nil {
+		c.Imported = cmp.Or(c.Imported, was.Imported)
+	}
 	if err := w.completeStart(c, was, nil); err != nil {
 		return nil, err
 	}
@@ -141,10 +144,10 @@ func (w *clientWriter) patch(text []byte) ([]byte, error) {
 	}
 	// A payment, or a sign-up that is repeated, does not bring back a record that has expired or was removed.
 	switch gone := was != nil && was.Expired(w.nanos); {
-	case gone && w.history && (repeated || p.OnlyGrants()):
-		maps.DeleteFunc(p, func(name string, _ any) bool { return name != "grants" })
+	case gone && w.history && (repeated || p.OnlyGrants() || p.OnlyImported()):
+		maps.DeleteFunc(p, func(name string, _ any) bool { return name != "grants" && name != "imported" })
 	case gone:
-		base = &records.Client{Domain: was.Domain, ID: was.ID, Grants: was.Grants, Start: was.Start}
+		base = &records.Client{Domain: was.Domain, ID: was.ID, Grants: was.Grants, Start: was.Start, Imported: was.Imported}
 	}
 	c, err := p.Apply(base, w.now)
 	if err != nil {
@@ -219,6 +222,8 @@ func (w *clientWriter) complete(c, was *records.Client) ([]byte, error) {
 	switch {
 	case hasTerms(c) && !hasTerms(was) && !w.upgraded && !w.history:
 		return nil, errOldMember
+	case c.Imported != nil && !w.subscriptions && (was == nil || was.Imported == nil):
+		return nil, errNoImports
 	case needsHistory(c) && !w.history:
 		return nil, errNoHistory
 	}

@@ -13,6 +13,10 @@ import (
 var errNoHistory = errors.New("a member is of release v0.5.0 or earlier, or has not answered since the leader started, " +
 	"and such a node does not know start, tier_until or withdrawals: finish the upgrade first")
 
+// errNoImports refuses a record that nodes of release v0.6.0 cannot read.
+var errNoImports = errors.New("a member is of release v0.6.0 or earlier, or has not answered since the leader started, " +
+	"and such a node does not know imported: finish the upgrade first")
+
 // needsHistory reports whether a record has something that release v0.5.0 does not know.
 func needsHistory(c *records.Client) bool {
 	for _, g := range c.Grants {
@@ -20,7 +24,7 @@ func needsHistory(c *records.Client) bool {
 			return true
 		}
 	}
-	return c.Start != nil || c.TierUntil != nil
+	return c.Start != nil || c.TierUntil != nil || c.Imported != nil
 }
 
 // endWithPeriod lets the tier of a record end with the period that the record gives its client.

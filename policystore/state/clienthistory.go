@@ -32,7 +32,7 @@ func (e *clientEdit) needsHistory(c *records.Client) bool {
 	if e.keep == nil || c == nil {
 		return false
 	}
-	subscribes := c.Month != terms.Month{} || c.Start != nil || len(c.Grants)+len(c.Moves)+len(c.Past()) > 0
+	subscribes := c.Month != terms.Month{} || c.Start != nil || c.Imported != nil || len(c.Grants)+len(c.Moves)+len(c.Past()) > 0
 	shownOnBills := c.Tier+c.NextTier != "" || len(c.Labels) > 0
 	tierEnds := e.keep.GetEnds() && (c.TierUntil != nil || (c.Tier != "" && c.Expires != nil))
 	return subscribes || tierEnds || (shownOnBills && slices.Contains(e.keep.GetMeteredDomains(), c.Domain))

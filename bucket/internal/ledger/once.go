@@ -144,6 +144,9 @@ func (b *Books) Cancel(now int64, k *Booking, id uint64) record.Estimate {
 // Cancelled reports whether Cancel was called with an id.
 func (b *Books) Cancelled(now int64, k *Booking, id uint64) bool { return b.applied(now, k, id) }
 
+// Applied reports whether Once was called with a number, as far as the store remembers that.
+func (b *Books) Applied(now int64, k *Booking, number uint64) bool { return b.applied(now, k, number) }
+
 // applied reports whether the store remembers a charge of a bucket by its number.
 func (b *Books) applied(now int64, k *Booking, number uint64) bool {
 	a := record.AppliedOf(b.table, k.Bucket, number)

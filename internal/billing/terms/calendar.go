@@ -66,8 +66,8 @@ func (p *Period) TagAt(now time.Time) (tag Tag, until time.Time) {
 	return p.subscription, p.End
 }
 
-// Reached reports whether hits of a date with a tag belong to the period or a later one. A late report has the tag of
-// the time at which it came. So a tag counts only from the day before the period, which a zone further west may still have.
+// Reached reports whether hits of a date with a tag belong to the period or a later one. Release v0.6.0 gave a late
+// report the tag of the time at which it came. So a tag counts only from the day before the period, which a zone further west may still have.
 func (p *Period) Reached(date Date, tag Tag) bool {
 	return date >= p.ownDays || (tag >= p.tag && date >= p.Began-1)
 }

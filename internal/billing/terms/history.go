@@ -49,6 +49,11 @@ func (e *Entry) sameButLabels(other *Entry) bool {
 	return e.Tier == other.Tier && e.Month == other.Month && e.Absent == other.Absent
 }
 
+// SamePlan reports whether policies see the same client in two entries.
+func (e *Entry) SamePlan(other *Entry) bool {
+	return e.Tier == other.Tier && maps.Equal(e.Labels, other.Labels)
+}
+
 // A History is entries in the order of time. The first one reaches back without end. A History is never changed in place.
 type History []Entry
 
@@ -69,6 +74,16 @@ func (h History) Append(e Entry) History {
 		h = h[:len(h)-1]
 	}
 	return append(slices.Clip(h), e)
+}
+
+// At returns the entry that is in force at a time. h must not be empty.
+func (h History) At(t time.Time) *Entry {
+	for i := range h {
+		if h[i].Until.After(t) {
+			return &h[i]
+		}
+	}
+	return &h[len(h)-1]
 }
 
 // Before returns the entries up to a time, the last of which ends then with a transition. h must not be empty.

@@ -92,6 +92,11 @@ func (p Patch) OnlyGrants() bool {
 	return p.Has("grants") && len(p) == len([]string{"domain", "id", "grants"})
 }
 
+// OnlyImported reports whether the patch changes the mark of an import and nothing else.
+func (p Patch) OnlyImported() bool {
+	return p.Has("imported") && len(p) == len([]string{"domain", "id", "imported"})
+}
+
 // RepeatsStart reports whether the patch is a sign-up that a record, which may be nil, knows already, or one that a later
 // sign-up has overtaken. A copy of a whole record is neither.
 func (p Patch) RepeatsStart(was *records.Client) bool {

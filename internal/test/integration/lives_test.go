@@ -86,8 +86,8 @@ type life struct {
 	ends []time.Time
 
 	idleUntil time.Time
-	// unevenUntil is the time until which the quota may have another count than the bill. A window that has ended keeps
-	// its estimates, and the hours between the midnights of two zones may be on either side.
+	// unevenUntil is the time until which the quota may have another count than the bill. The hours between the midnights
+	// of two zones may be on either side, and a cost above the estimate of an earlier period counts in the open window.
 	unevenUntil time.Time
 }
 
@@ -228,16 +228,12 @@ func (c *company) use(l *life) {
 
 // reportLate reports a call of up to six days ago, which a client has admitted while no node answered.
 func (c *company) reportLate(l *life) {
-	if c.blocked(l) {
-		return
-	}
 	hits, age, id := 1+c.random.Int64N(1000), oneOf(c, 10*time.Minute, time.Duration(1+c.random.IntN(6*24))*time.Hour), c.newID("late")
 	for range 1 + c.random.IntN(2) {
 		c.check(l, "call", hits, func(in *weirv1.CheckRequest) { in.Age, in.IdempotencyKey = age.Seconds(), id })
 	}
 	c.log(l.name, "reports %d of %v ago", hits, age)
 	l.used["budget"] += hits
-	l.unevenUntil = c.now.Add(60 * oneDay)
 }
 
 func (c *company) runJob(l *life) {
@@ -261,6 +257,8 @@ type openCall struct {
 	unit     string
 	cost     int64
 	revision uint32
+	// reset is when the quota was to end at the time of the call.
+	reset time.Time
 }
 
 func (c *company) reserve(l *life) {
@@ -274,7 +272,7 @@ func (c *company) reserve(l *life) {
 	}
 	c.log(l.name, "reserves %d", estimate)
 	l.used["budget"] += estimate
-	c.open = append(c.open, &openCall{of: l, at: c.now, token: v.GetReservation(), unit: c.plan.unit, cost: estimate})
+	c.open = append(c.open, &openCall{of: l, at: c.now, token: v.GetReservation(), unit: c.plan.unit, cost: estimate, reset: c.resetOf(v)})
 }
 
 func (c *company) settle(i int) {
@@ -290,7 +288,11 @@ func (c *company) settle(i int) {
 	}
 	c.log(call.of.name, "settles the %d of %s for %d", call.cost, call.at.Format(time.DateTime), cost)
 	call.of.used["budget"] += cost - call.cost
-	call.cost, call.revision, call.of.unevenUntil = cost, call.revision+1, c.now.Add(60*oneDay)
+	reset := c.resetOf(c.peek(call.of, "call"))
+	if samePeriod := reset.Equal(call.reset) && call.of.start.Before(call.at.Add(-3*oneDay)); !samePeriod {
+		call.of.unevenUntil = c.now.Add(60 * oneDay)
+	}
+	call.cost, call.revision = cost, call.revision+1
 	if c.now.Sub(call.at) > 20*oneDay || c.random.IntN(4) > 0 {
 		c.open = slices.Delete(c.open, i, i+1)
 	}

@@ -123,7 +123,8 @@ func (c *company) compareLimits(l *life) {
 	endsWithSubscription := c.resetOf(quota).Equal(l.tierEnds) || c.resetOf(quota).Equal(l.expires)
 	for _, row := range rows {
 		n, _ := row.Used.Int64()
-		used += n
+		adjusted, _ := row.Adjusted.Int64()
+		used += n - adjusted
 		last, _ := time.Parse(time.DateOnly, row.To)
 		if off := c.resetOf(quota).Sub(last.Add(oneDay)); counted > 0 && off.Abs() > 14*time.Hour && !endsWithSubscription {
 			c.fail(l, "the quota ends at %v, and the bill has %+v", c.resetOf(quota), row)

@@ -395,13 +395,16 @@ type CheckRequest struct {
 	// Seconds that the caller would wait; more than 600 count as 600. The token and leaky buckets of one policy then
 	// book a turn, and the verdict's wait is the time until it. Nodes of v0.5.0 and earlier ignore this field.
 	MaxWait float64 `protobuf:"fixed64,17,opt,name=max_wait,json=maxWait,proto3" json:"max_wait,omitempty"`
-	// With age: the shares of quotas that the hits reach count as told, so no notice is sent. It is for importing use.
+	// With age: the shares of quotas that the hits reach count as told, so no notice is sent.
 	Quiet bool `protobuf:"varint,18,opt,name=quiet,proto3" json:"quiet,omitempty"`
 	// A random number that is the same in all attempts of one check, and in its late report. They then count once. An end
 	// user must not be able to choose it. Nodes of v0.6.0 and earlier ignore this field.
 	CheckId uint64 `protobuf:"fixed64,19,opt,name=check_id,json=checkId,proto3" json:"check_id,omitempty"`
 	// With check_id, in a repeat: the seconds since the first attempt was sent. A late report says that by its age.
-	CheckAge      float64 `protobuf:"fixed64,20,opt,name=check_age,json=checkAge,proto3" json:"check_age,omitempty"`
+	CheckAge float64 `protobuf:"fixed64,20,opt,name=check_age,json=checkAge,proto3" json:"check_age,omitempty"`
+	// With an idempotency_key: reports what one client has used in its period before weir counted. Only its longest quota or
+	// balance in each unit counts that. With peek: shows those limits. Nodes of v0.6.0 and earlier ignore this field.
+	Imported      bool `protobuf:"varint,21,opt,name=imported,proto3" json:"imported,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -567,6 +570,13 @@ func (x *CheckRequest) GetCheckAge() float64 {
 		return x.CheckAge
 	}
 	return 0
+}
+
+func (x *CheckRequest) GetImported() bool {
+	if x != nil {
+		return x.Imported
+	}
+	return false
 }
 
 // A limit that a request brings along. Its bucket is told apart by domain, name and key.
@@ -2648,7 +2658,7 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\x15weir/v1/limiter.proto\x12\aweir.v1\"3\n" +
 	"\tAttribute\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value\"\xcb\x04\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\"\xe7\x04\n" +
 	"\fCheckRequest\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x122\n" +
 	"\n" +
@@ -2671,7 +2681,8 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\bmax_wait\x18\x11 \x01(\x01R\amaxWait\x12\x14\n" +
 	"\x05quiet\x18\x12 \x01(\bR\x05quiet\x12\x19\n" +
 	"\bcheck_id\x18\x13 \x01(\x06R\acheckId\x12\x1b\n" +
-	"\tcheck_age\x18\x14 \x01(\x01R\bcheckAge\"\xa9\x01\n" +
+	"\tcheck_age\x18\x14 \x01(\x01R\bcheckAge\x12\x1a\n" +
+	"\bimported\x18\x15 \x01(\bR\bimported\"\xa9\x01\n" +
 	"\vInlineLimit\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x120\n" +

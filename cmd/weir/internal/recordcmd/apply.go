@@ -79,12 +79,14 @@ func (c *clientApplyCmd) Run(ctx context.Context, s *console.Streams) error {
 		return err
 	}
 	if !c.DryRun {
-		return importUse(ctx, s, &c.Flags, withUse)
+		return c.importUse(ctx, s, withUse)
 	}
-	if !s.JSON {
-		s.Printf("the use of %s would be imported, unless weir has counted some\n", console.Counted(len(withUse), "client"))
+	known, err := c.recordsOf(ctx, withUse)
+	if err == nil && !s.JSON {
+		unmarked := len(withoutMarked(withUse, known))
+		s.Printf("the use of %s would be imported, unless weir has counted some\n", console.Counted(unmarked, "client"))
 	}
-	return nil
+	return err
 }
 
 // read adds the records of one file.

@@ -3,47 +3,72 @@ package recordcmd
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"fmt"
 	"maps"
 	"slices"
 	"strconv"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/weir-io/weir/cmd/weir/internal/console"
+	"github.com/weir-io/weir/cmd/weir/internal/input"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
+	fieldpatch "github.com/weir-io/weir/internal/source/patch"
 	"github.com/weir-io/weir/policy/document"
+	"github.com/weir-io/weir/policy/records"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
 const (
 	// importedAtOnce is how many clients one call has.
 	importedAtOnce = 1000
-	// importAge makes the report of an import a late one, which puts no token bucket in debt. It is in seconds.
+	// importAge makes an import a late report at a node of release v0.6.0, which knows no imports. It is in seconds.
 	importAge = 0.001
 )
 
-// A useImport reports what the clients of a spreadsheet have used so far. It leaves out a client of whose quotas weir has
-// counted something, so that a repeated import adds nothing.
+// A useImport reports what the clients of a spreadsheet have used so far, and marks their records. It leaves out a client
+// that is marked. It also leaves out one of whose quotas weir has counted something, since an import may have been
+// interrupted before its mark, or made by a release without marks.
 type useImport struct {
 	flags *nodes.Flags
 	// attributes has, for each domain, the attribute that names its clients.
 	attributes map[string]string
-	imported   int
+	// records has the records of the clients, as far as they are known by the ids of the file.
+	records map[records.Position]*records.Client
+	// imported and marked count the clients whose use was imported now, and before.
+	imported, marked int
+	// done has the clients whose records are to be marked.
+	done []records.Position
 	// counted, withoutQuota and withoutCredit have the ids of the clients that were left out.
 	counted, withoutQuota, withoutCredit []string
 }
 
 // importUse reports the use of some clients. Their records must have been written.
-func importUse(ctx context.Context, s *console.Streams, flags *nodes.Flags, clients []sheetClient) error {
-	im := &useImport{flags: flags, attributes: map[string]string{}}
-	for some := range slices.Chunk(clients, importedAtOnce) {
+func (c *clientApplyCmd) importUse(ctx context.Context, s *console.Streams, clients []sheetClient) (err error) {
+	im := &useImport{flags: &c.Flags, attributes: map[string]string{}}
+	im.records, err = c.recordsOf(ctx, clients)
+	if err != nil {
+		return fmt.Errorf("the records were written, but not the use: %w; repeat the command", err)
+	}
+	unmarked := withoutMarked(clients, im.records)
+	im.marked = len(clients) - len(unmarked)
+	var notMarked error
+	for some := range slices.Chunk(unmarked, importedAtOnce) {
 		if err := im.report(ctx, some); err != nil {
 			return fmt.Errorf("the records were written, but the use of only %d clients: %w; repeat the command for the others", im.imported, err)
 		}
+		notMarked = cmp.Or(im.mark(ctx, c.Reason), notMarked)
+	}
+	if notMarked != nil {
+		s.Warn("not all records were marked as imported: %v; repeat the command in this period, or a later import bills the use again", notMarked)
 	}
 	if !s.JSON {
 		s.Printf("the use of %s was imported\n", console.Counted(im.imported, "client"))
+	}
+	if im.marked > 0 && !s.JSON {
+		s.Printf("the use of %s was left out, because it was imported before\n", console.Counted(im.marked, "client"))
 	}
 	if n := len(im.counted); n > 0 {
 		s.Warn("the use of %s was left out, because weir has counted some in this period already, such as that of %q",
@@ -60,6 +85,54 @@ func importUse(ctx context.Context, s *console.Streams, flags *nodes.Flags, clie
 	return nil
 }
 
+// recordsOf returns the records of some clients. A record that has the hash of an id is found by that id.
+func (c *clientApplyCmd) recordsOf(ctx context.Context, clients []sheetClient) (map[records.Position]*records.Client, error) {
+	given := map[records.Position]bool{}
+	for i := range clients {
+		given[clients[i].at] = true
+	}
+	found, err := c.presentRecords(ctx, given)
+	if err != nil || c.DryRun { // most records of a dry run do not exist yet
+		return found, err
+	}
+	for at := range given {
+		if found[at] != nil {
+			continue
+		}
+		r, err := nodes.Call(ctx, &c.Flags, nodes.Service.GetClients, &weirv1.GetRecordsRequest{Domain: at.Domain, Name: at.Name})
+		if err == nil {
+			found[at], err = records.ParseClient(r.GetRecords()[0])
+		}
+		if status.Code(err) == codes.NotFound { // it has expired
+			found[at], err = new(records.Client), nil
+		}
+		if err != nil {
+			return nil, fmt.Errorf("client %q: %w", at.Name, err)
+		}
+	}
+	return found, nil
+}
+
+// withoutMarked returns the clients whose use has not been imported.
+func withoutMarked(clients []sheetClient, known map[records.Position]*records.Client) []sheetClient {
+	return slices.DeleteFunc(slices.Clone(clients), func(c sheetClient) bool { return known[c.at] != nil && known[c.at].Imported != nil })
+}
+
+// mark writes into the records of im.done that their use was imported.
+func (im *useImport) mark(ctx context.Context, reason string) error {
+	in := &weirv1.ChangeRecordsRequest{Actor: input.Actor(), ChangeReason: reason}
+	for _, at := range im.done {
+		fields := fieldpatch.Patch{"domain": at.Domain, "id": at.Name, "imported": time.Now().UTC().Truncate(time.Second)}
+		in.Changes = append(in.Changes, &weirv1.RecordChange{What: &weirv1.RecordChange_ClientFields{ClientFields: fieldpatch.Encode(fields)}})
+	}
+	im.done = nil
+	if len(in.GetChanges()) == 0 {
+		return nil
+	}
+	_, err := nodes.Call(ctx, im.flags, nodes.Service.ChangeRecords, in)
+	return err
+}
+
 func (c *sheetClient) hasUse() bool {
 	return slices.ContainsFunc(slices.Collect(maps.Values(c.used)), func(n int64) bool { return n > 0 })
 }
@@ -71,7 +144,8 @@ func (im *useImport) report(ctx context.Context, clients []sheetClient) error {
 			return err
 		}
 		r := im.requestsOf(&clients[i])[0]
-		r.Peek, r.Describe, peeks.Requests = true, true, append(peeks.Requests, r)
+		r.Peek, r.Describe = true, true
+		peeks.Requests = append(peeks.Requests, r)
 	}
 	before, err := im.send(ctx, peeks)
 	if err != nil {
@@ -86,11 +160,15 @@ func (im *useImport) report(ctx context.Context, clients []sheetClient) error {
 			im.withoutQuota = append(im.withoutQuota, clients[i].at.Name)
 		case !q.unused:
 			im.counted = append(im.counted, clients[i].at.Name)
+			im.done = append(im.done, clients[i].at)
 		default:
-			for _, r := range im.requestsOf(&clients[i]) {
-				r.Age, r.Quiet, r.Requests, r.IdempotencyKey = importAge, true, 1, rand.Text()
+			for part, r := range im.requestsOf(&clients[i]) {
+				r.Age, r.Quiet, r.Requests = importAge, true, 1
+				// Two commands that run at once see the same version of the record, and so count once.
+				r.IdempotencyKey = fmt.Sprint("import ", im.records[clients[i].at].Version, " ", part)
 				reports.Requests = append(reports.Requests, r)
 			}
+			im.done = append(im.done, clients[i].at)
 			reported++
 		}
 	}
@@ -131,7 +209,7 @@ func (im *useImport) requestsOf(c *sheetClient) []*weirv1.CheckRequest {
 	delete(left, "")
 	for more := true; more; {
 		more = false
-		r := &weirv1.CheckRequest{Domain: c.at.Domain}
+		r := &weirv1.CheckRequest{Domain: c.at.Domain, Imported: true}
 		r.Attributes = []*weirv1.Attribute{{Key: im.attributes[c.at.Domain], Value: c.at.Name}}
 		for name, n := range left {
 			part := min(n, document.MaxCost)

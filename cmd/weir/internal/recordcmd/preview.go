@@ -114,6 +114,9 @@ func recordAfter(change *weirv1.RecordChange, present map[records.Position]*reco
 		if next.Start == nil {
 			next.Start = was.Start
 		}
+		if next.Imported == nil {
+			next.Imported = was.Imported
+		}
 	}
 	return at, next, nil
 }

@@ -67,6 +67,7 @@ func readSpreadsheet(text []byte, domain string) (clients []sheetClient, err err
 
 // columnsOf returns the names of a header in lower case, except for those of labels and attributes.
 func columnsOf(header []string) (columns []string, err error) {
+	var unknown []string
 	for _, written := range header {
 		kind, name, hasName := strings.Cut(written, ".")
 		column := strings.ToLower(kind)
@@ -79,14 +80,20 @@ func columnsOf(header []string) (columns []string, err error) {
 		}
 		switch {
 		case !known:
-			return nil, fmt.Errorf("the column %.64q is unknown: remove it, or name it label.NAME, used.ATTRIBUTE or one of %s",
-				written, strings.Join(plainColumns, ", "))
+			unknown = append(unknown, fmt.Sprintf("%.64q", written))
 		case column != "" && slices.Contains(columns, column):
 			return nil, fmt.Errorf("the column %.64q is there twice: keep one", written)
 		}
 		columns = append(columns, column)
 	}
-	return columns, nil
+	if len(unknown) == 0 {
+		return columns, nil
+	}
+	problem := "the column " + unknown[0] + " is unknown: remove it, or name it"
+	if len(unknown) > 1 {
+		problem = "the columns " + strings.Join(unknown[:min(len(unknown), maxDropped)], ", ") + " are unknown: remove them, or name each"
+	}
+	return nil, fmt.Errorf("%s label.NAME, used.ATTRIBUTE or one of %s", problem, strings.Join(plainColumns, ", "))
 }
 
 // clientOf reads the cells of one row. An empty cell leaves its field as it is.
@@ -105,8 +112,9 @@ func clientOf(columns, cells []string, domain string) (c sheetClient, err error)
 			fields["month"] = month
 		case kind == "zone":
 			month["zone"], fields["month"] = cell, month
-		case kind == "id" && roundedNumber.MatchString(cell):
-			err = fmt.Errorf("%q is a number that the spreadsheet has rounded: format the column as text, and enter the ids again", cell)
+		case kind == "id" && rewrittenNumber.MatchString(cell):
+			err = fmt.Errorf("%q looks like a number that a spreadsheet has rewritten: format the column as text, and enter the ids "+
+				"again, or write that client with weir clients set", cell)
 		case kind == "id" && totalRow.MatchString(cell):
 			err = fmt.Errorf("%q looks like a row of totals: remove it, or write that client with weir clients set", cell)
 		default:
@@ -134,9 +142,9 @@ func clientOf(columns, cells []string, domain string) (c sheetClient, err error)
 }
 
 var (
-	// roundedNumber matches what a spreadsheet makes of a long numeric id.
-	roundedNumber = regexp.MustCompile(`^\d[.,]\d+E\+\d+$`)
-	totalRow      = regexp.MustCompile(`(?i)^(grand )?(totals?|sum):?$`)
+	// rewrittenNumber matches what programs make of a numeric id: 1.23457E+17, 1e+15, 1001.0, or 1,001.
+	rewrittenNumber = regexp.MustCompile(`^-?(\d([.,]\d+)?[eE]\+\d+|\d[.,]\d+E\d+|\d+[.,]00?|[1-9]\d{0,2}(,\d{3})+(\.00?)?)$`)
+	totalRow        = regexp.MustCompile(`(?i)^(grand )?(totals?|sum):?$`)
 	// millions matches a number with several separators, which can only be those of thousands.
 	millions = regexp.MustCompile(`^\d{1,3}([,.' \x{a0}\x{202f}]\d{3}){2,}$`)
 	notDigit = regexp.MustCompile(`\D`)
