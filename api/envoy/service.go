@@ -249,7 +249,7 @@ func (s *Service) noteReports(c *call) {
 			continue
 		}
 		r := c.batch.Requests[d.request]
-		if !haveHappened(d, r.Hits, c.asked(i)) {
+		if c.asked(i).Reason == limiter.Blocked || !haveHappened(d, r.Hits, c.asked(i)) {
 			continue
 		}
 		r.Intent, r.Peek = reported, false
