@@ -221,7 +221,7 @@ examples-test: ## Integrations: run the example middleware and the configuration
 
 .PHONY: envoy-test
 envoy-test: ## Integrations: run the examples and recipes for Envoy in a real Envoy, also while nodes fail
-	$(GO) test -tags slow -count=1 ./deploy/examples/envoy
+	$(GO) test -tags slow -count=1 ./internal/test/envoy
 
 .PHONY: sdk
 sdk: ## Releases: the packages for Python and Node.js in dist/sdk/; sdk/build.sh says what it needs

@@ -17,7 +17,7 @@ import (
 func (s *site) withRecipe(heading string) (config, third string) {
 	recipe := blocks(heading)
 	s.apply(replaced(s.t, threeADay(), `(?s)  - name: by-key\n.*?}]\n`, indented(recipe[1], 2)))
-	return replaced(s.t, read("envoy.yaml"), ` +- actions: \[.*api_key.*\n`, indented(recipe[0], 24)), recipe[2]
+	return replaced(s.t, read(examples+"envoy.yaml"), ` +- actions: \[.*api_key.*\n`, indented(recipe[0], 24)), recipe[2]
 }
 
 // awaitBill waits until the ledger has so many hits for a key.

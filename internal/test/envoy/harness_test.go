@@ -21,6 +21,8 @@ import (
 	"github.com/weir-io/weir/internal/test/volume"
 )
 
+const examples = "../../../deploy/examples/envoy/"
+
 var binaries process.Binaries
 
 func TestMain(m *testing.M) {

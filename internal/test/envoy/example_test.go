@@ -44,7 +44,7 @@ func (s *site) tryKeys() {
 func TestExample(t *testing.T) {
 	s := newSite(t, 1)
 	s.apply(threeADay())
-	s.start(s.withAddresses(read("envoy.yaml")))
+	s.start(s.withAddresses(read(examples + "envoy.yaml")))
 	s.tryKeys()
 }
 
@@ -59,7 +59,7 @@ func TestExampleWithTLSAndAKey(t *testing.T) {
 	s.flags = append(s.flags, "--key-file", s.file("key", keyIn(s.command(s.nodes[0], "auth", "bootstrap"))))
 	s.apply(threeADay())
 	key := keyIn(s.command(s.nodes[0], "auth", "key", "create", "--name", "envoy", "--role", "limiter", "--domain", "edge"))
-	config := regexp.MustCompile(`(?m)^(\s*)#secure `).ReplaceAllString(read("envoy.yaml"), "$1")
+	config := regexp.MustCompile(`(?m)^(\s*)#secure `).ReplaceAllString(read(examples+"envoy.yaml"), "$1")
 	s.start(s.withAddresses(strings.NewReplacer("weir_...", key, "/etc/weir", etc).Replace(config)))
 	s.tryKeys()
 }
@@ -94,9 +94,9 @@ func managerOf(config object) object {
 func TestPatchesForEnvoyGateway(t *testing.T) {
 	s := newSite(t, 1)
 	s.apply(threeADay() + "---\ndomain: own\npolicies: [{name: shut, match: {api_key: shut}, key: [], limits: [{algorithm: token_bucket, rate: 0/s}]}]")
-	own := strings.NewReplacer("domain: edge", "domain: own", "name: weir", "name: own").Replace(read("envoy.yaml"))
+	own := strings.NewReplacer("domain: edge", "domain: own", "name: weir", "name: own").Replace(read(examples + "envoy.yaml"))
 	config := decoded(t, s.withAddresses(own))
-	policy := decoded(t, replaced(t, read("gateway.yaml"), `\{address: weir\S+ port_value: 7070}`, socketAddress(s.nodes[0].GRPC)))
+	policy := decoded(t, replaced(t, read(examples+"gateway.yaml"), `\{address: weir\S+ port_value: 7070}`, socketAddress(s.nodes[0].GRPC)))
 	patch := func(i int) any { return at[any](policy, "spec", "jsonPatches", i, "operation", "value") }
 	manager, resources := managerOf(config), at[object](config, "static_resources")
 	manager["http_filters"] = slices.Insert(at[[]any](manager, "http_filters"), 0, patch(0))

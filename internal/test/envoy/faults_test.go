@@ -62,7 +62,7 @@ func (s *site) signal(n *process.Node, signal syscall.Signal) {
 func TestSpentKeysStayDeniedWhileNodesFail(t *testing.T) {
 	s := newSite(t, 3)
 	s.apply(strings.Replace(threeADay(), "key: [api_key]", "key: [api_key]\n    partition_mode: strict", 1))
-	s.start(s.withAddresses(read("envoy.yaml")))
+	s.start(s.withAddresses(read(examples + "envoy.yaml")))
 	for i := range spentKeys {
 		s.wantServed(3, "X-Api-Key", fmt.Sprint("spent", i))
 	}
