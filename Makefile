@@ -244,7 +244,7 @@ schemas: ## Integrations: check the examples for Envoy and Istio against Envoy's
 	cd internal/test/schemas && $(GO) test -count=1 .
 
 .PHONY: helm-test
-helm-test: $(TOOLS)/helm ## Integrations: lint, render and package the chart with helm, and decode it and its examples strictly
+helm-test: $(TOOLS)/helm build ## Integrations: lint, render and package the chart, and install and upgrade it at a real API server (see tools/fetch.sh)
 	$(TOOLS)/helm version --short
 	cd deploy/helm && $(GO) test $(UNOPTIMISED) -count=1 .
 

@@ -54,6 +54,9 @@ func Check(ctx context.Context, cfg Config) (err error) {
 	if n.sources, err = sources.Open(n.sourcesConfig()); err == nil {
 		err = n.sources.Close()
 	}
+	if err == nil && cfg.PoliciesFollow { // a node starts with invalid files, but does not apply them
+		err = sources.CheckPolicies(cfg.Policies)
+	}
 	errs = append(errs, err)
 	if cfg.Notify != "" {
 		if _, err := notify.ReadReceivers(cfg.Notify); err != nil {

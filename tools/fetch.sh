@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Downloads ready-built tools to dist/ready. The Makefile takes them from there, which saves minutes of compiling.
-# buf needs npm, and helm needs micromamba. The Makefile builds any tool that is missing.
+# buf needs npm, and the others need micromamba. The Makefile builds buf and helm if they are missing.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 ready=$PWD/dist/ready
@@ -24,5 +24,14 @@ fetch_helm() {
 		cp "$temp/helm/bin/helm" "$ready/"
 }
 
+# The tests of the chart run these. The package also has a kubelet, which they never start.
+fetch_kubernetes() {
+	micromamba create --quiet --yes --prefix "$temp/kubernetes" --channel conda-forge \
+		kubernetes-server=1.34.3 kubernetes-client=1.34.3 etcd=3.4.16 kubernetes-helm=3.19.0 &&
+		mkdir "$ready/kubernetes" &&
+		cp "$temp"/kubernetes/bin/{etcd,kube-apiserver,kube-controller-manager,kubectl,helm} "$ready/kubernetes/"
+}
+
 fetch_buf || echo "buf will be built from source"
 fetch_helm || echo "helm will be built from source"
+fetch_kubernetes || echo "the chart cannot be tested with an API server"

@@ -23,6 +23,7 @@ import (
 	"github.com/weir-io/weir/internal/base/systemd"
 	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/file/jsonlog"
+	"github.com/weir-io/weir/internal/subsystem/sources"
 	"github.com/weir-io/weir/node"
 )
 
@@ -57,6 +58,7 @@ type serveCmd struct {
 	PoliciesFollow bool   `group:"basics" env:"WEIR_POLICIES_FOLLOW" help:"Keep the domains of --policies equal to those files, and refuse manual changes to them (${env})."`
 	DataDir        string `group:"basics" env:"WEIR_DATA_DIR" placeholder:"DIR" help:"Directory that keeps policies, counts and the node's identity across restarts; without it, they are only in memory (${env})."`
 	Check          bool   `group:"basics" help:"Only test the settings and the files that they name, and exit. A running node is not disturbed."`
+	CheckValues    bool   `group:"basics" help:"Only test the values of the settings, and the policies, and exit. No other file need exist."`
 	GRPCAddr       string `group:"basics" name:"grpc-addr" env:"WEIR_GRPC_ADDR" default:"127.0.0.1:7070" placeholder:"HOST:PORT" help:"Address for gRPC clients and weir's commands (default ${default}, ${env})."`
 	HTTPAddr       string `group:"basics" name:"http-addr" env:"WEIR_HTTP_ADDR" default:"127.0.0.1:7072" placeholder:"HOST:PORT" help:"Address for the HTTP API, the dashboard, metrics and health checks (default ${default}, ${env})."`
 
@@ -149,8 +151,8 @@ func (c *serveCmd) Run(ctx context.Context, s *console.Streams, env *environment
 	if err := cfg.Validate(); err != nil {
 		return &console.Exit{Code: console.ExitUsage, Err: err}
 	}
-	if c.Check {
-		return checkSettings(ctx, s, cfg)
+	if c.Check || c.CheckValues {
+		return c.checkSettings(ctx, s, cfg)
 	}
 	limitHeap(cfg, logger)
 	signals := catchHangups()
@@ -179,9 +181,15 @@ func (c *serveCmd) Run(ctx context.Context, s *console.Streams, env *environment
 	}
 }
 
-// checkSettings is weir serve --check.
-func checkSettings(ctx context.Context, s *console.Streams, cfg node.Config) error {
-	if err := node.Check(ctx, cfg); err != nil {
+// checkSettings is weir serve --check or --check-values, once the values are known to be valid.
+func (c *serveCmd) checkSettings(ctx context.Context, s *console.Streams, cfg node.Config) error {
+	var err error
+	if c.Check {
+		err = node.Check(ctx, cfg)
+	} else {
+		err = sources.CheckPolicies(cfg.Policies)
+	}
+	if err != nil {
 		return &console.Exit{Code: console.ExitUsage, Err: err}
 	}
 	if s.JSON {

@@ -19,6 +19,7 @@ func testServeCheckBesideARunningNode(t *testing.T) {
 	check("--voters", "2").want(t, exitUsage, "--voters")
 	check("--node-id", "other").want(t, exitUsage, "belongs to node n1")
 	check("--policies", file(t, "shop.yaml", "domain: shop\npolicies: [{title: a}]")).want(t, exitUsage, "title")
+	check("--policies-follow", "--policies", file(t, "shop.yaml", "domain: shop\npolicies: [{title: a}]")).want(t, exitUsage, "shop.yaml:2")
 	check("--notify", file(t, "notify.yaml", "receivers: [{type: mail}]")).want(t, exitUsage, "--notify")
 	check("--data-key", file(t, "data.key", "short")).want(t, exitUsage, "data.key")
 	check("--http-addr", n.Addresses().GRPC).want(t, exitUsage, "also the address of --grpc-addr")
@@ -28,4 +29,14 @@ func testServeCheckBesideARunningNode(t *testing.T) {
 	if err := n.Ready(); err != nil {
 		t.Errorf("the node is not ready after the checks: %v", err)
 	}
+}
+
+func TestServeCheckValuesReadsOnlyThePolicies(t *testing.T) {
+	check := func(args ...string) result {
+		return weir(t, append([]string{"serve", "--check-values", "--geo-db", filepath.Join(t.TempDir(), "missing.mmdb")}, args...)...)
+	}
+	check().want(t, exitOK, "the settings are valid")
+	check("--voters", "2").want(t, exitUsage, "--voters")
+	check("--policies", file(t, "shop.yaml", "domain: shop\npolicies: [{title: a}]")).want(t, exitUsage, "shop.yaml:2")
+	check("--config", file(t, "weir.yaml", "check_values: true")).want(t, exitUsage, "unknown setting")
 }

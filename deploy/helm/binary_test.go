@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -43,7 +44,7 @@ func templated(t *testing.T, chart string, args ...string) objects {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return list
+	return slices.DeleteFunc(list, isHook)
 }
 
 func TestPackageHasTheLinkedFiles(t *testing.T) {

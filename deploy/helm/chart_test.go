@@ -214,21 +214,6 @@ func TestRegionsAreOptional(t *testing.T) {
 	}
 }
 
-func TestUpgradeKeepsKeys(t *testing.T) {
-	t.Parallel()
-	first := rendered(t, valuesOf("plain"))
-	upgraded, other := rendered(t, valuesOf("plain"), first...), rendered(t, valuesOf("plain"))
-	for _, name := range []string{"weir-ca", "weir-gossip"} {
-		s := named[*corev1.Secret](first, name)
-		if !reflect.DeepEqual(named[*corev1.Secret](upgraded, name), s) || !*s.Immutable {
-			t.Errorf("an upgrade changes %s, or could", name)
-		}
-		if reflect.DeepEqual(named[*corev1.Secret](other, name).Data, s.Data) {
-			t.Errorf("two installs have the same %s", name)
-		}
-	}
-}
-
 func TestWhatRestartsPods(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
@@ -271,7 +256,7 @@ func TestFilesArriveWhole(t *testing.T) {
 	if got := named[*corev1.ConfigMap](list, "limits-policies").Data["shop.yaml"]; got != text {
 		t.Errorf("the policies are %q, want %q", got, text)
 	}
-	if got := named[*corev1.ConfigMap](list, "limits-settings").Data["weir.yaml"]; !strings.Contains(got, "watch_rate: 2000000\n") {
+	if got := podOf(t, values).Annotations["weir/settings"]; !strings.Contains(got, "watch_rate: 2000000") {
 		t.Errorf("the settings are %q", got)
 	}
 	dashboards := named[*corev1.ConfigMap](list, "limits-dashboards").Data
@@ -330,7 +315,7 @@ func TestBadValuesAreRefused(t *testing.T) {
 		{"monitoring: {serviceMonitor: {enabled: true}}", "set keySecret"},
 		{"monitoring: {serviceMonitor: {interval: 5m}}", "/interval"},
 	} {
-		if _, err := render(valuesOf("secrets", tt.change), nil); err == nil || !strings.Contains(err.Error(), tt.want) {
+		if _, err := render(valuesOf("secrets", tt.change)); err == nil || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("with %.80s: %v, want an error with %q", tt.change, err, tt.want)
 		}
 	}

@@ -30,7 +30,7 @@ type cluster struct {
 	dir     string
 	values  []string // over a file of testdata; later ones win
 	file    string
-	own     objects // what the user or cert-manager has made
+	own     objects // what the user or cert-manager has made, and the Secrets of the first install
 	release objects
 
 	mu     sync.Mutex
@@ -69,7 +69,7 @@ func (c *cluster) docker(args ...string) string {
 	return out
 }
 
-func (c *cluster) objects() objects { return slices.Concat(c.release, c.own) }
+func (c *cluster) objects() objects { return slices.Concat(c.own, c.release) }
 
 func (c *cluster) set() *appsv1.StatefulSet { return only[*appsv1.StatefulSet](c.t, c.release) }
 
@@ -165,7 +165,12 @@ func (c *cluster) upgrade(change string, replaced ...func(*pod)) {
 	c.t.Helper()
 	began := time.Now()
 	c.values = append(c.values, change)
-	c.release = rendered(c.t, valuesOf(c.file, c.values...), c.objects()...)
+	c.release = rendered(c.t, valuesOf(c.file, c.values...))
+	for _, made := range all[*corev1.Secret](c.release) {
+		if named[*corev1.Secret](c.own, made.Name) == nil {
+			c.own = append(c.own, made)
+		}
+	}
 	set := c.set().Spec
 	have, want := len(c.running()), int(*set.Replicas)
 	c.parallel(0, have, func(i int) error { return c.pod(i).sync(c.objects()) })

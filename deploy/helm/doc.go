@@ -1,7 +1,8 @@
 // Package helm has the tests of the chart in the folder weir, and of the examples beside it. It is a module of its
 // own, so that weir does not depend on Helm and Kubernetes.
 //
-// No test runs Kubernetes. `make helm-test` lints and renders the chart, and decodes the result strictly.
+// `make helm-test` lints and renders the chart, and decodes the result strictly. It also installs and upgrades the chart
+// with Helm 3 and 4 at a real API server with its controllers. No kubelet runs there: the tests run the pods' commands.
 // `make helm-docker` runs the rendered containers under Docker, with a small stand-in for the StatefulSet's
 // controller and the kubelet.
 package helm

@@ -227,7 +227,7 @@ func TestDockerBadUpdateStops(t *testing.T) {
 		named[*corev1.Secret](c.release, "weir-gossip"), // Helm keeps it
 	}
 	cl.during(func() {
-		c.release = rendered(t, valuesOf(c.file, append(c.values, "gossipKeysSecret: other")...), c.objects()...)
+		c.release = rendered(t, valuesOf(c.file, append(c.values, "gossipKeysSecret: other")...))
 		if err := errors.Join(c.end(2, (*pod).terminate), c.create(2)); err != nil {
 			t.Fatal(err)
 		}

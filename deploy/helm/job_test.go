@@ -36,7 +36,7 @@ func TestJobsRender(t *testing.T) {
 			}
 		}
 	}
-	if _, err := render(valuesOf("plain", "job: {task: save}"), nil); err == nil || !strings.Contains(err.Error(), "backupClaim") {
+	if _, err := render(valuesOf("plain", "job: {task: save}")); err == nil || !strings.Contains(err.Error(), "backupClaim") {
 		t.Errorf("a backup without a claim: %v", err)
 	}
 }
@@ -68,7 +68,7 @@ func TestNetworkPolicyAndBudget(t *testing.T) {
 func (c *cluster) runJob(task, ordinal string) string {
 	c.t.Helper()
 	values := valuesOf(c.file, slices.Concat(c.values, []string{jobValues(task, ordinal)})...)
-	job := only[*batchv1.Job](c.t, rendered(c.t, values, c.objects()...))
+	job := only[*batchv1.Job](c.t, rendered(c.t, values))
 	p := c.newPod(job.Name, job.Spec.Template)
 	for _, v := range job.Spec.Template.Spec.Volumes {
 		if v.PersistentVolumeClaim != nil {

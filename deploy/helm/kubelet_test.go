@@ -13,7 +13,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -48,6 +47,7 @@ type pod struct {
 	ip       netip.Addr
 	template corev1.PodTemplateSpec // with one container
 	volumes  map[string]string      // directories by name
+	objects  objects                // of the cluster, at the last sync
 
 	ready      atomic.Bool // it is in the clients' service
 	stopProbes func()      // returns when no probe runs any more
@@ -66,6 +66,7 @@ func (p *pod) addr(port string) string {
 
 // sync writes the pod's volumes from the objects of the cluster.
 func (p *pod) sync(list objects) error {
+	p.objects = list
 	group := int(*p.template.Spec.SecurityContext.FSGroup)
 	var errs []error
 	for _, dir := range p.volumes {
@@ -73,13 +74,15 @@ func (p *pod) sync(list objects) error {
 	}
 	for _, v := range p.template.Spec.Volumes {
 		if v.EmptyDir == nil && v.PersistentVolumeClaim == nil {
-			errs = append(errs, project(p.volumes[v.Name], group, sourcesOf(v), list))
+			errs = append(errs, project(p.volumes[v.Name], group, sourcesOf(v), list), writeFields(p.volumes[v.Name], v, p.fields()))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-var reference = regexp.MustCompile(`\$\((\w+)\)`)
+func (p *pod) fields() map[string]string {
+	return podFields(p.name, p.ip.String(), p.template.ObjectMeta)
+}
 
 // flags returns the end of `docker run` for a container of the pod.
 func (p *pod) flags(c corev1.Container) []string {
@@ -101,25 +104,11 @@ func (p *pod) flags(c corev1.Container) []string {
 		from := must(filepath.EvalSymlinks(filepath.Join(p.volumes[m.Name], m.SubPath)))
 		flags = append(flags, fmt.Sprintf("--mount=type=bind,src=%s,dst=%s,readonly=%v", from, m.MountPath, m.ReadOnly))
 	}
-	fields := map[string]string{"metadata.name": p.name, "status.podIP": p.ip.String()}
-	for key, value := range p.template.Labels {
-		fields["metadata.labels['"+key+"']"] = value
+	variables, args := commandOf(c, p.fields(), p.objects)
+	for _, variable := range variables {
+		flags = append(flags, "--env="+variable)
 	}
-	env := map[string]string{}
-	expand := func(text string) string {
-		return reference.ReplaceAllStringFunc(text, func(ref string) string { return cmp.Or(env[ref[2:len(ref)-1]], ref) })
-	}
-	for _, e := range c.Env {
-		if env[e.Name] = expand(e.Value); e.ValueFrom != nil {
-			env[e.Name] = fields[e.ValueFrom.FieldRef.FieldPath]
-		}
-		flags = append(flags, "--env="+e.Name+"="+env[e.Name])
-	}
-	flags = append(flags, c.Image)
-	for _, arg := range c.Args {
-		flags = append(flags, expand(arg))
-	}
-	return flags
+	return append(append(flags, c.Image), args...)
 }
 
 // start runs the init containers, then the container and its probes.

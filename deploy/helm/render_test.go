@@ -2,12 +2,12 @@ package helm
 
 import (
 	"bufio"
-	"context"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -23,12 +23,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	policyv1 "k8s.io/api/policy/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime"
 	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
-	"k8s.io/client-go/dynamic"
 	strictjson "sigs.k8s.io/json"
 	"sigs.k8s.io/yaml"
 )
@@ -93,8 +89,8 @@ func valuesOf(file string, more ...string) map[string]any {
 	return values
 }
 
-// render returns what Helm would install into a cluster that has some objects.
-func render(values map[string]any, existing objects) (objects, error) {
+// render returns what Helm would install into an empty cluster, without the hooks.
+func render(values map[string]any) (objects, error) {
 	chart, err := loader.Load(chartDir)
 	if err != nil {
 		return nil, err
@@ -103,7 +99,7 @@ func render(values map[string]any, existing objects) (objects, error) {
 	if err != nil {
 		return nil, err
 	}
-	files, err := engine.RenderWithClientProvider(chart, top, secretLookup{existing: existing})
+	files, err := engine.Render(chart, top)
 	if err != nil {
 		return nil, err
 	}
@@ -117,12 +113,14 @@ func render(values map[string]any, existing objects) (objects, error) {
 			list = append(list, decoded...)
 		}
 	}
-	return list, nil
+	return slices.DeleteFunc(list, isHook), nil
 }
 
-func rendered(t *testing.T, values map[string]any, existing ...metav1.Object) objects {
+func isHook(o metav1.Object) bool { return o.GetAnnotations()["helm.sh/hook"] != "" }
+
+func rendered(t *testing.T, values map[string]any) objects {
 	t.Helper()
-	list, err := render(values, existing)
+	list, err := render(values)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -136,27 +134,6 @@ func example(t *testing.T, name string) objects {
 		t.Fatalf("%s: %v", name, err)
 	}
 	return list
-}
-
-// A secretLookup answers the templates' function lookup in place of an API server.
-type secretLookup struct {
-	dynamic.NamespaceableResourceInterface
-	existing objects
-}
-
-func (s secretLookup) GetClientFor(_, _ string) (dynamic.NamespaceableResourceInterface, bool, error) {
-	return s, true, nil
-}
-
-func (s secretLookup) Namespace(string) dynamic.ResourceInterface { return s }
-
-func (s secretLookup) Get(_ context.Context, name string, _ metav1.GetOptions, _ ...string) (*unstructured.Unstructured, error) {
-	secret := named[*corev1.Secret](s.existing, name)
-	if secret == nil {
-		return nil, apierrors.NewNotFound(corev1.Resource("secrets"), name)
-	}
-	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(secret)
-	return &unstructured.Unstructured{Object: fields}, err
 }
 
 // An istioObject is a resource of Istio, whose spec is a protobuf message.

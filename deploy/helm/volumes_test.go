@@ -1,13 +1,16 @@
 package helm
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 // A source is a Secret or ConfigMap whose keys are files of a volume.
@@ -26,6 +29,9 @@ func sourcesOf(v corev1.Volume) (sources []source) {
 		return []source{{v.Secret.SecretName, true, v.Secret.Items, v.Secret.DefaultMode}}
 	case v.Projected != nil:
 		for _, s := range v.Projected.Sources {
+			if s.DownwardAPI != nil {
+				continue
+			}
 			if s.ConfigMap != nil {
 				sources = append(sources, source{s.ConfigMap.Name, false, s.ConfigMap.Items, v.Projected.DefaultMode})
 				continue
@@ -58,6 +64,64 @@ func (s source) files(list objects) (map[string][]byte, error) {
 		}
 	}
 	return files, nil
+}
+
+// podFields returns the fields of a pod by the paths of the downward API.
+func podFields(name, ip string, meta metav1.ObjectMeta) map[string]string {
+	fields := map[string]string{"metadata.name": name, "status.podIP": ip}
+	for key, value := range meta.Labels {
+		fields["metadata.labels['"+key+"']"] = value
+	}
+	for key, value := range meta.Annotations {
+		fields["metadata.annotations['"+key+"']"] = value
+	}
+	return fields
+}
+
+// writeFields writes the files that a volume has from the downward API.
+func writeFields(dir string, v corev1.Volume, fields map[string]string) (err error) {
+	if v.Projected == nil {
+		return nil
+	}
+	for _, s := range v.Projected.Sources {
+		if s.DownwardAPI == nil {
+			continue
+		}
+		for _, item := range s.DownwardAPI.Items {
+			err = errors.Join(err, os.WriteFile(filepath.Join(dir, item.Path), []byte(fields[item.FieldRef.FieldPath]), 0o644))
+		}
+	}
+	return err
+}
+
+var reference = regexp.MustCompile(`\$\((\w+)\)`)
+
+// commandOf returns the variables and the arguments of a container as the kubelet resolves them.
+func commandOf(c corev1.Container, fields map[string]string, list objects) (variables, args []string) {
+	env := map[string]string{}
+	expand := func(text string) string {
+		return reference.ReplaceAllStringFunc(text, func(ref string) string { return cmp.Or(env[ref[2:len(ref)-1]], ref) })
+	}
+	for _, e := range c.Env {
+		switch from := e.ValueFrom; {
+		case from == nil:
+			env[e.Name] = expand(e.Value)
+		case from.FieldRef != nil:
+			env[e.Name] = fields[from.FieldRef.FieldPath]
+		default:
+			config := named[*corev1.ConfigMap](list, from.ConfigMapKeyRef.Name)
+			missing := config == nil || config.Data[from.ConfigMapKeyRef.Key] == ""
+			if missing && *from.ConfigMapKeyRef.Optional {
+				continue
+			}
+			env[e.Name] = config.Data[from.ConfigMapKeyRef.Key]
+		}
+		variables = append(variables, e.Name+"="+env[e.Name])
+	}
+	for _, arg := range c.Args {
+		args = append(args, expand(arg))
+	}
+	return variables, args
 }
 
 // makeVolume makes a directory as fsGroup leaves it: root's, and open to the group.

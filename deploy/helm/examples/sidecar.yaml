@@ -26,6 +26,10 @@ spec:
           lifecycle:
             preStop:
               sleep: {seconds: 5} # it serves for as long as the proxy does
+          securityContext:
+            runAsNonRoot: true
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
         - name: weir
           image: registry.example.com/weir:1.0
           args:

@@ -70,7 +70,7 @@ func (f *File) read(ctx *kong.Context, path string) error {
 	for _, node := range ctx.Model.Children {
 		if node.Name == "serve" {
 			for _, flag := range node.Flags {
-				if flag.Name != "check" { // it is an action, and no setting
+				if flag.Name != "check" && flag.Name != "check-values" { // those are actions, and no settings
 					names = append(names, flag.Name)
 				}
 			}

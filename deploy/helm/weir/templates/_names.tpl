@@ -67,3 +67,9 @@ helm.sh/chart: {{ print .Chart.Name "-" .Chart.Version | replace "+" "_" }}
 {{- define "weir.policiesConfigMap" -}}
 {{- if .Values.policies.files }}{{ include "weir.name" . }}-policies{{ else }}{{ .Values.policies.existingConfigMap | default "" }}{{ end -}}
 {{- end -}}
+
+{{/* Takes the top context and the result of a lookup, and is empty unless that object belongs to the release. */}}
+{{- define "weir.owns" -}}
+{{- $release := (first .).Release -}}
+{{- if eq (dig "metadata" "annotations" "meta.helm.sh/release-name" "" (last .)) $release.Name }}true{{ end -}}
+{{- end -}}

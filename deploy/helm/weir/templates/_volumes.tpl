@@ -1,10 +1,13 @@
-{{/* The pod's volumes. Secrets and ConfigMaps are mounted whole, so that their changes reach a running node. */}}
+{{/* The pod's volumes. Secrets and ConfigMaps are mounted without subPath, so that their changes reach a running node. */}}
 {{- define "weir.volumes" -}}
 {{- $name := include "weir.name" . -}}
 {{- $trust := include "weir.trust" . | fromJson -}}
 {{- $source := include "weir.tlsSource" . -}}
 - name: settings
-  configMap: {name: {{ $name }}-settings}
+  projected:
+    sources:
+      - configMap: {name: {{ $name }}-settings, items: [{key: members, path: members}]}
+      - downwardAPI: {items: [{path: weir.yaml, fieldRef: {fieldPath: "metadata.annotations['weir/settings']"}}]}
 {{- with include "weir.policiesConfigMap" . }}
 - name: policies
   configMap: {name: {{ quote . }}}

@@ -1,25 +1,43 @@
+{{- $name := include "weir.name" . -}}
+{{- /* Pods of an earlier revision may have to start again during an update, so what they read stays until they are gone. */ -}}
+{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
+{{- $updating := ne (dig "status" "currentRevision" "" $set) (dig "status" "updateRevision" "" $set) -}}
+{{- $template := dig "spec" "template" dict $set -}}
+{{- $oldSettings := "" -}}
+{{- if or $updating (dig "metadata" "annotations" "checksum/settings" "" $template) -}}
+  {{- $oldSettings = dig "data" "weir.yaml" "" (lookup "v1" "ConfigMap" .Release.Namespace (print $name "-settings")) -}}
+{{- end -}}
+{{- $mountsPolicies := $updating -}}
+{{- range dig "spec" "volumes" list $template -}}
+  {{- $mountsPolicies = or $mountsPolicies (eq (dig "configMap" "name" "" .) (print $name "-policies")) -}}
+{{- end -}}
+{{- $policies := .Values.policies.files -}}
+{{- if and $mountsPolicies (not $policies) -}}
+  {{- $old := lookup "v1" "ConfigMap" .Release.Namespace (print $name "-policies") -}}
+  {{- if include "weir.owns" (list . $old) }}{{ $policies = $old.data }}{{ end -}}
+{{- end -}}
 # bootstrap_expect and the members are here and not in the pod's template, so that scaling restarts no pod.
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ include "weir.name" . }}-settings
+  name: {{ $name }}-settings
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "weir.labels" . | nindent 4 }}
 data:
   members: |
     # The leader removes a node that is down and not listed here.
     {{- range until (int .Values.replicas) }}
-    {{ include "weir.name" $ }}-{{ . }}
+    {{ $name }}-{{ . }}
     {{- end }}
-  weir.yaml: |
-    bootstrap_expect: {{ .Values.replicas }}
-    {{- toYaml .Values.settings | nindent 4 }}
-{{- with .Values.policies.files }}
+  bootstrap_expect: "{{ .Values.replicas }}"
+  # Only pods of the chart of v0.6.0 read this.
+  weir.yaml: {{ $oldSettings | default (printf "bootstrap_expect: %d\n%s\n" (int .Values.replicas) (toYaml .Values.settings)) | quote }}
+{{- with $policies }}
 ---
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ include "weir.policiesConfigMap" $ }}
+  name: {{ $name }}-policies
   namespace: {{ $.Release.Namespace | quote }}
   labels: {{- include "weir.labels" $ | nindent 4 }}
 data: {{ toJson . }}

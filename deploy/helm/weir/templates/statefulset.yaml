@@ -20,7 +20,8 @@ spec:
         {{- include "weir.selector" . | nindent 8 }}
         {{- with .Values.podLabels }}{{ toYaml . | nindent 8 }}{{ end }}
       annotations:
-        checksum/settings: {{ toYaml .Values.settings | sha256sum | quote }}
+        # Each pod reads its settings from here, so a pod that an upgrade has not reached keeps those that it knows.
+        weir/settings: {{ toYaml .Values.settings | quote }}
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
       enableServiceLinks: false # a service named weir would set WEIR_PORT and others
