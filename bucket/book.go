@@ -18,7 +18,8 @@ type Extra struct {
 	Name string
 	// Unheeded is set if a member may ignore Once, so the charge must not be sent twice. It stays in this node.
 	Unheeded bool
-	// OnShare is set if the hits that a settlement gives back were taken on rights, and so have no receipt of the owner.
+	// OnShare is set if the hits that a settlement gives back have no receipt of the owner. They were taken on rights, or
+	// an earlier settlement has reported them.
 	OnShare bool
 	// Deferred lets a node that decides without the owner leave it to the owner to open the reservation. In a settlement it
 	// says that this has happened, so the owner may not know the reservation yet.

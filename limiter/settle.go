@@ -121,9 +121,11 @@ func (l *Limiter) revise(ctx context.Context, charges []taken, bill *Bill) error
 		if bill.Revision == 1 && c.flags&costTracked != 0 {
 			tracked, first = append(tracked, *c), append(first, counted[i])
 		}
+		tookNothing := c.Hits == 0 && c.receipt == 0
 		c.Hits = counted[i]
 		if c.Extra != nil {
 			c.Extra = new(*c.Extra)
+			c.Extra.OnShare = c.Extra.OnShare || tookNothing // the hits of the earlier bills have no receipt either
 			c.Extra.Once, c.Extra.Reservation = max(c.Extra.Once+uint64(bill.Revision), 1), 0
 		}
 	}

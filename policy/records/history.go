@@ -174,6 +174,9 @@ func (c *Client) Removed(at time.Time) *Client {
 	if len(c.past) == 0 { // without a past, it would count as a record that predates history
 		return former.WithPast(c.History().Before(at, terms.Move))
 	}
+	if c.past.Ends() != nil { // the removal replaces those ends
+		return former.WithPast(c.past.WithEnds([]terms.End{{}}))
+	}
 	return former.WithPast(c.past)
 }
 

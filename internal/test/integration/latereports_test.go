@@ -1,12 +1,14 @@
 package integration
 
 import (
+	"encoding/base64"
 	"fmt"
 	"net/http"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/internal/test/bubble"
 )
 
@@ -85,6 +87,28 @@ func TestAReportThatIsRepeatedAcrossAChangeOfPlanCountsOnce(t *testing.T) {
 			s.has(id, 0, 991, 1000, "")
 			s.bills("period=current&key=api_key%3D"+id,
 				"#,plan,budget,2031-01-01,2031-01-31,400,hits,0,0,", "#,wallet,credit,2031-01-01,2031-01-31,9,hits,0,0,")
+		}
+	})
+}
+
+func TestACorrectionGivesBackWhatASettlementWithoutAnEstimateTook(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		s := newSeller(t, "2031-01-17")
+		s.set("prepaid", `{"tier":"prepaid","grants":{"pay":{"limit":"wallet/credit","amount":100}}}`)
+		for _, id := range []string{"free", "prepaid"} {
+			s.ask(0, id, 5)
+			in := apitest.Request("api", "api_key", id)
+			in.Peek, in.Reserve = true, true
+			v, err := s.cluster.Nodes[0].Limiter.Check(t.Context(), in)
+			if err != nil {
+				t.Fatal(err)
+			}
+			reservation := fmt.Sprintf(`{"reservation":%q,`, base64.StdEncoding.EncodeToString(v.GetReservation()))
+			s.visit("/v1/settle", reservation+`"hits":60}`, http.StatusOK)
+			for range 2 {
+				s.visit("/v1/settle", reservation+`"hits":10,"revision":1,"previous":{"hits":60}}`, http.StatusOK)
+			}
+			s.has(id, 0, 85, 100, "")
 		}
 	})
 }
