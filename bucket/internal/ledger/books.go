@@ -2,7 +2,7 @@
 // be missing, which notices of quotas are due, and which reservations and charges were applied already.
 //
 // [Books] is the ledger of one partition. The code that decides a limit tells it the outcome of each metered charge, and
-// the ledger never changes a verdict. The caller holds the lock of the partition's table. Times are the partition's own,
+// asks it whether a charge was applied or cancelled before. The caller holds the lock of the partition's table. Times are the partition's own,
 // in nanoseconds since the Unix epoch.
 package ledger
 

@@ -3,7 +3,8 @@
 //
 // # Slots have names, not places
 //
-// Adding a slot may move the others, and may free those that say nothing. No place therefore leaves this package.
+// Adding a slot may move the others, and may free those that say nothing. So only [Table.Numbers] returns a
+// pointer to a slot, which is valid until the next slot is added or freed.
 // [Table.Get] and [Table.All] return copies, and [Table.Change] lends a slot to a function and then does the accounting.
 // That function, and the body of a loop over All, must not add or free a slot of the same table. The table panics if
 // one does.

@@ -1,4 +1,4 @@
-# docs/kubernetes.md explains these values.
+# docs/chart.md explains these values.
 
 # No image is published: build one with `make image`, push it to your registry, and name it here.
 image:
@@ -22,7 +22,7 @@ policies:
 # Networks of the proxies whose X-Forwarded-For is believed, such as those of your ingress's pods.
 trustedProxies: []
 
-# Any other setting of docs/operations.md. The container's memory is derived from these three.
+# Any other setting of docs/settings.md. The container's memory is derived from these three.
 settings:
   bucket_memory: 1GiB
   request_memory: 256MiB

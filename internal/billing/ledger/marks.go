@@ -11,7 +11,7 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-// The marks of rows. docs/quotas.md explains them.
+// The marks of rows. docs/billing.md explains them.
 const (
 	// Lost is the mark of a row that may lack hits, settlements or refunds.
 	Lost = "lost"

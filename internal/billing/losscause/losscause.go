@@ -1,4 +1,4 @@
-// Package losscause names the reasons why the ledger may lack hits. docs/quotas.md explains them. The package is pure.
+// Package losscause names the reasons why the ledger may lack hits. docs/billing.md explains them. The package is pure.
 package losscause
 
 // A Cause is the reason of a loss. Its number is stored, and is sent between nodes.

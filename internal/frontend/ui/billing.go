@@ -25,7 +25,7 @@ func billingPages() []*page {
 	}
 }
 
-// markWords explain the marks of rows. docs/quotas.md says more.
+// markWords explain the marks of rows. docs/billing.md says more.
 var markWords = map[string]string{
 	ledger.Lost:     "Counts were lost in this period, so the row may be too low or too high. The export says when and why.",
 	ledger.Expired:  "The period begins before the oldest day that the ledger keeps, so the row may be too low.",

@@ -12,10 +12,10 @@ import (
 	"github.com/weir-io/weir/node/nodetest"
 )
 
-// The webhook handler of docs/plans.md runs as it stands there. testdata/webhooks.py sends it events in every order.
+// The webhook handler of docs/webhooks.md runs as it stands there. testdata/webhooks.py sends it events in every order.
 func TestSubscriptionHandler(t *testing.T) {
 	const maxLines = 40
-	page, err := os.ReadFile("../../../docs/plans.md")
+	page, err := os.ReadFile("../../../docs/webhooks.md")
 	must(t, err)
 	block := func(language string) string {
 		return regexp.MustCompile("(?s)```" + language + "\n(.*?)```").FindStringSubmatch(string(page))[1]

@@ -23,7 +23,7 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-// A site is the machines a to i of docs/operations.md, with TLS, credentials and a data key.
+// A site is the machines a to i of the manual, with TLS, credentials and a data key.
 type site struct {
 	t        *testing.T
 	etc      string // stands for /etc/weir
@@ -76,9 +76,9 @@ func (s *site) run(n *node, line string) string {
 	return ""
 }
 
-// follow runs the first block of commands below a heading of the page. The comment of each line names its machines.
-func (s *site) follow(heading string) {
-	page, err := os.ReadFile("../../../docs/operations.md")
+// follow runs the first block of commands below a heading of a page. The comment of each line names its machines.
+func (s *site) follow(name, heading string) {
+	page, err := os.ReadFile("../../../docs/" + name)
 	must(s.t, err)
 	_, block, _ := strings.Cut(string(page), "# "+heading+"\n")
 	_, block, found := strings.Cut(block, "```sh\n")
@@ -126,7 +126,7 @@ func (s *site) client(id, key string) *node {
 	return &n
 }
 
-// After each procedure of docs/operations.md, the old client's key works and every customer has its count.
+// After each procedure of the manual, the old client's key works and every customer has its count.
 func TestProceduresOfTheManual(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
@@ -143,7 +143,7 @@ func TestProceduresOfTheManual(t *testing.T) {
 	_, err := askCustomers(s.client("a", key), false)
 	must(t, err)
 
-	s.follow("Backing up and restoring")
+	s.follow("snapshots.md", "Backing up and restoring")
 	if _, err := process.Output(s.command(a, "weir snapshot verify --from file:/backup/monday")); !strings.Contains(fmt.Sprint(err), "encrypted") {
 		t.Errorf("verify without the data key: %v", err)
 	}
@@ -151,15 +151,15 @@ func TestProceduresOfTheManual(t *testing.T) {
 	s.run(a, "weir snapshot verify --from file:/backup/plain")
 
 	s.lose("a", "b", "c")
-	s.follow("Restoring a lost cluster")
+	s.follow("snapshots.md", "Restoring a lost cluster")
 	must(t, exact(s.client("e", key)))
 
 	s.lose("e", "f")
-	s.follow("Recovering a lost quorum")
+	s.follow("snapshots.md", "Recovering a lost quorum")
 	must(t, exact(s.client("g", key)))
 
 	s.lose("h")
-	s.follow("Replacing a dead node")
+	s.follow("operations.md", "Replacing a dead node")
 	must(t, exact(s.client("i", key)))
 
 	s.lose("d", "g", "i")

@@ -157,7 +157,7 @@ func TestLastVoterIsNamed(t *testing.T) {
 	nodes[0].settles(3)
 }
 
-// The procedure of docs/operations.md.
+// The procedure of docs/snapshots.md.
 func TestReplaceANode(t *testing.T) {
 	t.Parallel()
 	nodes := newCluster(t, 4, "--bootstrap-expect", "3")

@@ -235,9 +235,10 @@ func TestSettingsTable(t *testing.T) {
 	}
 	delete(flags, "config")
 	delete(flags, "version") // of all commands
-	delete(flags, "check")   // an action, which no file or variable sets
-	const page = "docs/operations.md"
-	_, table, _ := strings.Cut(read(t, page), "\n## Settings\n")
+	delete(flags, "check")   // this and the next are actions, which no file or variable sets
+	delete(flags, "check-values")
+	const page = "docs/settings.md"
+	_, table, _ := strings.Cut(read(t, page), "\n## All settings\n")
 	table, _, _ = strings.Cut(table, "\n## ")
 	for _, m := range regexp.MustCompile("(?m)^\\| `([a-z_]+)` \\|").FindAllStringSubmatch(table, -1) {
 		flag := strings.ReplaceAll(m[1], "_", "-")

@@ -29,7 +29,9 @@ var recordFields = map[string][2]string{
 	"overrides":  {"none", "The same for a time. Each has the field `until`, and applies on top of `limits`. It must keep a quota's period."},
 	"month.day":  {"the policy's", "The day from 1 to 31 on which the client's month begins. A month that lacks it begins on its last day."},
 	"month.zone": {"the policy's", "The time zone of that day, such as `Europe/Berlin`."},
-	"moves":      {"set by weir", "The dates on which the day was moved."},
+	"imported": {"none", "When the client's [earlier use](plans.md#existing-customers) was imported. It outlasts a `PUT` and a " +
+		"removal; a patch with `null` removes it."},
+	"moves": {"set by weir", "The dates on which the day was moved."},
 
 	"grants.ID.limit":     {"required", "The quota or balance, as `POLICY/LIMIT`. ID has up to 128 bytes, and a record holds 256 grants."},
 	"grants.ID.amount":    {"required", "Up to 10^12 in the unit of the limit. A negative amount is a withdrawal."},
