@@ -17,8 +17,10 @@ func TestSubscriptionHandler(t *testing.T) {
 	const maxLines = 40
 	page, err := os.ReadFile("../../../docs/webhooks.md")
 	must(t, err)
+	plans, err := os.ReadFile("../../../docs/plans.md")
+	must(t, err)
 	block := func(language string) string {
-		return regexp.MustCompile("(?s)```" + language + "\n(.*?)```").FindStringSubmatch(string(page))[1]
+		return regexp.MustCompile("(?s)```" + language + "\n(.*?)```").FindStringSubmatch(string(page) + string(plans))[1]
 	}
 	if lines := strings.Count(block("python"), "\n"); lines > maxLines {
 		t.Errorf("the handler has %d lines, want at most %d", lines, maxLines)
