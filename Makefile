@@ -244,7 +244,7 @@ gubernator: ## Integrations: Gubernator's own client against weir, and random ca
 	cd internal/test/gubernator && $(GO) test $(UNOPTIMISED) -count=1 -v -run='$(RUN)' . -args $(FLAGS)
 
 .PHONY: schemas
-schemas: ## Integrations: check the example for Istio against Envoy's types, and a node against the OpenAPI description
+schemas: ## Integrations: check a node against the OpenAPI description
 	cd internal/test/schemas && $(GO) test -count=1 .
 
 .PHONY: helm-test

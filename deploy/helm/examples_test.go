@@ -45,7 +45,7 @@ func TestSidecarExample(t *testing.T) {
 	}
 }
 
-// TestIstioIsValid in deploy/examples holds the patches to Envoy's types.
+// TestPatchesForIstio in internal/test/envoy runs the patches.
 func TestIstioExample(t *testing.T) {
 	t.Parallel()
 	list := example(t, "istio.yaml")

@@ -14,6 +14,14 @@ spec:
   host: weir.weir.svc.cluster.local
   exportTo: ["."]
   trafficPolicy:
+    # Failed connections eject a node. Refusals for overload do not, since its load would go to the others.
+    outlierDetection:
+      splitExternalLocalOriginErrors: true
+      consecutiveLocalOriginFailures: 3
+      consecutive5xxErrors: 0
+      interval: 1s
+      baseEjectionTime: 2s
+      maxEjectionPercent: 50
     tls:
       mode: MUTUAL
       credentialName: weir-gateway
@@ -46,7 +54,7 @@ spec:
           typed_config:
             "@type": type.googleapis.com/envoy.extensions.filters.http.ratelimit.v3.RateLimit
             domain: edge
-            timeout: 0.25s
+            timeout: 1s # for all attempts together
             failure_mode_deny: false # requests pass if the call fails
             rate_limit_service:
               transport_api_version: V3
@@ -54,12 +62,24 @@ spec:
                 envoy_grpc:
                   cluster_name: outbound|7070||weir.weir.svc.cluster.local
                   authority: weir.weir.svc.cluster.local
+                # A call that meets a dead or silent node goes to another. max_interval is also the timeout of each attempt.
+                retry_policy:
+                  retry_on: connect-failure,refused-stream,reset
+                  num_retries: 2
+                  retry_back_off: {base_interval: 0.001s, max_interval: 0.4s}
+                  host_selection_retry_max_attempts: 3
+                  retry_host_predicate:
+                    - name: previous
+                      typed_config: {"@type": type.googleapis.com/envoy.extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate}
     - applyTo: VIRTUAL_HOST
       match:
         context: GATEWAY
       patch:
         operation: MERGE
         value:
+          # Envoy counts only the first of two keys, so the service must not get the second.
+          request_headers_to_add:
+            - {header: {key: x-api-key, value: "%REQ(x-api-key)%"}, append_action: OVERWRITE_IF_EXISTS, keep_empty_value: true}
           rate_limits:
             # A request has one of two descriptors: its key, or its address if it has no key.
             - actions: [{request_headers: {header_name: x-api-key, descriptor_key: api_key}}]

@@ -4,6 +4,7 @@ package envoy
 
 import (
 	"encoding/json"
+	"maps"
 	"net/http"
 	"regexp"
 	"slices"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/weir-io/weir/internal/security/certs"
 	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/process"
 )
 
 // threeADay returns the policies of the page, with rates that do not refill during a test.
@@ -106,4 +108,23 @@ func TestPatchesForEnvoyGateway(t *testing.T) {
 	s.start(string(must(json.Marshal(config))))
 	s.tryKeys()
 	s.wantServed(0, "X-Api-Key", "shut")
+}
+
+// Istio does not run. Its patches replace the example's filter and extend its virtual host, and one of two nodes is dead.
+func TestPatchesForIstio(t *testing.T) {
+	s := newSite(t, 1)
+	s.apply(threeADay())
+	s.nodes = append(s.nodes, &process.Node{GRPC: process.Addr(t)})
+	config := decoded(t, s.withAddresses(read(examples + "envoy.yaml")))
+	_, filter, _ := strings.Cut(read("../../../deploy/helm/examples/istio.yaml"), "\n---\n")
+	patch := func(i int) object { return at[object](decoded(t, filter), "spec", "configPatches", i, "patch", "value") }
+	at[[]any](managerOf(config), "http_filters")[0] = patch(0)
+	host := at[object](managerOf(config), "route_config", "virtual_hosts", 0)
+	delete(host, "request_headers_to_add")
+	maps.Copy(host, patch(1))
+	cluster := at[object](config, "static_resources", "clusters", 1)
+	cluster["name"] = at[string](patch(0), "typed_config", "rate_limit_service", "grpc_service", "envoy_grpc", "cluster_name")
+	delete(cluster, "health_checks")
+	s.start(string(must(json.Marshal(config))))
+	s.tryKeys()
 }
