@@ -1,0 +1,268 @@
+package io.weir.client;
+
+import io.weir.client.internal.Json;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.locks.ReentrantLock;
+import org.jspecify.annotations.Nullable;
+
+/** The late reports of what the client has admitted without a node. docs/no-answer.md has the bounds. */
+final class Backlog {
+    private static final double MAX_REPORTS = 100_000;
+
+    /** The characters of all reports. */
+    private static final double MAX_SIZE = 32 << 20;
+
+    private static final int MAX_BATCH = 500;
+
+    /** The characters of a batch, each of up to three bytes. */
+    private static final int MAX_BATCH_SIZE = 200 << 10;
+
+    private static final double LEAST_TIMEOUT = 2;
+    private static final double RETRY_DELAY = 1;
+
+    /** Nodes refuse an older report. */
+    private static final double MAX_AGE = 7 * 86400;
+
+    /** A report with this cost takes no further requests. */
+    private static final double MAX_COST = Check.MAX_HITS / 2.0;
+
+    /** Requests with the same attributes, or the refund of one that was reported. */
+    static final class Report {
+        private final String subject;
+        private final double at;
+
+        /** The id of its only request, if a node may have counted that. */
+        private final String checkId;
+
+        private final boolean isRefund;
+        private final String key = Request.newId() + Request.newId();
+        private long requests;
+        private long hits;
+        private double cost;
+
+        /** Whether a node may have counted it, so that it must not change any more. */
+        private boolean sent;
+
+        private Report(String subject, double at, String checkId, boolean isRefund) {
+            this.subject = subject;
+            this.at = at;
+            this.checkId = checkId;
+            this.isRefund = isRefund;
+        }
+
+        private Request request() {
+            double age = Math.min(Math.max(Time.now() - at, 0.001), MAX_AGE);
+            String kind = isRefund ? "\"refund\":true" : "\"age\":" + Json.decimal(age);
+            String amounts = ",\"requests\":" + requests + ",\"hits\":" + Math.min(hits, Check.MAX_HITS);
+            return new Request(kind + amounts + ",\"idempotency_key\":\"" + key + "\"," + subject, checkId, false);
+        }
+    }
+
+    private final String domain;
+    private final Cluster cluster;
+    private final Returns returns;
+
+    /** Makes a last attempt if the program ends without closing the client. */
+    private final Thread exitHook = new Thread(() -> flush("exited"), "weir-client-exit");
+
+    /** Guards the fields below. The callers of add and withdraw hold it. */
+    private final ReentrantLock lock;
+
+    /** It has each report until a node has confirmed it, the oldest first. */
+    private final Set<Report> reports = new LinkedHashSet<>();
+
+    private final Map<String, Report> latestBySubject = new HashMap<>();
+    private long size;
+    private long dropped;
+    private boolean scheduled;
+    private boolean closed;
+
+    Backlog(String domain, Cluster cluster, Returns returns, ReentrantLock lock) {
+        this.domain = domain;
+        this.cluster = cluster;
+        this.returns = returns;
+        this.lock = lock;
+        Runtime.getRuntime().addShutdownHook(exitHook);
+    }
+
+    /** Returns the report that has the request, or null if there is no room. */
+    @Nullable Report add(Check check, List<Charge> charges, double at, String checkId) {
+        if (closed) {
+            cluster.background.warn("a request that was admitted without a node is not reported: the client is closed");
+            return null;
+        }
+        String subject = check.subject(domain);
+        double cost = (double) Math.max(check.hits, 1);
+        for (Charge charge : charges) {
+            cost = Math.max(cost, charge.limit().cost(check));
+        }
+        double filled = Math.max(reports.size() / MAX_REPORTS, size / MAX_SIZE);
+        boolean hasRoom = filled < roomFor(charges);
+        Report report = latestBySubject.get(subject);
+        boolean apart = report != null && filled < 0.5 && Math.abs(at - report.at) >= 1;
+        if (!checkId.isEmpty() && hasRoom) {
+            report = push(new Report(subject, at, checkId, false));
+        } else if (report == null || report.sent || apart || report.cost + cost > MAX_COST) {
+            if (!hasRoom) {
+                dropped++;
+                return null;
+            }
+            report = push(new Report(subject, at, "", false));
+            latestBySubject.put(subject, report);
+        }
+        report.requests++;
+        report.hits += check.hits;
+        report.cost += cost;
+        return report;
+    }
+
+    /** Takes one request out of its report, or refunds it if that may have been counted. */
+    void withdraw(Report report, long hits) {
+        if (report.sent) {
+            Report refund = push(new Report(report.subject, 0, "", true));
+            refund.requests = 1;
+            refund.hits = hits;
+            return;
+        }
+        report.requests--;
+        report.hits -= hits;
+        if (report.requests == 0) {
+            remove(report);
+        }
+    }
+
+    void close() {
+        locked(() -> closed = true);
+        flush("closed");
+        try {
+            Runtime.getRuntime().removeShutdownHook(exitHook);
+        } catch (IllegalStateException e) {
+            // The JVM is exiting, and the hook runs already. A report that both send counts once.
+        }
+    }
+
+    /** Returns the share of the bounds that a request may fill. A flood must not displace hits that are billed. */
+    private static double roomFor(List<Charge> charges) {
+        if (charges.stream().anyMatch(charge -> charge.limit().metered)) {
+            return 2;
+        }
+        return charges.isEmpty() ? 0.5 : 1;
+    }
+
+    private Report push(Report report) {
+        reports.add(report);
+        size += report.subject.length();
+        if (!scheduled) {
+            schedule();
+        }
+        return report;
+    }
+
+    private void remove(Report report) {
+        boolean wasQueued = reports.remove(report);
+        size -= wasQueued ? report.subject.length() : 0;
+        latestBySubject.remove(report.subject, report);
+    }
+
+    private void schedule() {
+        scheduled = !reports.isEmpty();
+        if (scheduled) {
+            var unused = cluster.background.after(RETRY_DELAY, () -> {
+                sendAll();
+                locked(this::schedule);
+            });
+        }
+    }
+
+    /** Sends what nodes take at once, and logs how many requests are left. */
+    private void flush(String ending) {
+        sendAll();
+        locked(() -> {
+            long left = reports.stream().mapToLong(report -> report.requests).sum();
+            if (left > 0) {
+                cluster.background.warn(ending + " before " + left + " requests that were admitted without a node were reported");
+            }
+        });
+    }
+
+    private void sendAll() {
+        boolean more = true;
+        while (more) {
+            more = sendOldest();
+        }
+    }
+
+    /** Sends one batch. It returns true if there was one, and none of its reports has to be sent again. */
+    private boolean sendOldest() {
+        List<Report> batch = new ArrayList<>();
+        locked(() -> takeOldest(batch));
+        if (batch.isEmpty()) {
+            return false;
+        }
+        double deadline = Time.now() + Math.max(cluster.timeout, LEAST_TIMEOUT);
+        CheckCall call = new CheckCall(batch.stream().map(Report::request).toList(), true, false);
+        List<Outcome> outcomes = call.send(cluster, returns, deadline);
+        WeirException failure = call.failure;
+        if (failure == null) {
+            boolean allDone = true;
+            for (int i = 0; i < batch.size(); i++) {
+                allDone &= finish(batch.get(i), outcomes.get(i));
+            }
+            return allDone;
+        } else if (failure.lacksAnswer()) {
+            return false; // the checks themselves report that
+        }
+        // One malformed report can make a node refuse the batch, which then has had no effect.
+        int place = failure instanceof NodeError e && e.placeInBatch() < batch.size() ? Math.max(e.placeInBatch(), 0) : 0;
+        return finish(batch.get(place), outcomes.get(place));
+    }
+
+    private void takeOldest(List<Report> batch) {
+        int length = 0;
+        for (Report report : reports) {
+            if (batch.size() == MAX_BATCH || length >= MAX_BATCH_SIZE) {
+                break;
+            }
+            report.sent = true;
+            length += report.subject.length();
+            batch.add(report);
+        }
+        if (dropped > 0) {
+            cluster.background.warn(dropped + " requests will not be reported: too many others wait for a node");
+            dropped = 0;
+        }
+    }
+
+    /** Removes a report, or puts it behind the others and returns false if it may pass later. */
+    private boolean finish(Report report, Outcome outcome) {
+        WeirException error = outcome.error();
+        if (error != null) {
+            cluster.background.warn("a late report was refused: " + error.getMessage());
+        }
+        boolean mayPassLater = error == null
+                ? outcome.verdictOrThrow().reason() == Verdict.Reason.UNAVAILABLE
+                : error.lacksAnswer() || (error instanceof NodeError e && e.needsUpgrade());
+        locked(() -> {
+            boolean wasQueued = reports.contains(report);
+            remove(report);
+            if (wasQueued && mayPassLater) {
+                push(report);
+            }
+        });
+        return !mayPassLater;
+    }
+
+    private void locked(Runnable action) {
+        lock.lock();
+        try {
+            action.run();
+        } finally {
+            lock.unlock();
+        }
+    }
+}

@@ -1,0 +1,93 @@
+package io.weir.client;
+
+import io.weir.client.internal.Json;
+import java.util.ArrayList;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/** One call to the nodes. Only the thread that makes the call uses it. */
+class Call {
+    final String route;
+
+    /** A field that a node's answer has, or empty. */
+    final String expected;
+
+    private final String body;
+    private final @Nullable String repeatedBody;
+
+    /** Whether an attempt may have arrived, also one of an earlier try. */
+    boolean sent;
+
+    /** Whether an attempt may have counted although it has brought no answer. */
+    boolean unanswered;
+
+    /** The attempts that were still open when the call ended. */
+    final List<Attempt> leftOpen = new ArrayList<>();
+
+    /** The repeated body is sent once the call may have arrived. It is null if that is not safe. */
+    Call(String route, String expected, String body, @Nullable String repeatedBody) {
+        this.route = route;
+        this.expected = expected;
+        this.body = body;
+        this.repeatedBody = repeatedBody;
+    }
+
+    /** Returns a call that can be repeated unchanged. */
+    static Call idempotent(String route, String expected, String body) {
+        return new Call(route, expected, body, body);
+    }
+
+    boolean isRepeatable() {
+        return repeatedBody != null;
+    }
+
+    /** Returns the body of an attempt. The age is the time since an attempt that may have counted, or 0. */
+    String body(boolean withIds, double age) {
+        return sent && repeatedBody != null ? repeatedBody : body;
+    }
+
+    /** Reports whether an answer that comes after the deadline is still of use. */
+    boolean wantsLateAnswer() {
+        return false;
+    }
+
+    /** Is called when the call is about to wait for longer than a healthy node takes. */
+    void onSlow() {}
+
+    /** Reports whether the answer of a repeat has to wait for that of the earlier attempt. */
+    boolean awaitsEarlier(Json repeat) {
+        return false;
+    }
+
+    /** Returns the call's answer if both attempts have brought one. */
+    Json combine(Json earlier, Json repeat) {
+        return earlier;
+    }
+
+    /**
+     * Returns the JSON of an answer.
+     *
+     * @throws WeirException with a temporary kind if another node may do better
+     */
+    final Json read(Reply reply) {
+        Json answer;
+        try {
+            answer = reply.body().startsWith("{") ? Json.parse(reply.body()) : Json.EMPTY;
+        } catch (IllegalArgumentException e) {
+            throw new WeirException(WeirException.Kind.UNAVAILABLE, "the answer has " + e.getMessage());
+        }
+        boolean isComplete = expected.isEmpty() ? reply.body().startsWith("{") : answer.has(expected);
+        if (reply.status() == 200 && isComplete) {
+            return answer;
+        } else if (!answer.has("detail")) {
+            throw new WeirException(
+                    WeirException.Kind.UNAVAILABLE, "status " + reply.status() + ", and the answer is not a node's");
+        }
+        WeirException.Kind kind = switch (reply.status()) {
+            case 400, 409, 413 -> WeirException.Kind.BAD_REQUEST;
+            case 401, 403 -> WeirException.Kind.REFUSED;
+            default -> WeirException.Kind.UNAVAILABLE;
+        };
+        throw new NodeError(kind, answer);
+    }
+}

@@ -1,0 +1,4 @@
+package io.weir.client;
+
+/** One limit that applies to a request, with the count of the request's key. */
+record Charge(KnownPolicy policy, KnownLimit limit, Count count) {}

@@ -1,0 +1,181 @@
+package io.weir.client;
+
+import static java.util.Objects.requireNonNull;
+
+import io.weir.client.WeirException.Kind;
+import io.weir.client.internal.Json;
+import java.io.IOException;
+import java.net.SocketTimeoutException;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Supplier;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
+
+/** The nodes of a client, in the order in which calls try them. */
+final class Cluster {
+    /** After so many timeouts in a row, a node is skipped for a second even if it answers probes. */
+    private static final int MAX_TIMEOUTS = 3;
+
+    /** After so many probes without an answer, calls try the node again. */
+    private static final int MAX_PROBES = 30;
+
+    /** The degraded reasons that another node may not have. */
+    private static final Set<String> CUT_OFF = Set.of("unleased", "replica", "own_right", "open", "closed");
+
+    private static final Pattern KEY = Pattern.compile("[!-~]{0,16384}");
+
+    final Background background;
+    final double timeout;
+
+    /** Bounds the attempts that stay open after their deadline. Each has a thread and a socket. */
+    final Semaphore lateListeners = new Semaphore(256);
+
+    private final AtomicReference<List<Node>> nodes;
+    private final Supplier<String> key;
+    private volatile String validKey = "";
+    private volatile double nextDetour;
+    private volatile boolean closed;
+
+    Cluster(List<Node> nodes, double timeout, Supplier<String> key, Background background) {
+        this.nodes = new AtomicReference<>(nodes);
+        this.timeout = timeout;
+        this.key = key;
+        this.background = background;
+    }
+
+    /** Returns a key without surrounding space, or throws if it does not fit a header. */
+    static String checkedKey(String key) {
+        if (!KEY.matcher(key.strip()).matches()) {
+            throw new IllegalArgumentException("the key is not one word of ASCII");
+        }
+        return key.strip();
+    }
+
+    List<Node> nodes() {
+        return requireNonNull(nodes.get());
+    }
+
+    boolean isClosed() {
+        return closed;
+    }
+
+    Json call(Call call) {
+        return call(call, Time.now() + timeout);
+    }
+
+    /** Tries each node once. */
+    Json call(Call call, double deadline) {
+        if (closed) {
+            throw new WeirException(Kind.UNAVAILABLE, "the client is closed");
+        }
+        double asked = Time.now();
+        String current = currentKey();
+        // Renewing a token must not count as a node's timeout.
+        return new Failover(this, call, current, deadline + Time.now() - asked).run();
+    }
+
+    /** Repeats a call that has its effect only once. An interrupt ends the retries, and stays set. */
+    Json persist(Call call) {
+        Backoff backoff = new Backoff(Double.POSITIVE_INFINITY);
+        while (true) {
+            try {
+                return call(call);
+            } catch (WeirException e) {
+                double delay = backoff.delayAfter(e);
+                if (delay == 0 || closed) {
+                    throw e;
+                }
+                try {
+                    Time.sleep(delay);
+                } catch (InterruptedException interrupt) {
+                    Thread.currentThread().interrupt();
+                    throw e;
+                }
+            }
+        }
+    }
+
+    /** Makes the next calls avoid a node that has failed. */
+    void blame(Node node, boolean timedOut) {
+        demote(node);
+        int timeouts = node.timeouts.updateAndGet(count -> timedOut ? count + 1 : 0);
+        if (timeouts >= MAX_TIMEOUTS) {
+            node.skippedUntil = Math.max(node.skippedUntil, Time.now() + 1);
+        }
+        boolean startsProbe = timedOut && node.probing.compareAndSet(false, true);
+        if (startsProbe) {
+            background.execute(() -> probe(node));
+        }
+    }
+
+    /** Avoids a node whose answer shows that it is overloaded or cut off. */
+    void observe(Node node, Json answer) {
+        for (Json item : CheckCall.itemsOf(answer)) {
+            if (item.has("error") && NodeError.isOverload(item.object("error"))) {
+                node.startPause();
+                demote(node);
+            } else if (CUT_OFF.contains(item.text("degraded_reason")) && Time.now() >= nextDetour) {
+                nextDetour = Time.now() + 1;
+                demote(node);
+            }
+        }
+    }
+
+    /** Closes expired connections now, and then once a second. */
+    void sweep() {
+        nodes().forEach(Node::closeExpired);
+        var unused = background.after(1, this::sweep);
+    }
+
+    void close() {
+        closed = true;
+        nodes().forEach(Node::close);
+    }
+
+    private String currentKey() {
+        try {
+            String current = key.get();
+            if (!current.equals(validKey)) {
+                current = checkedKey(current);
+                validKey = current;
+            }
+            return current;
+        } catch (RuntimeException e) {
+            throw new WeirException(Kind.REFUSED, "getting the key has failed: " + e);
+        }
+    }
+
+    private void demote(Node node) {
+        nodes.updateAndGet(order -> Stream.concat(order.stream().filter(other -> other != node), Stream.of(node)).toList());
+    }
+
+    /** Keeps calls away from a node from the first probe that it does not answer until the first that it does. */
+    private void probe(Node node) {
+        boolean silent = isSilent(node, Time.now() + timeout / 2);
+        for (int probes = 1; silent && probes < MAX_PROBES; probes++) {
+            double until = Time.now() + Math.max(timeout, 1);
+            node.skippedUntil = until + 1;
+            silent = isSilent(node, until);
+            node.skippedUntil = silent ? node.skippedUntil : 0;
+        }
+        node.probing.set(false);
+    }
+
+    /** A node that refuses the connection is not silent: calls lose no time at it. */
+    private static boolean isSilent(Node node, double until) {
+        try {
+            Connection connection = node.connect(until);
+            try {
+                connection.write(node.request("GET /healthz", "", ""));
+                return connection.read(until) == null;
+            } finally {
+                node.discard(connection);
+            }
+        } catch (IOException e) {
+            return e instanceof SocketTimeoutException || Time.now() >= until;
+        }
+    }
+}

@@ -1,0 +1,159 @@
+package io.weir.client;
+
+import io.weir.client.internal.Addresses;
+import io.weir.client.internal.Digest;
+import io.weir.client.internal.Json;
+import java.math.BigInteger;
+import java.net.InetAddress;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+
+/** A policy as a verdict has described it, a record or a list that has decided a request, or a limit in code. */
+final class KnownPolicy {
+    /** An id of more characters is hashed. */
+    private static final int MAX_ID = 256;
+
+    /** Matches the parameters of a path. A segment that has only parameters leaves no doubled slash. */
+    private static final Pattern PARAMETERS = Pattern.compile("/;[^/]*+(?=/)|;[^/]*");
+
+    final String id;
+    final String name;
+    final String group;
+    final double rank;
+    final double version;
+    final List<String> key;
+    final List<KnownLimit> limits;
+
+    /** Whether it has conditions that only nodes can evaluate. They read the attributes of dependsOn. */
+    final boolean partial;
+
+    final List<String> dependsOn;
+
+    /** It is "allow" or "block" for a record or a list, and otherwise empty. */
+    final String access;
+
+    /** The response of its last denial. */
+    Json response = Json.EMPTY;
+
+    double seenAt;
+
+    /** Whether a verdict has shown that it does not apply to every request that matches it. */
+    boolean optional;
+
+    private final Map<String, Pattern> conditions = new HashMap<>();
+    private final Json steps;
+
+    KnownPolicy(String id, Json described, List<KnownLimit> limits, double version) {
+        this.id = id;
+        this.limits = limits;
+        this.version = version;
+        name = described.text("name");
+        group = described.text("group");
+        rank = described.number("rank");
+        key = described.list("key", String.class);
+        partial = described.flag("partial");
+        dependsOn = described.list("depends_on", String.class);
+        access = described.text("access");
+        steps = described.object("steps");
+        Json match = described.object("match");
+        match.names().forEach(attribute -> conditions.put(attribute, Pattern.compile(match.text(attribute), Pattern.DOTALL)));
+    }
+
+    static KnownPolicy of(InlineLimit limit) {
+        String id = "_inline " + limit.name() + " " + limit.key();
+        return new KnownPolicy(id, Json.of(Map.of("name", "_inline")), List.of(KnownLimit.of(limit)), 0);
+    }
+
+    boolean isPlan() {
+        return dependsOn.contains("client.tier");
+    }
+
+    /** Reports whether it may be assumed for an unknown caller. An unlimited policy and a rate of 0 may not. */
+    boolean mayBeAssumed() {
+        return !limits.isEmpty() && limits.stream().allMatch(limit -> limit.limit > 0 || limit.prepaid);
+    }
+
+    /** Returns the lowest rate of its limits, in hits a second. That of a balance is 0. */
+    double generosity() {
+        return limits.stream().filter(limit -> !limit.isConcurrency())
+                .mapToDouble(limit -> limit.window > 0 ? limit.limit / limit.window : 0).min().orElse(Double.POSITIVE_INFINITY);
+    }
+
+    /** Reports whether a check has the key and meets the conditions that the client can evaluate. */
+    boolean matches(Check check) {
+        return check.attributes.keySet().containsAll(key) && conditions.entrySet().stream()
+                .allMatch(condition -> meets(condition.getValue(), condition.getKey(), check.attributes.get(condition.getKey())));
+    }
+
+    /** Returns the id of a check's key, whose attributes it normalises. */
+    String keyId(Check check) {
+        return idOf(key.stream().map(attribute -> normalise(valueOf(check, attribute, true), steps.text(attribute))));
+    }
+
+    /** Returns the id of the attributes that only nodes can evaluate. */
+    String callerId(Check check) {
+        return callerId(check, !limits.isEmpty());
+    }
+
+    String callerId(Check check, boolean withoutParameters) {
+        return idOf(dependsOn.stream().map(attribute -> valueOf(check, attribute, withoutParameters)));
+    }
+
+    private String idOf(Stream<String> values) {
+        String whole = Json.quote(id) + Json.quote(values.toList());
+        return whole.length() <= MAX_ID ? whole : Digest.of(whole);
+    }
+
+    private static String valueOf(Check check, String attribute, boolean withoutParameters) {
+        String value = check.attributes.getOrDefault(attribute, "");
+        return withoutParameters && attribute.equals("path") ? withoutParameters(value) : value;
+    }
+
+    private static String withoutParameters(String path) {
+        return path.startsWith("/") && path.contains(";") ? PARAMETERS.matcher(path).replaceAll("") : path;
+    }
+
+    /**
+     * Reports whether a value meets its condition. As on a node, a path may do so as sent or without its parameters.
+     * For an unlimited policy it must do both, unless the condition names the semicolon.
+     */
+    private boolean meets(Pattern condition, String attribute, @Nullable String value) {
+        if (value == null) {
+            return false;
+        }
+        boolean asSent = condition.matcher(value).matches();
+        if (!attribute.equals("path") || !value.contains(";")) {
+            return asSent;
+        }
+        boolean stripped = condition.matcher(withoutParameters(value)).matches();
+        if (!limits.isEmpty()) {
+            return asSent || stripped;
+        }
+        boolean namesSemicolon = !condition.matcher(value.replace(';', '\0')).matches();
+        return asSent && (stripped || namesSemicolon);
+    }
+
+    /** Applies the steps that all clients can follow: "lower", letter by letter as on a node, and the networks. */
+    private static String normalise(String value, String steps) {
+        if (steps.contains("lower")) {
+            int[] letters = value.codePoints().map(Character::toLowerCase).toArray();
+            return new String(letters, 0, letters.length);
+        }
+        InetAddress address = steps.contains("ipv") ? Addresses.parse(value) : null;
+        if (address == null) {
+            return value;
+        }
+        byte[] bytes = address.getAddress();
+        Matcher step = Pattern.compile((bytes.length == 4 ? "ipv4" : "ipv6") + "/(\\d{1,3})").matcher(steps);
+        if (!step.find()) {
+            return value;
+        }
+        int hostBits = Math.max(8 * bytes.length - Integer.parseInt(step.group(1)), 0);
+        return step.group() + " " + new BigInteger(1, bytes).shiftRight(hostBits);
+    }
+}

@@ -1,0 +1,57 @@
+package io.weir.client;
+
+import io.weir.client.internal.Json;
+import java.util.List;
+import java.util.Set;
+
+/** Gives permits, reservations and turns back to the nodes. Each call is retried in the background. */
+final class Returns {
+    /** The delay of a first attempt that the caller does not wait for. */
+    private static final double SOON = 1e-9;
+
+    /** The degraded reasons that do not show that nodes are failing. */
+    private static final Set<String> HEALTHY = Set.of("", "cold", "region");
+
+    private final Cluster cluster;
+
+    Returns(Cluster cluster) {
+        this.cluster = cluster;
+    }
+
+    /** Returns the delay for {@link Background#retry}. A caller waits only if nodes were healthy at its verdict. */
+    static double delayAfter(Verdict verdict, boolean mayWait) {
+        return mayWait && HEALTHY.contains(verdict.degradedReason()) ? 0 : SOON;
+    }
+
+    /** Returns a settlement. It may have further fields, each of which begins with a comma. */
+    static Call settlement(String token, Costs costs, String further) {
+        String fields = "{\"reservation\":" + Json.quote(token) + "," + costs.fields() + further;
+        return new Call("POST /v1/settle", "", fields + "}", fields + ",\"repeat\":true}");
+    }
+
+    void release(Verdict verdict, boolean mayWait) {
+        List<String> permits = verdict.permits();
+        if (!permits.isEmpty() && !verdict.isLocal()) {
+            Call call = Call.idempotent("POST /v1/release", "", "{\"permits\":" + Json.quote(permits) + "}");
+            send("a permit was not released", delayAfter(verdict, mayWait), call);
+        }
+    }
+
+    /** Gives back the turn or the reservation of a verdict. */
+    void cancel(Verdict verdict, boolean mayWait) {
+        String token = verdict.turn.isEmpty() ? verdict.reservation : verdict.turn;
+        if (!token.isEmpty() && !verdict.limits().isEmpty()) {
+            send("a cost was not settled", delayAfter(verdict, mayWait), settlement(token, Costs.NOTHING, ""));
+        }
+    }
+
+    /** Cancels a reservation that has got no answer by its id. */
+    void cancel(Request reservation) {
+        Call call = Call.idempotent("POST /v1/check", "allowed", "{\"refund\":true," + reservation.fields() + "}");
+        send("a reservation without an answer was not cancelled", SOON, call);
+    }
+
+    private void send(String failure, double delay, Call call) {
+        cluster.background.retry(failure, delay, () -> cluster.call(call));
+    }
+}

@@ -1,0 +1,91 @@
+package io.weir.client.internal;
+
+import java.math.BigDecimal;
+import java.math.RoundingMode;
+import java.util.HexFormat;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.stream.Collectors;
+
+/** An object of JSON. A field that is missing, or has another type, reads as the zero value. */
+public final class Json {
+    /** The object without fields. */
+    public static final Json EMPTY = new Json(Map.of());
+
+    private final Map<String, Object> fields;
+
+    private Json(Map<String, Object> fields) {
+        this.fields = fields;
+    }
+
+    /** Wraps fields, whose numbers must be doubles. */
+    public static Json of(Map<String, Object> fields) {
+        return new Json(fields);
+    }
+
+    /** Parses an object, or throws {@link IllegalArgumentException}. */
+    public static Json parse(String text) {
+        return new JsonParser(text).document();
+    }
+
+    /** Returns a string as JSON. Half of a surrogate pair becomes U+FFFD. */
+    public static String quote(String text) {
+        StringBuilder json = new StringBuilder(text.length() + 2).append('"');
+        for (int i = 0; i < text.length(); ) {
+            int c = text.codePointAt(i);
+            i += Character.charCount(c);
+            if (c == '"' || c == '\\') {
+                json.append('\\').append((char) c);
+            } else if (c < ' ') {
+                json.append("\\u00").append(HexFormat.of().toHexDigits((byte) c));
+            } else {
+                boolean halfOfPair = c >= Character.MIN_SURROGATE && c <= Character.MAX_SURROGATE;
+                json.appendCodePoint(halfOfPair ? 0xfffd : c);
+            }
+        }
+        return json.append('"').toString();
+    }
+
+    /** Returns strings as an array of JSON. */
+    public static String quote(List<String> texts) {
+        return texts.stream().map(Json::quote).collect(Collectors.joining(",", "[", "]"));
+    }
+
+    /** Returns a finite number with at most 12 decimals, and without an exponent. */
+    public static String decimal(double number) {
+        return BigDecimal.valueOf(number).setScale(12, RoundingMode.HALF_EVEN).stripTrailingZeros().toPlainString();
+    }
+
+    public Set<String> names() {
+        return fields.keySet();
+    }
+
+    public boolean has(String name) {
+        return fields.containsKey(name);
+    }
+
+    public boolean flag(String name) {
+        return fields.get(name) instanceof Boolean value && value;
+    }
+
+    public double number(String name) {
+        return fields.get(name) instanceof Double value ? value : 0;
+    }
+
+    public String text(String name) {
+        return fields.get(name) instanceof String value ? value : "";
+    }
+
+    public Json object(String name) {
+        return fields.get(name) instanceof Json value ? value : EMPTY;
+    }
+
+    /** Returns the items of an array that have a type: {@code Json}, {@code String} or {@code Double}. */
+    public <T> List<T> list(String name, Class<T> type) {
+        if (!(fields.get(name) instanceof List<?> items)) {
+            return List.of();
+        }
+        return items.stream().filter(type::isInstance).map(type::cast).toList();
+    }
+}
