@@ -85,7 +85,8 @@ final class Account {
             if (token.isEmpty()) {
                 return;
             }
-            String correction = counted == null ? "" : ",\"revision\":" + revision + ",\"previous\":{" + counted.fields() + "}";
+            String correction =
+                    counted == null ? "" : ",\"revision\":" + revision + ",\"previous\":{" + counted.fields() + "}";
             call = Returns.settlement(token, costs, correction);
         }
         cluster.call(call);

@@ -48,7 +48,10 @@ final class Attributes {
         StringBuilder json = new StringBuilder("\"attributes\":{");
         String separator = "";
         for (Map.Entry<String, String> attribute : attributes.entrySet()) {
-            json.append(separator).append(Json.quote(attribute.getKey())).append(':').append(Json.quote(attribute.getValue()));
+            json.append(separator)
+                    .append(Json.quote(attribute.getKey()))
+                    .append(':')
+                    .append(Json.quote(attribute.getValue()));
             separator = ",";
         }
         return json.append('}').toString();
@@ -64,8 +67,11 @@ final class Attributes {
             return "";
         } else if (value instanceof Double number && Double.isFinite(number)) {
             return Json.decimal(number);
-        } else if (value instanceof CharSequence || value instanceof Number || value instanceof Boolean
-                || value instanceof Enum || value instanceof UUID) {
+        } else if (value instanceof CharSequence
+                || value instanceof Number
+                || value instanceof Boolean
+                || value instanceof Enum
+                || value instanceof UUID) {
             return value.toString();
         }
         throw new IllegalArgumentException(
@@ -84,7 +90,9 @@ final class Attributes {
     private static String shortPath(String path) {
         String shorter = path;
         for (int size : new int[] {MAX_VALUE, Digest.LENGTH}) {
-            shorter = Stream.of(shorter.split("/", -1)).map(segment -> shortSegment(segment, size)).collect(Collectors.joining("/"));
+            shorter = Stream.of(shorter.split("/", -1))
+                    .map(segment -> shortSegment(segment, size))
+                    .collect(Collectors.joining("/"));
             if (fits(shorter, MAX_VALUE)) {
                 return shorter;
             }
@@ -109,7 +117,8 @@ final class Attributes {
         int half = (MAX_VALUE - 1) / 2;
         int tail = bytes.length() - half;
         String seam = bytes.substring(half, tail).contains("/") ? "/" : "?";
-        return textOfBytes(bytes.substring(0, half) + seam + bytes.substring(tail)).replace("\ufffd", "");
+        return textOfBytes(bytes.substring(0, half) + seam + bytes.substring(tail))
+                .replace("\ufffd", "");
     }
 
     /** Returns a string with one character for each byte of UTF-8. */

@@ -110,6 +110,7 @@ final class Background {
         threads.removeIf(thread -> thread.getState() == Thread.State.TERMINATED);
         Thread thread = new Thread(null, task, "weir-client", 0, false);
         thread.setDaemon(true);
+        thread.setContextClassLoader(Background.class.getClassLoader());
         threads.add(thread);
         return thread;
     }

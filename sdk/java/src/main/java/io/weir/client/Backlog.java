@@ -91,7 +91,8 @@ final class Backlog {
     }
 
     /** Returns the report that has the request, or null if there is no room. */
-    @Nullable Report add(Check check, List<Charge> charges, double at, String checkId) {
+    @Nullable
+    Report add(Check check, List<Charge> charges, double at, String checkId) {
         if (closed) {
             cluster.background.warn("a request that was admitted without a node is not reported: the client is closed");
             return null;
@@ -185,7 +186,8 @@ final class Backlog {
         locked(() -> {
             long left = reports.stream().mapToLong(report -> report.requests).sum();
             if (left > 0) {
-                cluster.background.warn(ending + " before " + left + " requests that were admitted without a node were reported");
+                cluster.background.warn(
+                        ending + " before " + left + " requests that were admitted without a node were reported");
             }
         });
     }
@@ -218,7 +220,8 @@ final class Backlog {
             return false; // the checks themselves report that
         }
         // One malformed report can make a node refuse the batch, which then has had no effect.
-        int place = failure instanceof NodeError e && e.placeInBatch() < batch.size() ? Math.max(e.placeInBatch(), 0) : 0;
+        int place =
+                failure instanceof NodeError e && e.placeInBatch() < batch.size() ? Math.max(e.placeInBatch(), 0) : 0;
         return finish(batch.get(place), outcomes.get(place));
     }
 

@@ -110,8 +110,7 @@ final class Batcher {
         void run() {
             try {
                 List<Outcome> outcomes = send(cluster, returns, batch.get(0).deadline);
-                boolean refusedForOne =
-                        batch.size() > 1 && failure instanceof NodeError e && e.placeInBatch() >= 0;
+                boolean refusedForOne = batch.size() > 1 && failure instanceof NodeError e && e.placeInBatch() >= 0;
                 for (int i = 0; i < batch.size(); i++) {
                     if (refusedForOne) {
                         sendAlone(batch.get(i));

@@ -78,7 +78,8 @@ public final class Check {
      * @throws IllegalArgumentException if the rate is malformed
      */
     public static Check limit(String key, String rate) {
-        InlineLimit limit = new InlineLimit(Attributes.shortKey(key), Rate.parse(rate), "", Algorithm.SLIDING_WINDOW, 0);
+        InlineLimit limit =
+                new InlineLimit(Attributes.shortKey(key), Rate.parse(rate), "", Algorithm.SLIDING_WINDOW, 0);
         return new Check(Map.of(), limit, 1);
     }
 
@@ -96,13 +97,17 @@ public final class Check {
      */
     public Check name(String name) {
         InlineLimit old = limitFor("a name");
-        return new Check(attributes, new InlineLimit(old.key(), old.rate(), checkedName("name", name), old.algorithm(), old.burst()), hits);
+        return new Check(
+                attributes,
+                new InlineLimit(old.key(), old.rate(), checkedName("name", name), old.algorithm(), old.burst()),
+                hits);
     }
 
     /** Returns this limit in code with another algorithm. */
     public Check algorithm(Algorithm algorithm) {
         InlineLimit old = limitFor("an algorithm");
-        return new Check(attributes, new InlineLimit(old.key(), old.rate(), old.ownName(), algorithm, old.burst()), hits);
+        return new Check(
+                attributes, new InlineLimit(old.key(), old.rate(), old.ownName(), algorithm, old.burst()), hits);
     }
 
     /** Returns this token or leaky bucket in code with the most hits at once. The default is the rate's count. */
@@ -111,7 +116,8 @@ public final class Check {
         if (burst < 1) {
             throw new IllegalArgumentException("the burst is " + burst + ": give at least 1");
         }
-        return new Check(attributes, new InlineLimit(old.key(), old.rate(), old.ownName(), old.algorithm(), burst), hits);
+        return new Check(
+                attributes, new InlineLimit(old.key(), old.rate(), old.ownName(), old.algorithm(), burst), hits);
     }
 
     static String checkedName(String what, String name) {

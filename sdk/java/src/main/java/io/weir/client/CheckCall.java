@@ -19,10 +19,15 @@ class CheckCall extends Call {
     private final boolean together;
 
     /** The error of the whole call, once it has failed. */
-    @Nullable WeirException failure;
+    @Nullable
+    WeirException failure;
 
     CheckCall(List<Request> requests, boolean repeatable, boolean together) {
-        super(requests.size() == 1 ? "POST /v1/check" : "POST /v1/check/batch", requests.size() == 1 ? "allowed" : "responses", "", null);
+        super(
+                requests.size() == 1 ? "POST /v1/check" : "POST /v1/check/batch",
+                requests.size() == 1 ? "allowed" : "responses",
+                "",
+                null);
         this.requests = requests;
         this.repeatable = repeatable;
         this.together = together;
@@ -120,13 +125,15 @@ class CheckCall extends Call {
         if (item.has("allowed") && !item.has("error")) {
             return Outcome.of(new Verdict(item));
         }
-        Json problem = item.has("error") ? item.object("error") : Json.of(Map.of("message", "an answer has no verdict"));
+        Json problem =
+                item.has("error") ? item.object("error") : Json.of(Map.of("message", "an answer has no verdict"));
         int code = (int) problem.number("code");
-        Kind kind = switch (code) {
-            case 3, 8 -> Kind.BAD_REQUEST;
-            case 7, 16 -> Kind.REFUSED;
-            default -> repeatable || NodeError.isOverload(problem) ? Kind.UNAVAILABLE : Kind.UNKNOWN_OUTCOME;
-        };
+        Kind kind =
+                switch (code) {
+                    case 3, 8 -> Kind.BAD_REQUEST;
+                    case 7, 16 -> Kind.REFUSED;
+                    default -> repeatable || NodeError.isOverload(problem) ? Kind.UNAVAILABLE : Kind.UNKNOWN_OUTCOME;
+                };
         boolean mayHaveCounted = unanswered || code == DEADLINE_EXCEEDED;
         return new Outcome(null, new NodeError(kind, problem), mayHaveCounted ? request.id() : "", began);
     }
@@ -142,7 +149,8 @@ class CheckCall extends Call {
         }
         for (Attempt attempt : leftOpen) {
             var unused = attempt.reply.thenAccept(reply -> {
-                List<Verdict> late = itemsOf(read(reply)).stream().map(Verdict::new).toList();
+                List<Verdict> late =
+                        itemsOf(read(reply)).stream().map(Verdict::new).toList();
                 boolean tookNothing = together && !late.stream().allMatch(Verdict::allowed);
                 for (int i = 0; i < late.size() && !tookNothing; i++) {
                     boolean isFirst = late.get(i).allowed() && claimed.add(i);

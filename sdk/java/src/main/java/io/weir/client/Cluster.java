@@ -149,7 +149,8 @@ final class Cluster {
     }
 
     private void demote(Node node) {
-        nodes.updateAndGet(order -> Stream.concat(order.stream().filter(other -> other != node), Stream.of(node)).toList());
+        nodes.updateAndGet(order -> Stream.concat(order.stream().filter(other -> other != node), Stream.of(node))
+                .toList());
     }
 
     /** Keeps calls away from a node from the first probe that it does not answer until the first that it does. */

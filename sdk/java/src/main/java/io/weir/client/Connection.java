@@ -52,7 +52,8 @@ final class Connection {
     }
 
     /** Returns the response, or null if it is not whole in time. A further call then goes on reading it. */
-    @Nullable Reply read(double until) throws IOException {
+    @Nullable
+    Reply read(double until) throws IOException {
         Reply reply = null;
         try {
             while (reply == null && Time.now() < until) {

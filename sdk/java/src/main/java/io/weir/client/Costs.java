@@ -13,7 +13,8 @@ record Costs(Map<String, Double> amounts) {
     static Costs of(Map<String, ? extends Number> costs) {
         Map<String, Double> amounts = new TreeMap<>();
         costs.forEach((name, amount) -> amounts.put(name, amount.doubleValue()));
-        if (amounts.isEmpty() || !amounts.values().stream().allMatch(amount -> amount >= 0 && Double.isFinite(amount))) {
+        if (amounts.isEmpty()
+                || !amounts.values().stream().allMatch(amount -> amount >= 0 && Double.isFinite(amount))) {
             throw new IllegalArgumentException("the cost is " + costs + ": give numbers that are not negative");
         }
         amounts.computeIfPresent("", (name, hits) -> Math.ceil(hits));

@@ -155,7 +155,8 @@ final class Count {
     /** Adds the numbers of a limit's status to the fields of a verdict. */
     void describe(Map<String, Object> fields, double now) {
         double used = used(now);
-        double lastExpiry = permits.stream().mapToDouble(permit -> permit.expires).max().orElse(0);
+        double lastExpiry =
+                permits.stream().mapToDouble(permit -> permit.expires).max().orElse(0);
         fields.put("algorithm", algorithm == null ? "" : algorithm.jsonName);
         fields.put("limit", limit);
         fields.put("window", window);

@@ -110,6 +110,9 @@ final class Counts {
     }
 
     private static double pressure(List<Count> counts) {
-        return counts.stream().mapToDouble(count -> count.pressure(Time.now())).max().orElse(0);
+        return counts.stream()
+                .mapToDouble(count -> count.pressure(Time.now()))
+                .max()
+                .orElse(0);
     }
 }

@@ -5,8 +5,11 @@ import static java.util.Objects.requireNonNull;
 import io.weir.client.WeirException.Kind;
 import io.weir.client.internal.Json;
 import java.time.Duration;
+import java.util.ArrayDeque;
 import java.util.ArrayList;
+import java.util.Deque;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.BiConsumer;
 import org.jspecify.annotations.Nullable;
@@ -35,7 +38,12 @@ final class Decider {
     /** How many more checks without a policy make a warning. It is 0 once a policy has applied. */
     private final AtomicInteger untilWarning = new AtomicInteger(FIRST_CHECKS);
 
-    Decider(String domain, Cluster cluster, Returns returns, boolean failsOpen, @Nullable Local local,
+    Decider(
+            String domain,
+            Cluster cluster,
+            Returns returns,
+            boolean failsOpen,
+            @Nullable Local local,
             @Nullable BiConsumer<Verdict, Duration> onVerdict) {
         this.domain = domain;
         this.cluster = cluster;
@@ -81,7 +89,7 @@ final class Decider {
         double asked = Time.now();
         List<Outcome> outcomes = requests.size() == 1
                 ? List.of((repeatable ? checks : reservations).send(requests.get(0)))
-                : new CheckCall(requests, repeatable, together).send(cluster, returns, asked + cluster.timeout);
+                : sendBatch(requests, repeatable, together, asked + cluster.timeout);
         for (int i = 0; i < outcomes.size(); i++) {
             WeirException error = outcomes.get(i).error();
             if (!repeatable && error != null && error.kind() == Kind.UNKNOWN_OUTCOME) {
@@ -94,27 +102,53 @@ final class Decider {
         return outcomes;
     }
 
+    /** If a node refuses a whole batch for one malformed check, the others are sent again while there is time. */
+    private List<Outcome> sendBatch(List<Request> requests, boolean repeatable, boolean together, double deadline) {
+        List<Request> rest = new ArrayList<>(requests);
+        Deque<Map.Entry<Integer, Outcome>> refused = new ArrayDeque<>();
+        while (true) {
+            CheckCall call = new CheckCall(rest, repeatable, together);
+            List<Outcome> outcomes = call.send(cluster, returns, deadline);
+            int place = call.failure instanceof NodeError e ? e.placeInBatch() : -1;
+            boolean hasTime = deadline - Time.now() > cluster.timeout / 2;
+            if (together || place < 0 || place >= rest.size() || !hasTime) {
+                refused.forEach(check -> outcomes.add(check.getKey(), check.getValue()));
+                return outcomes;
+            }
+            refused.push(Map.entry(place, outcomes.get(place)));
+            rest.remove(place);
+        }
+    }
+
     private Request request(Check check, Action action, double maxWait) {
-        String flags = switch (action) {
-            case TAKE -> "";
-            case PEEK -> "\"peek\":true,";
-            case RESERVE -> "\"reserve\":true,\"reservation_id\":\"" + Request.newId() + Request.newId() + "\",";
-        };
+        String flags =
+                switch (action) {
+                    case TAKE -> "";
+                    case PEEK -> "\"peek\":true,";
+                    case RESERVE ->
+                        "\"reserve\":true,\"reservation_id\":\"" + Request.newId() + Request.newId() + "\",";
+                };
         String booking = maxWait > 0 ? "\"max_wait\":" + Json.decimal(maxWait) + "," : "";
         String fields = flags + booking + (local == null ? "" : "\"describe\":true,") + check.fields(domain);
-        return new Request(fields, action == Action.TAKE ? Request.newId() : "", action == Action.RESERVE || maxWait > 0);
+        return new Request(
+                fields, action == Action.TAKE ? Request.newId() : "", action == Action.RESERVE || maxWait > 0);
     }
 
     private List<Outcome> withoutAnswer(
             List<Check> batch, List<Outcome> outcomes, Action action, boolean together, WeirException cause) {
         String effect = failsOpen ? "pass without a limit" : "are denied";
-        cluster.background.report(new WeirException(cause.kind(),
-                "requests " + (local == null ? effect : "are limited by the last verdicts") + ": " + cause.getMessage()));
+        cluster.background.report(new WeirException(
+                cause.kind(),
+                "requests " + (local == null ? effect : "are limited by the last verdicts") + ": "
+                        + cause.getMessage()));
         if (local != null) {
             return local.decide(batch, outcomes, action == Action.PEEK, together);
         }
-        Verdict verdict = new Verdict(Json.of(Verdict.withoutAnswer(failsOpen, failsOpen ? "no_policy" : "unavailable")));
-        return outcomes.stream().map(outcome -> outcome.lacksAnswer() ? Outcome.of(verdict) : outcome).toList();
+        Verdict verdict =
+                new Verdict(Json.of(Verdict.withoutAnswer(failsOpen, failsOpen ? "no_policy" : "unavailable")));
+        return outcomes.stream()
+                .map(outcome -> outcome.lacksAnswer() ? Outcome.of(verdict) : outcome)
+                .toList();
     }
 
     private void observe(Check check, Verdict verdict, double began) {

@@ -236,7 +236,8 @@ final class Failover {
         blame(attempt.node, why, timedOut);
         if (!call.isRepeatable()) {
             throw new WeirException(
-                    Kind.UNKNOWN_OUTCOME, "the call may have arrived and is not repeated: " + attempt.node.url + ": " + why);
+                    Kind.UNKNOWN_OUTCOME,
+                    "the call may have arrived and is not repeated: " + attempt.node.url + ": " + why);
         }
     }
 

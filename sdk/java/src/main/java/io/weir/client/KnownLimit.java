@@ -42,7 +42,8 @@ final class KnownLimit {
         boolean hasBurst = Algorithm.isBucket(inline.algorithm()) && count > 0 && inline.burst() > 0;
         double most = hasBurst ? (double) inline.burst() : count;
         double window = inline.algorithm() == Algorithm.CONCURRENCY || count == 0 ? 0 : period * most / count;
-        KnownLimit known = new KnownLimit(Json.of(Map.of("limit", most, "window", window)), inline.name(), inline.algorithm());
+        KnownLimit known =
+                new KnownLimit(Json.of(Map.of("limit", most, "window", window)), inline.name(), inline.algorithm());
         known.ttl = period;
         return known;
     }

@@ -43,7 +43,8 @@ final class KnownPolicies {
         List<KnownPolicy> applied = new ArrayList<>();
         for (Json described : verdict.json.object("description").list("policies", Json.class)) {
             List<LimitStatus> statuses = described.list("limits", Json.class).stream()
-                    .map(limit -> verdict.limitAt((int) limit.number("place"))).toList();
+                    .map(limit -> verdict.limitAt((int) limit.number("place")))
+                    .toList();
             KnownPolicy policy = learnPolicy(described, statuses, verdict.json.number("policy_version"));
             policy.seenAt = now;
             if (!verdict.allowed() && verdict.deciding.policy.equals(policy.name)) {
@@ -90,8 +91,13 @@ final class KnownPolicies {
 
     private KnownPolicy learnPolicy(Json described, List<LimitStatus> statuses, double version) {
         String id = described.text("group") + " " + described.text("name") + " " + described.text("access");
-        KnownPolicy earlier = policies.stream().filter(policy -> policy.id.equals(id)).findAny().orElse(null);
-        if (earlier != null && earlier.version == version && earlier.limits.size() == statuses.size()
+        KnownPolicy earlier = policies.stream()
+                .filter(policy -> policy.id.equals(id))
+                .findAny()
+                .orElse(null);
+        if (earlier != null
+                && earlier.version == version
+                && earlier.limits.size() == statuses.size()
                 && earlier.key.equals(described.list("key", String.class))) {
             return earlier;
         }
@@ -124,7 +130,8 @@ final class KnownPolicies {
                 continue;
             }
             boolean outranked = applied.stream()
-                    .anyMatch(other -> !other.access.isEmpty() || (other.group.equals(policy.group) && other.rank < policy.rank));
+                    .anyMatch(other ->
+                            !other.access.isEmpty() || (other.group.equals(policy.group) && other.rank < policy.rank));
             if (outranked || !policy.matches(check)) {
                 continue;
             } else if (policy.partial) {
@@ -154,8 +161,11 @@ final class KnownPolicies {
      * policy that is alone in its group is an exception for some callers, and is left out. If such policies are plans,
      * a caller without another plan gets the most generous of them.
      */
-    private List<KnownPolicy> withMostGenerous(Map<String, KnownPolicy> byGroup, List<KnownPolicy> uncertain, Check check) {
-        List<KnownPolicy> certain = byGroup.values().stream().filter(policy -> policy.partial || counts.isTold(policy, check)).toList();
+    private List<KnownPolicy> withMostGenerous(
+            Map<String, KnownPolicy> byGroup, List<KnownPolicy> uncertain, Check check) {
+        List<KnownPolicy> certain = byGroup.values().stream()
+                .filter(policy -> policy.partial || counts.isTold(policy, check))
+                .toList();
         List<KnownPolicy> lonePlans = new ArrayList<>();
         for (KnownPolicy policy : uncertain) {
             KnownPolicy other = byGroup.get(policy.group);
@@ -175,6 +185,7 @@ final class KnownPolicies {
     }
 
     private boolean isAloneInGroup(KnownPolicy policy, Check check) {
-        return policies.stream().noneMatch(other -> other != policy && other.group.equals(policy.group) && other.matches(check));
+        return policies.stream()
+                .noneMatch(other -> other != policy && other.group.equals(policy.group) && other.matches(check));
     }
 }

@@ -61,7 +61,9 @@ final class KnownPolicy {
         access = described.text("access");
         steps = described.object("steps");
         Json match = described.object("match");
-        match.names().forEach(attribute -> conditions.put(attribute, Pattern.compile(match.text(attribute), Pattern.DOTALL)));
+        match.names()
+                .forEach(
+                        attribute -> conditions.put(attribute, Pattern.compile(match.text(attribute), Pattern.DOTALL)));
     }
 
     static KnownPolicy of(InlineLimit limit) {
@@ -80,14 +82,19 @@ final class KnownPolicy {
 
     /** Returns the lowest rate of its limits, in hits a second. That of a balance is 0. */
     double generosity() {
-        return limits.stream().filter(limit -> !limit.isConcurrency())
-                .mapToDouble(limit -> limit.window > 0 ? limit.limit / limit.window : 0).min().orElse(Double.POSITIVE_INFINITY);
+        return limits.stream()
+                .filter(limit -> !limit.isConcurrency())
+                .mapToDouble(limit -> limit.window > 0 ? limit.limit / limit.window : 0)
+                .min()
+                .orElse(Double.POSITIVE_INFINITY);
     }
 
     /** Reports whether a check has the key and meets the conditions that the client can evaluate. */
     boolean matches(Check check) {
-        return check.attributes.keySet().containsAll(key) && conditions.entrySet().stream()
-                .allMatch(condition -> meets(condition.getValue(), condition.getKey(), check.attributes.get(condition.getKey())));
+        return check.attributes.keySet().containsAll(key)
+                && conditions.entrySet().stream()
+                        .allMatch(condition -> meets(
+                                condition.getValue(), condition.getKey(), check.attributes.get(condition.getKey())));
     }
 
     /** Returns the id of a check's key, whose attributes it normalises. */
@@ -115,7 +122,9 @@ final class KnownPolicy {
     }
 
     private static String withoutParameters(String path) {
-        return path.startsWith("/") && path.contains(";") ? PARAMETERS.matcher(path).replaceAll("") : path;
+        return path.startsWith("/") && path.contains(";")
+                ? PARAMETERS.matcher(path).replaceAll("")
+                : path;
     }
 
     /**
@@ -149,7 +158,8 @@ final class KnownPolicy {
             return value;
         }
         byte[] bytes = address.getAddress();
-        Matcher step = Pattern.compile((bytes.length == 4 ? "ipv4" : "ipv6") + "/(\\d{1,3})").matcher(steps);
+        Matcher step = Pattern.compile((bytes.length == 4 ? "ipv4" : "ipv6") + "/(\\d{1,3})")
+                .matcher(steps);
         if (!step.find()) {
             return value;
         }

@@ -17,7 +17,9 @@ final class Local {
     /** One check, with what the known policies say of it. The verdict's fields are null if its counts decide. */
     private record Part(Check check, List<Charge> charges, double[] waits, @Nullable Map<String, Object> uncounted) {
         boolean hasRoom() {
-            return uncounted == null ? Arrays.stream(waits).allMatch(wait -> wait == 0) : Boolean.TRUE.equals(uncounted.get("allowed"));
+            return uncounted == null
+                    ? Arrays.stream(waits).allMatch(wait -> wait == 0)
+                    : Boolean.TRUE.equals(uncounted.get("allowed"));
         }
     }
 
@@ -50,7 +52,8 @@ final class Local {
                 }
             }
         } catch (PatternSyntaxException e) {
-            background.warn("a policy is not applied without an answer, since its condition is malformed: " + e.getDescription());
+            background.warn("a policy is not applied without an answer, since its condition is malformed: "
+                    + e.getDescription());
         } finally {
             lock.unlock();
         }
@@ -58,17 +61,25 @@ final class Local {
 
     /** Returns the outcomes with a verdict for each check that has got no answer. */
     List<Outcome> decide(List<Check> checks, List<Outcome> outcomes, boolean peek, boolean together) {
-        List<Integer> unanswered = IntStream.range(0, checks.size()).filter(i -> outcomes.get(i).lacksAnswer()).boxed().toList();
+        List<Integer> unanswered = IntStream.range(0, checks.size())
+                .filter(i -> outcomes.get(i).lacksAnswer())
+                .boxed()
+                .toList();
         List<Outcome> decided = new ArrayList<>(outcomes);
         lock.lock();
         try {
-            for (List<Integer> group : together ? List.of(unanswered) : unanswered.stream().map(List::of).toList()) {
+            for (List<Integer> group : together
+                    ? List.of(unanswered)
+                    : unanswered.stream().map(List::of).toList()) {
                 double now = Time.now();
                 Map<Count, Double> sums = new HashMap<>();
-                List<Part> parts = group.stream().map(i -> examine(checks.get(i), sums, now)).toList();
+                List<Part> parts = group.stream()
+                        .map(i -> examine(checks.get(i), sums, now))
+                        .toList();
                 boolean takes = !peek && parts.stream().allMatch(Part::hasRoom);
                 for (int i = 0; i < parts.size(); i++) {
-                    decided.set(group.get(i), Outcome.of(conclude(parts.get(i), takes, outcomes.get(group.get(i)), now)));
+                    decided.set(
+                            group.get(i), Outcome.of(conclude(parts.get(i), takes, outcomes.get(group.get(i)), now)));
                 }
             }
             return decided;
@@ -87,7 +98,10 @@ final class Local {
     double renew(List<String> permits) {
         lock.lock();
         try {
-            return permits.stream().mapToDouble(permit -> counts.renew(permit, Time.now())).min().orElse(0);
+            return permits.stream()
+                    .mapToDouble(permit -> counts.renew(permit, Time.now()))
+                    .min()
+                    .orElse(0);
         } finally {
             lock.unlock();
         }
@@ -125,7 +139,8 @@ final class Local {
 
     /** Returns the fields of the verdict on a check that no count decides, or else null. */
     private @Nullable Map<String, Object> withoutCounts(Check check, List<KnownPolicy> chosen, List<Charge> charges) {
-        if ((awaitsFirstVerdict && check.limit == null) || charges.stream().anyMatch(charge -> charge.limit().prepaid)) {
+        if ((awaitsFirstVerdict && check.limit == null)
+                || charges.stream().anyMatch(charge -> charge.limit().prepaid)) {
             return Verdict.withoutAnswer(false, "unavailable");
         } else if (!charges.isEmpty()) {
             return null;
@@ -161,6 +176,7 @@ final class Local {
             return new Verdict(Json.of(part.uncounted), List.of(), true, admission);
         }
         statuses.sort(Comparator.comparing(LimitStatus::new, Verdict.STRICTEST_FIRST));
-        return new Verdict(statuses.get(0), statuses.stream().skip(1).map(LimitStatus::new).toList(), true, admission);
+        return new Verdict(
+                statuses.get(0), statuses.stream().skip(1).map(LimitStatus::new).toList(), true, admission);
     }
 }

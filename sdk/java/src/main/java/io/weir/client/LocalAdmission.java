@@ -52,7 +52,8 @@ final class LocalAdmission {
     }
 
     private void queueReport(String checkId, double time) {
-        boolean onlyPermits = !charges.isEmpty() && charges.stream().allMatch(charge -> charge.limit().isConcurrency());
+        boolean onlyPermits = !charges.isEmpty()
+                && charges.stream().allMatch(charge -> charge.limit().isConcurrency());
         if (!onlyPermits) {
             report = backlog.add(counted, charges, time, checkId);
         }
@@ -77,7 +78,8 @@ final class LocalAdmission {
             prices.keySet().forEach(name -> amounts.putIfAbsent(name, rest));
         }
         amounts.forEach((name, amount) -> {
-            boolean whole = charges.stream().anyMatch(charge -> charge.limit().weights.equals(Map.of(name, 1.0)));
+            boolean whole =
+                    charges.stream().anyMatch(charge -> charge.limit().weights.equals(Map.of(name, 1.0)));
             attributes.put(name, Json.decimal(whole ? Math.ceil(amount) : amount));
         });
         long actualHits = hits == null ? estimate.hits : Math.min(hits.longValue(), Check.MAX_HITS);

@@ -60,7 +60,8 @@ final class Node {
     private volatile boolean closed;
 
     Node(String url, Supplier<SSLContext> tls) {
-        Matcher parts = Pattern.compile("http(s?)://((?:([\\w.-]+)|\\[([\\da-fA-F:.]+)])(?::(\\d{1,5}))?)/?").matcher(url);
+        Matcher parts = Pattern.compile("http(s?)://((?:([\\w.-]+)|\\[([\\da-fA-F:.]+)])(?::(\\d{1,5}))?)/?")
+                .matcher(url);
         if (!parts.matches() || (parts.group(5) != null && Integer.parseInt(parts.group(5)) > 65535)) {
             throw new IllegalArgumentException(
                     Json.quote(url) + " is not the URL of a node: write one as http://127.0.0.1:7072");
@@ -84,7 +85,8 @@ final class Node {
         byte[] content = body.getBytes(UTF_8);
         String authorization = key.isEmpty() ? "" : "\r\nAuthorization: Bearer " + key;
         byte[] head = (route + " HTTP/1.1\r\nHost: " + authority + authorization
-                + "\r\nContent-Type: application/json\r\nContent-Length: " + content.length + "\r\n\r\n").getBytes(ISO_8859_1);
+                        + "\r\nContent-Type: application/json\r\nContent-Length: " + content.length + "\r\n\r\n")
+                .getBytes(ISO_8859_1);
         byte[] request = Arrays.copyOf(head, head.length + content.length);
         System.arraycopy(content, 0, request, head.length, content.length);
         return request;
@@ -116,7 +118,8 @@ final class Node {
     }
 
     /** Returns an idle connection, if there is one. */
-    @Nullable Connection take() {
+    @Nullable
+    Connection take() {
         Connection connection = idle.pollFirst();
         // One that is about to expire could be closed during its call.
         if (connection != null && Time.now() > connection.expires - 1) {

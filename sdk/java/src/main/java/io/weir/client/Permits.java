@@ -79,7 +79,11 @@ final class Permits {
 
         void start() {
             // Each permit is the newest of its limit, so the limit is whole again when it expires.
-            double ttl = verdict.limits().stream().filter(s -> !s.permit.isEmpty()).mapToDouble(s -> s.reset).min().orElse(0);
+            double ttl = verdict.limits().stream()
+                    .filter(s -> !s.permit.isEmpty())
+                    .mapToDouble(s -> s.reset)
+                    .min()
+                    .orElse(0);
             expires = Time.now() + ttl;
             renewals.put(tokens.get(0), this);
             schedule(ttl / 3);
@@ -99,7 +103,8 @@ final class Permits {
             try {
                 if (!verdict.isLocal()) {
                     Call call = Call.idempotent("POST /v1/renew", "ttl", "{\"permits\":" + Json.quote(tokens) + "}");
-                    ttl = cluster.call(call, Math.min(asked + cluster.timeout, expires)).number("ttl");
+                    ttl = cluster.call(call, Math.min(asked + cluster.timeout, expires))
+                            .number("ttl");
                 }
             } catch (WeirException e) {
                 failure = e.getMessage();

@@ -56,7 +56,8 @@ final class ReplyParser {
     }
 
     /** Reads once, and returns the response if it is then whole. */
-    @Nullable Reply read(InputStream in) throws IOException {
+    @Nullable
+    Reply read(InputStream in) throws IOException {
         if (filled == buffer.length) {
             requireSize(filled + 1L);
             buffer = Arrays.copyOf(buffer, Math.min(2 * filled, maxSize));

@@ -22,11 +22,13 @@ final class Table<V> {
         this.importance = importance;
     }
 
-    @Nullable V get(String id) {
+    @Nullable
+    V get(String id) {
         return entries.get(id);
     }
 
-    @Nullable V remove(String id) {
+    @Nullable
+    V remove(String id) {
         return entries.remove(id);
     }
 
@@ -45,7 +47,8 @@ final class Table<V> {
             sample.add(Map.Entry.copyOf(oldest.next()));
             oldest.remove();
         }
-        sample.remove(Collections.min(sample, Comparator.comparingDouble(entry -> importance.applyAsDouble(entry.getValue()))));
+        sample.remove(Collections.min(
+                sample, Comparator.comparingDouble(entry -> importance.applyAsDouble(entry.getValue()))));
         sample.forEach(entry -> entries.put(entry.getKey(), entry.getValue()));
     }
 }

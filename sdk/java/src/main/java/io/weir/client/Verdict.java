@@ -78,7 +78,9 @@ public final class Verdict {
     }
 
     private static List<LimitStatus> othersOf(Json json) {
-        return json.has("others") ? json.list("others", Json.class).stream().map(LimitStatus::new).toList() : List.of();
+        return json.has("others")
+                ? json.list("others", Json.class).stream().map(LimitStatus::new).toList()
+                : List.of();
     }
 
     /** Returns the fields of a verdict that no node has given, for the caller to add to. */
@@ -168,15 +170,21 @@ public final class Verdict {
         }
         Json response = json.object("response");
         Map<String, String> headers = new LinkedHashMap<>();
-        response.object("headers").names().forEach(name -> headers.put(name, response.object("headers").text(name)));
+        response.object("headers")
+                .names()
+                .forEach(name -> headers.put(name, response.object("headers").text(name)));
         int status = (int) response.number("status");
-        return Optional.of(new Response(status >= 400 && status < 600 ? status : 429, response.text("content_type"),
-                response.text("body"), Collections.unmodifiableMap(headers)));
+        return Optional.of(new Response(
+                status >= 400 && status < 600 ? status : 429,
+                response.text("content_type"),
+                response.text("body"),
+                Collections.unmodifiableMap(headers)));
     }
 
     @Override
     public String toString() {
-        return (allowed() ? "allowed" : "denied") + " (" + json.text("reason") + ")" + (deciding.policy.isEmpty() ? "" : ": " + deciding);
+        return (allowed() ? "allowed" : "denied") + " (" + json.text("reason") + ")"
+                + (deciding.policy.isEmpty() ? "" : ": " + deciding);
     }
 
     /** Returns the limit at a place that a description names. */
@@ -188,6 +196,9 @@ public final class Verdict {
         if (others.isEmpty()) {
             return deciding.permit.isEmpty() ? List.of() : List.of(deciding.permit);
         }
-        return limits().stream().map(status -> status.permit).filter(permit -> !permit.isEmpty()).toList();
+        return limits().stream()
+                .map(status -> status.permit)
+                .filter(permit -> !permit.isEmpty())
+                .toList();
     }
 }

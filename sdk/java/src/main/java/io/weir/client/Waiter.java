@@ -38,13 +38,16 @@ final class Waiter {
     }
 
     static Call pauseCall(String subject, String policy, double seconds) {
-        String body = "{" + subject + ",\"policy\":" + Json.quote(policy) + ",\"seconds\":" + Json.decimal(seconds) + "}";
+        String body =
+                "{" + subject + ",\"policy\":" + Json.quote(policy) + ",\"seconds\":" + Json.decimal(seconds) + "}";
         return Call.idempotent("POST /v1/pause", "paused", body);
     }
 
     /** Decides checks together, and sleeps for the delay of a leaky bucket. */
     Permit acquire(List<Check> checks, Action action) throws InterruptedException {
-        List<Verdict> verdicts = decider.decide(checks, action, true).stream().map(Outcome::verdictOrThrow).toList();
+        List<Verdict> verdicts = decider.decide(checks, action, true).stream()
+                .map(Outcome::verdictOrThrow)
+                .toList();
         if (!verdicts.stream().allMatch(Verdict::allowed)) {
             throw new DeniedException(Verdict.merge(verdicts));
         }
@@ -123,7 +126,9 @@ final class Waiter {
         double time = Math.max(LEAST_SLEEP, verdict.limits().isEmpty() ? verdict.deciding.retryAfter : 0);
         for (LimitStatus status : verdict.limits()) {
             if (!status.allowed && !status.shadow) {
-                time = Math.max(time, status.algorithm == Algorithm.CONCURRENCY ? Time.jittered(poll / 1.5) : status.retryAfter);
+                time = Math.max(
+                        time,
+                        status.algorithm == Algorithm.CONCURRENCY ? Time.jittered(poll / 1.5) : status.retryAfter);
             }
         }
         boolean never = verdict.retryAfter().isEmpty() && verdict.reason() != Verdict.Reason.UNAVAILABLE;

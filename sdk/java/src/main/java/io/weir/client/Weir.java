@@ -59,7 +59,8 @@ public final class Weir implements AutoCloseable {
     private Weir(Builder builder, List<Node> nodes) {
         domain = builder.domain;
         background = new Background(builder.onError);
-        cluster = new Cluster(nodes, Time.seconds(builder.timeout), builder.key == null ? () -> "" : builder.key, background);
+        cluster = new Cluster(
+                nodes, Time.seconds(builder.timeout), builder.key == null ? () -> "" : builder.key, background);
         returns = new Returns(cluster);
         boolean startsClosed = builder.beforeFirstVerdict == NoAnswer.CLOSED;
         local = builder.noAnswer == NoAnswer.LOCAL ? new Local(domain, cluster, returns, startsClosed) : null;
@@ -97,8 +98,8 @@ public final class Weir implements AutoCloseable {
     }
 
     /**
-     * Decides up to 10,000 checks in one call, each for itself. One that breaks a rule of its policy is denied as
-     * {@link Verdict.Reason#MALFORMED}.
+     * Decides up to 10,000 checks in one call, each for itself. A malformed one is denied as {@link
+     * Verdict.Reason#MALFORMED}. It throws only if all are.
      */
     public List<Verdict> batch(List<Check> checks) {
         return batch(checks, false);
@@ -110,7 +111,8 @@ public final class Weir implements AutoCloseable {
     }
 
     /** Waits for the turn of a request with these attributes, as {@link #await(Check, Duration)} does. */
-    public Verdict await(Map<String, ? extends @Nullable Object> attributes, Duration timeout) throws InterruptedException {
+    public Verdict await(Map<String, ? extends @Nullable Object> attributes, Duration timeout)
+            throws InterruptedException {
         return await(Check.of(attributes), timeout);
     }
 
@@ -388,9 +390,11 @@ public final class Weir implements AutoCloseable {
             }
             boolean startsClosed = beforeFirstVerdict == NoAnswer.CLOSED && noAnswer == NoAnswer.LOCAL;
             if (beforeFirstVerdict != NoAnswer.OPEN && !startsClosed) {
-                throw new IllegalArgumentException("give beforeFirstVerdict as OPEN or CLOSED, and only with noAnswer LOCAL");
+                throw new IllegalArgumentException(
+                        "give beforeFirstVerdict as OPEN or CLOSED, and only with noAnswer LOCAL");
             }
-            return new Weir(this, Stream.of(nodes.split(",", -1)).map(this::node).toList());
+            return new Weir(
+                    this, Stream.of(nodes.split(",", -1)).map(this::node).toList());
         }
 
         private Node node(String url) {

@@ -46,8 +46,9 @@ final class Adapter {
         } catch (InterruptedException | RuntimeException e) {
             error = e.toString();
         }
-        System.out.println("{\"id\":" + (long) call.number("id") + ",\"passed\":" + verdicts.stream().filter(Verdict::allowed).count()
-                + ",\"local\":" + verdicts.stream().anyMatch(Verdict::isLocal) + ",\"error\":" + Json.quote(error) + "}");
+        System.out.println("{\"id\":" + (long) call.number("id") + ",\"passed\":"
+                + verdicts.stream().filter(Verdict::allowed).count() + ",\"local\":"
+                + verdicts.stream().anyMatch(Verdict::isLocal) + ",\"error\":" + Json.quote(error) + "}");
     }
 
     private List<Verdict> perform(Json call, Weir weir) throws InterruptedException {
@@ -96,14 +97,17 @@ final class Adapter {
     private static Check checkOf(Json call) {
         Json attributes = call.object("attributes");
         if (call.has("per_hour")) {
-            return Check.limit(attributes.text("client"), (long) call.number("per_hour") + "/h").name("code");
+            return Check.limit(attributes.text("client"), (long) call.number("per_hour") + "/h")
+                    .name("code");
         }
         return Check.of(attributes.names().stream().collect(Collectors.toMap(name -> name, attributes::text)));
     }
 
     private static Weir open(Json call) {
         boolean local = call.text("mode").equals("local");
-        return Weir.builder(call.list("nodes", String.class).stream().map(node -> "http://" + node).toArray(String[]::new))
+        return Weir.builder(call.list("nodes", String.class).stream()
+                        .map(node -> "http://" + node)
+                        .toArray(String[]::new))
                 .domain("outage")
                 .timeout(Time.duration(call.number("timeout")))
                 .noAnswer(local ? NoAnswer.LOCAL : NoAnswer.CLOSED)

@@ -4,7 +4,8 @@ import java.util.regex.Pattern;
 
 /** Reads the costs of attributes and headers. */
 public final class Amounts {
-    private static final Pattern AMOUNT = Pattern.compile("(\\d{1,40}(\\.\\d{0,40})?|\\.\\d{1,40})([eE][-+]?\\d{1,3})?");
+    private static final Pattern AMOUNT =
+            Pattern.compile("(\\d{1,40}(\\.\\d{0,40})?|\\.\\d{1,40})([eE][-+]?\\d{1,3})?");
 
     private Amounts() {}
 

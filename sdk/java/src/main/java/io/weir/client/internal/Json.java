@@ -7,20 +7,21 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
 
-/** An object of JSON. A field that is missing, or has another type, reads as the zero value. */
+/** An object of JSON. A field that is missing or null, or has another type, reads as the zero value. */
 public final class Json {
     /** The object without fields. */
     public static final Json EMPTY = new Json(Map.of());
 
-    private final Map<String, Object> fields;
+    private final Map<String, ? extends @Nullable Object> fields;
 
-    private Json(Map<String, Object> fields) {
+    private Json(Map<String, ? extends @Nullable Object> fields) {
         this.fields = fields;
     }
 
     /** Wraps fields, whose numbers must be doubles. */
-    public static Json of(Map<String, Object> fields) {
+    public static Json of(Map<String, ? extends @Nullable Object> fields) {
         return new Json(fields);
     }
 
@@ -54,7 +55,10 @@ public final class Json {
 
     /** Returns a finite number with at most 12 decimals, and without an exponent. */
     public static String decimal(double number) {
-        return BigDecimal.valueOf(number).setScale(12, RoundingMode.HALF_EVEN).stripTrailingZeros().toPlainString();
+        return BigDecimal.valueOf(number)
+                .setScale(12, RoundingMode.HALF_EVEN)
+                .stripTrailingZeros()
+                .toPlainString();
     }
 
     public Set<String> names() {
@@ -62,7 +66,7 @@ public final class Json {
     }
 
     public boolean has(String name) {
-        return fields.containsKey(name);
+        return fields.get(name) != null;
     }
 
     public boolean flag(String name) {

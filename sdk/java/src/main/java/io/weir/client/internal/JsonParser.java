@@ -7,7 +7,7 @@ import java.util.List;
 import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
-/** Parses one document of JSON. Nulls are left out. */
+/** Parses one document of JSON. Arrays lose their nulls. */
 final class JsonParser {
     private static final int MAX_DEPTH = 32;
     private static final int MAX_NUMBER_LENGTH = 64;
@@ -50,15 +50,12 @@ final class JsonParser {
     }
 
     private Json object(int depth) {
-        Map<String, Object> fields = new LinkedHashMap<>(32);
+        Map<String, @Nullable Object> fields = new LinkedHashMap<>(32);
         for (boolean more = opens('}'); more; more = continues('}')) {
             expect('"');
             String name = string();
             expect(':');
-            Object value = value(depth);
-            if (value != null) {
-                fields.put(name, value);
-            }
+            fields.put(name, value(depth));
         }
         return fields.isEmpty() ? Json.EMPTY : Json.of(fields);
     }
@@ -102,7 +99,9 @@ final class JsonParser {
                 start = at;
             }
         }
-        return unescaped == null ? text.substring(start, at - 1) : unescaped.append(text, start, at - 1).toString();
+        return unescaped == null
+                ? text.substring(start, at - 1)
+                : unescaped.append(text, start, at - 1).toString();
     }
 
     private char escape() {

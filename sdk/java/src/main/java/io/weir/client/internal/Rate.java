@@ -14,14 +14,15 @@ public record Rate(long count, long periodMillis) {
         Matcher rate = RATE.matcher(text);
         long period = 0;
         if (rate.matches()) {
-            Matcher part = PART.matcher(rate.group(2) == null ? rate.group(3) : "1" + rate.group(2).charAt(0));
+            Matcher part = PART.matcher(
+                    rate.group(2) == null ? rate.group(3) : "1" + rate.group(2).charAt(0));
             while (part.find()) {
                 period += Long.parseLong(part.group(1)) * millisOf(part.group(2));
             }
         }
         if (period == 0) {
-            throw new IllegalArgumentException(Json.quote(text)
-                    + " is not a rate: write 10/s, 100/15m or 1000/day, and use a policy for months");
+            throw new IllegalArgumentException(
+                    Json.quote(text) + " is not a rate: write 10/s, 100/15m or 1000/day, and use a policy for months");
         }
         return new Rate(Long.parseLong(rate.group(1).replace("_", "")), period);
     }

@@ -54,7 +54,8 @@ public final class WeirServer implements AutoCloseable {
         try {
             Path log = Files.createTempFile("weir", ".log");
             log.toFile().deleteOnExit();
-            ProcessBuilder builder = new ProcessBuilder(command).redirectErrorStream(true).redirectOutput(log.toFile());
+            ProcessBuilder builder =
+                    new ProcessBuilder(command).redirectErrorStream(true).redirectOutput(log.toFile());
             builder.environment().keySet().removeIf(name -> name.startsWith("WEIR_"));
             server = new WeirServer(builder.start(), log);
             Runtime.getRuntime().addShutdownHook(server.exitHook);

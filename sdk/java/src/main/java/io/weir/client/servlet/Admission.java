@@ -1,0 +1,236 @@
+package io.weir.client.servlet;
+
+import io.weir.client.Reservation;
+import io.weir.client.Verdict;
+import io.weir.client.Weir;
+import io.weir.client.WeirException;
+import jakarta.servlet.AsyncEvent;
+import jakarta.servlet.AsyncListener;
+import jakarta.servlet.ServletRequest;
+import jakarta.servlet.http.HttpServletRequest;
+import jakarta.servlet.http.HttpServletResponse;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.locks.ReentrantLock;
+import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * One request, as its filters have let it in. It ends with the response, also an asynchronous one. Its permits are then
+ * released, and its cost is settled.
+ *
+ * <pre>{@code
+ * Admission.of(request).setCost(rows.size());
+ * }</pre>
+ */
+public final class Admission {
+    private static final String ATTRIBUTE = Admission.class.getName();
+
+    /** Guards all fields. A handler may use its admission on any thread, and after the response. */
+    private final ReentrantLock lock = new ReentrantLock();
+
+    private final List<WeirFilter> filters = new ArrayList<>(2);
+    private final List<Ticket> tickets = new ArrayList<>(2);
+    private final HttpServletResponse response;
+    private final boolean isOptions;
+
+    /** How many calls of {@link WeirFilter#admit} are not finished. */
+    private int depth;
+
+    private boolean failed;
+    private boolean handlerSkipped;
+    private boolean followsAsync;
+    private boolean ended;
+
+    private Admission(HttpServletResponse response, boolean isOptions) {
+        this.response = response;
+        this.isOptions = isOptions;
+    }
+
+    /**
+     * Returns the admission of a request.
+     *
+     * @throws IllegalStateException if the request has passed no filter of weir
+     */
+    public static Admission of(ServletRequest request) {
+        Admission admission = find(request);
+        if (admission == null) {
+            throw new IllegalStateException("the request has passed no WeirFilter and no @RateLimit");
+        }
+        return admission;
+    }
+
+    /** Returns the verdict of the filter that is closest to the handler. It is empty if all have skipped the request. */
+    public Optional<Verdict> verdict() {
+        return last(ticket -> true).map(ticket -> ticket.permit.verdict());
+    }
+
+    /** Sets the hits that the request has cost so far. The last value counts, also if it comes after the response. */
+    public void setCost(long hits) {
+        setCost(Map.of("", hits));
+    }
+
+    /**
+     * Sets a cost for each cost attribute, as {@link Reservation#setCost(Map)} does. It reaches each filter with {@link
+     * WeirFilter.Builder#reserve()}, or else the last one that counts by the response.
+     *
+     * @throws IllegalStateException if the request has passed no such filter
+     */
+    public void setCost(Map<String, ? extends Number> costs) {
+        locked(() -> {
+            if (filters.stream().anyMatch(filter -> filter.terms.reserve())) {
+                tickets.stream().filter(ticket -> ticket.terms.reserve()).forEach(ticket -> ticket.setCost(costs));
+            } else if (filters.stream().anyMatch(filter -> filter.terms.needsReservation())) {
+                last(ticket -> ticket.terms.needsReservation()).ifPresent(ticket -> ticket.setCost(costs));
+            } else {
+                throw new IllegalStateException("setCost needs a filter or a @RateLimit with the option reserve");
+            }
+        });
+    }
+
+    /**
+     * Clears what the request's key has used of the closest limit in code, as after a correct login. A failure goes to
+     * {@link Weir.Builder#onError}.
+     *
+     * @throws IllegalStateException if no limit in code has counted the request
+     */
+    public void reset() {
+        Ticket ticket = last(candidate -> !candidate.limits.isEmpty())
+                .orElseThrow(() ->
+                        new IllegalStateException("reset needs a limit in code: for a policy, use weir keys reset"));
+        try {
+            ticket.limits.forEach(ticket.weir::reset);
+        } catch (WeirException e) {
+            ticket.weir.warn("a limit was not reset: " + e.getMessage());
+        }
+    }
+
+    static @Nullable Admission find(ServletRequest request) {
+        return request.getAttribute(ATTRIBUTE) instanceof Admission admission ? admission : null;
+    }
+
+    static Admission findOrCreate(HttpServletRequest request, HttpServletResponse response) {
+        Admission admission = find(request);
+        if (admission == null) {
+            admission = new Admission(response, request.getMethod().equals("OPTIONS"));
+            request.setAttribute(ATTRIBUTE, admission);
+        }
+        return admission;
+    }
+
+    /** Records that the request enters a filter. It returns false if it has done so before, as in another dispatch. */
+    boolean enter(WeirFilter filter) {
+        lock.lock();
+        try {
+            depth++;
+            if (filters.contains(filter)) {
+                return false;
+            }
+            filters.add(filter);
+            return true;
+        } finally {
+            lock.unlock();
+        }
+    }
+
+    void add(Ticket ticket) {
+        locked(() -> {
+            tickets.add(ticket);
+            ended = false; // an outer filter may dispatch the request again
+        });
+    }
+
+    /** Records that a filter does not let the request reach its handler. */
+    void skipHandler() {
+        locked(() -> handlerSkipped = true);
+    }
+
+    /** Records that the request leaves a filter. Without an {@link AdmissionListener}, the outermost one ends it. */
+    void leave(ServletRequest request, boolean threw) {
+        boolean isOutermost;
+        lock.lock();
+        try {
+            failed |= threw;
+            depth--;
+            isOutermost = depth == 0;
+        } finally {
+            lock.unlock();
+        }
+        if (isOutermost && (request.isAsyncStarted() || !AdmissionListener.watches(request))) {
+            endWithResponse(request);
+        }
+    }
+
+    /** Ends the admission now, or when its asynchronous response is complete. */
+    void endWithResponse(ServletRequest request) {
+        lock.lock();
+        try {
+            if (!followsAsync && request.isAsyncStarted()) {
+                request.getAsyncContext().addListener(new Completion());
+                followsAsync = true;
+            }
+            if (followsAsync) {
+                return;
+            }
+        } finally {
+            lock.unlock();
+        }
+        end();
+    }
+
+    private void end() {
+        List<Ticket> ending = new ArrayList<>();
+        try {
+            locked(() -> {
+                ending.addAll(ended ? List.of() : tickets);
+                ended = true;
+                // The container may not have set the status of an exception yet.
+                boolean statusIsPending = failed && !response.isCommitted() && response.getStatus() < 300;
+                int status = statusIsPending ? 500 : response.getStatus();
+                ending.forEach(ticket ->
+                        ticket.decideCost(response, status, failed && status == 500, isOptions, handlerSkipped));
+            });
+        } finally {
+            ending.forEach(Ticket::close);
+        }
+    }
+
+    private Optional<Ticket> last(Predicate<Ticket> wanted) {
+        lock.lock();
+        try {
+            return tickets.stream().filter(wanted).reduce((earlier, later) -> later);
+        } finally {
+            lock.unlock();
+        }
+    }
+
+    private void locked(Runnable action) {
+        lock.lock();
+        try {
+            action.run();
+        } finally {
+            lock.unlock();
+        }
+    }
+
+    /** The container also completes a response after a timeout or an error. */
+    private final class Completion implements AsyncListener {
+        @Override
+        public void onComplete(AsyncEvent event) {
+            end();
+        }
+
+        @Override
+        public void onStartAsync(AsyncEvent event) {
+            event.getAsyncContext().addListener(this);
+        }
+
+        @Override
+        public void onTimeout(AsyncEvent event) {}
+
+        @Override
+        public void onError(AsyncEvent event) {}
+    }
+}

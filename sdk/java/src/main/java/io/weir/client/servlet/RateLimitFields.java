@@ -1,0 +1,156 @@
+package io.weir.client.servlet;
+
+import io.weir.client.Check.Algorithm;
+import io.weir.client.LimitStatus;
+import io.weir.client.Verdict;
+import jakarta.servlet.http.HttpServletResponse;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.HashMap;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Objects;
+import java.util.function.Function;
+
+/** Writes RateLimit and RateLimit-Policy as the Go package httpverdict does. sdk/test/cases.json keeps the two equal. */
+final class RateLimitFields {
+    private static final int MAX_LIMITS = 8;
+    private static final int MAX_FIELD = 800;
+
+    private RateLimitFields() {}
+
+    /** Adds the limits of a verdict before those of earlier limiters, whose names it does not use again. */
+    static void add(HttpServletResponse response, Verdict verdict) {
+        String earlier = Objects.requireNonNullElse(response.getHeader("RateLimit"), "");
+        String policies = "";
+        String limits = "";
+        for (Map.Entry<String, LimitStatus> limit : named(verdict).entrySet()) {
+            String item = (policies.isEmpty() ? "\"" : ", \"") + unusedName(limit.getKey(), earlier + limits) + "\"";
+            String morePolicies = policies + item + policyItem(limit.getValue());
+            String moreLimits = limits + item + limitItem(limit.getValue(), retryAfter(verdict));
+            if (morePolicies.length() > MAX_FIELD || moreLimits.length() > MAX_FIELD) {
+                break;
+            }
+            policies = morePolicies;
+            limits = moreLimits;
+        }
+        if (!policies.isEmpty()) {
+            prepend(response, "RateLimit-Policy", policies);
+            prepend(response, "RateLimit", limits);
+        }
+    }
+
+    /** Returns the enforcing limits by names that are unique in any letter case. */
+    static Map<String, LimitStatus> named(Verdict verdict) {
+        List<LimitStatus> limits =
+                verdict.limits().stream().filter(limit -> !limit.isShadow()).toList();
+        Function<LimitStatus, String> plainName = limit -> {
+            boolean several = limits.stream()
+                    .anyMatch(other -> other.policy().equals(limit.policy())
+                            && !other.name().equals(limit.name()));
+            return several ? limit.policy() + "/" + limit.name() : limit.policy();
+        };
+        List<LimitStatus> ordered = new ArrayList<>(limits);
+        ordered.sort(Comparator.comparing(LimitStatus::window)
+                .thenComparingLong(LimitStatus::limit)
+                .thenComparing(plainName));
+        Map<String, Integer> uses = new HashMap<>();
+        Map<LimitStatus, String> names = new HashMap<>();
+        for (LimitStatus limit : ordered) {
+            String name = plainName.apply(limit);
+            int number = uses.merge(name.toLowerCase(Locale.ROOT), 1, Integer::sum);
+            names.put(limit, number > 1 ? name + "#" + number : name);
+        }
+        Map<String, LimitStatus> named = new LinkedHashMap<>();
+        limits.stream().limit(MAX_LIMITS).forEach(limit -> named.put(names.get(limit), limit));
+        return named;
+    }
+
+    /** Returns the seconds of Retry-After, or 0 if there is none. */
+    static long retryAfter(Verdict verdict) {
+        return verdict.allowed()
+                ? 0
+                : verdict.retryAfter().map(time -> wholeSeconds(seconds(time))).orElse(0L);
+    }
+
+    /** Returns the window in whole seconds. */
+    static long window(LimitStatus limit) {
+        return (long) Math.ceil(seconds(limit.window()));
+    }
+
+    /** Returns the hits that come back in a window of whole seconds, or the limit if it has no window. */
+    static long quota(LimitStatus limit) {
+        double window = seconds(limit.window());
+        if (window <= 0) {
+            return limit.limit();
+        }
+        double exact = limit.limit() * (Math.ceil(window) / window);
+        double rounding = exact / (window * 1e9); // the window is rounded to a nanosecond
+        return (long) (Math.ceil(exact) - exact <= rounding ? Math.ceil(exact) : Math.floor(exact));
+    }
+
+    private static void prepend(HttpServletResponse response, String field, String value) {
+        String earlier = response.getHeader(field);
+        response.setHeader(field, earlier == null ? value : value + ", " + earlier);
+    }
+
+    private static String unusedName(String name, String items) {
+        String used = items.toLowerCase(Locale.ROOT);
+        String unused = name;
+        for (int number = 2; used.contains('"' + unused.toLowerCase(Locale.ROOT) + '"'); number++) {
+            unused = name.split("#", 2)[0] + "#" + number;
+        }
+        return unused;
+    }
+
+    private static String policyItem(LimitStatus limit) {
+        if (window(limit) > 0) {
+            return ";q=" + quota(limit) + ";w=" + window(limit);
+        }
+        return ";q=" + limit.limit()
+                + (limit.algorithm() == Algorithm.CONCURRENCY ? ";qu=\"concurrent-requests\"" : "");
+    }
+
+    private static String limitItem(LimitStatus limit, long retryAfter) {
+        long left = Math.max(Math.min(limit.remaining(), limit.limit()), 0);
+        long more = timeToMoreQuota(limit);
+        long window = limit.algorithm() == Algorithm.CONCURRENCY || limit.limit() == 0 ? 0 : more;
+        if (limit.allowed() && limit.algorithm() != Algorithm.CONCURRENCY && limit.limit() > 0) {
+            double paced = seconds(limit.window()) * left / limit.limit();
+            window = (long) Math.ceil(Math.max(more > 0 ? (double) more : seconds(limit.reset()), paced));
+        }
+        return ";r=" + left + time("t", more, retryAfter) + ";a=" + left + time("w", window, retryAfter);
+    }
+
+    /** Returns a parameter, unless its time is unknown or later than Retry-After. */
+    private static String time(String name, long seconds, long retryAfter) {
+        return seconds > 0 && (retryAfter == 0 || seconds <= retryAfter) ? ";" + name + "=" + seconds : "";
+    }
+
+    /** Returns 0 if that time is not known. */
+    private static long timeToMoreQuota(LimitStatus limit) {
+        double reset = seconds(limit.reset());
+        boolean isBucket = limit.algorithm() == Algorithm.TOKEN_BUCKET || limit.algorithm() == Algorithm.LEAKY_BUCKET;
+        if (!limit.allowed() && limit.retryAfter().isPresent()) {
+            return wholeSeconds(seconds(limit.retryAfter().get()));
+        } else if (limit.remaining() >= limit.limit()) {
+            return 0;
+        } else if (limit.algorithm() == Algorithm.FIXED_WINDOW && reset > 0) {
+            return wholeSeconds(reset); // a prepaid balance has no reset
+        } else if (!isBucket || limit.window().isZero()) {
+            return 0;
+        }
+        return wholeSeconds(reset - seconds(limit.window()) / limit.limit() * (limit.limit() - limit.remaining() - 1));
+    }
+
+    private static double seconds(Duration time) {
+        return time.toNanos() / 1e9;
+    }
+
+    private static long wholeSeconds(double seconds) {
+        return Math.max((long) Math.ceil(seconds - 5e-10), 1);
+    }
+}

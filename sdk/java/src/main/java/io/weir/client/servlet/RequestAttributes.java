@@ -1,0 +1,111 @@
+package io.weir.client.servlet;
+
+import static java.nio.charset.StandardCharsets.ISO_8859_1;
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import io.weir.client.Weir;
+import io.weir.client.internal.Addresses;
+import jakarta.servlet.http.HttpServletRequest;
+import java.net.InetAddress;
+import java.net.URLDecoder;
+import java.security.Principal;
+import java.util.Locale;
+import java.util.Objects;
+import java.util.regex.Pattern;
+import org.jspecify.annotations.Nullable;
+
+/** Reads the path, the host and the address of a request as policies see them. */
+final class RequestAttributes {
+    /**
+     * Matches a path that routers read in different ways: one with a dot segment, a backslash, a "#", a bad escape, or
+     * not one slash in front, and one with parameters that have an escaped slash or stand alone in a segment.
+     */
+    private static final Pattern AMBIGUOUS = Pattern.compile(
+            "(/|%2f)(\\.|%2e){1,2}([/;]|%2f|%3b|$)|[\\\\#]|%(?![\\da-f]{2})|^//|^(?!/|\\*$)|;[^/;]*%2f|/;[^/]*/",
+            Pattern.CASE_INSENSITIVE);
+
+    private static final Pattern SLASHES = Pattern.compile("/{2,}");
+
+    private RequestAttributes() {}
+
+    static boolean hasAmbiguousPath(HttpServletRequest request) {
+        return AMBIGUOUS.matcher(request.getRequestURI()).find();
+    }
+
+    /** Returns the decoded path below the context path, by which the application routes. */
+    static String path(HttpServletRequest request) {
+        String path = request.getRequestURI();
+        // The request may spell the context path in another way, so its segments are counted.
+        for (String segment : request.getContextPath().split("/", -1)) {
+            if (!segment.isEmpty()) {
+                int next = withoutDoubledSlashes(path).indexOf('/', 1);
+                path = next < 0 ? "/" : withoutDoubledSlashes(path).substring(next);
+            }
+        }
+        return decode(path);
+    }
+
+    /** Decodes a path that is not ambiguous. */
+    static String decode(String path) {
+        if (path.indexOf('%') < 0) {
+            return withoutDoubledSlashes(path);
+        }
+        return withoutDoubledSlashes(URLDecoder.decode(path.replace("+", "%2b"), UTF_8));
+    }
+
+    static String host(HttpServletRequest request) {
+        String host = request.getServerName().toLowerCase(Locale.ROOT);
+        if (host.startsWith("[") && host.endsWith("]")) {
+            return host.substring(1, host.length() - 1);
+        }
+        return host.endsWith(".") ? host.substring(0, host.length() - 1) : host;
+    }
+
+    /** Returns the client's address, and warns if that of all clients is the same. */
+    static InetAddress address(HttpServletRequest request, Weir weir) {
+        InetAddress address = Addresses.parse(Objects.requireNonNullElse(request.getRemoteAddr(), ""));
+        if (address == null) {
+            weir.warn("the client's address is not known, as on a unix socket, so all such clients share one limit");
+            return InetAddress.getLoopbackAddress();
+        }
+        String forwarded = request.getHeader("X-Forwarded-For");
+        if (forwarded != null && isPrivate(address) && !forwarded.contains(Addresses.format(address))) {
+            weir.warn("X-Forwarded-For is ignored, so all clients of the proxy share one limit: "
+                    + "set server.forward-headers-strategy=native, or let the container trust the proxy");
+        }
+        return address;
+    }
+
+    static @Nullable String user(HttpServletRequest request) {
+        Principal principal = request.getUserPrincipal();
+        return principal == null ? null : principal.getName();
+    }
+
+    /** Returns the first value of a header. Containers read its bytes as Latin-1, and weir reads them as UTF-8. */
+    static @Nullable String header(HttpServletRequest request, String name) {
+        String value = request.getHeader(name);
+        if (value == null || value.chars().anyMatch(c -> c > 0xff)) {
+            return value;
+        }
+        String decoded = new String(value.getBytes(ISO_8859_1), UTF_8);
+        return decoded.indexOf(0xfffd) < 0 ? decoded : value;
+    }
+
+    static boolean isPreflight(HttpServletRequest request) {
+        return request.getMethod().equals("OPTIONS")
+                && request.getHeader("Origin") != null
+                && request.getHeader("Access-Control-Request-Method") != null;
+    }
+
+    private static boolean isPrivate(InetAddress address) {
+        boolean isUniqueLocal = address.getAddress().length == 16 && (address.getAddress()[0] & 0xfe) == 0xfc;
+        return address.isLoopbackAddress()
+                || address.isSiteLocalAddress()
+                || address.isLinkLocalAddress()
+                || isUniqueLocal;
+    }
+
+    private static String withoutDoubledSlashes(String path) {
+        return path.contains("//") ? SLASHES.matcher(path).replaceAll("/") : path;
+    }
+}

@@ -1,0 +1,278 @@
+package io.weir.client.servlet;
+
+import io.weir.client.Check;
+import io.weir.client.DeniedException;
+import io.weir.client.Permit;
+import io.weir.client.Reservation;
+import io.weir.client.Verdict;
+import io.weir.client.Weir;
+import io.weir.client.WeirException;
+import jakarta.servlet.DispatcherType;
+import jakarta.servlet.Filter;
+import jakarta.servlet.FilterChain;
+import jakarta.servlet.ServletException;
+import jakarta.servlet.ServletRequest;
+import jakarta.servlet.ServletResponse;
+import jakarta.servlet.http.HttpServletRequest;
+import jakarta.servlet.http.HttpServletResponse;
+import java.io.IOException;
+import java.util.HashMap;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.function.BiFunction;
+import java.util.function.Function;
+import java.util.function.IntPredicate;
+import java.util.function.Predicate;
+import java.util.function.ToLongFunction;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Limits requests by policies, or by a rate in code. It writes the RateLimit headers and the denials, holds permits
+ * while a request is served, and settles its cost.
+ *
+ * <pre>{@code
+ * Filter byPolicies = WeirFilter.builder(weir).header("api_key", "X-Api-Key").build();
+ * Filter byRate = WeirFilter.builder(weir).rate("exports", "10/m").build();
+ * }</pre>
+ *
+ * <p>Policies see client_ip, method, host, the path below the context path, and the name of the principal as user. A
+ * request counts once, however often it is dispatched. Register the filter with support for async requests.
+ */
+public final class WeirFilter implements Filter {
+    /** Writes the body of the response to a request that a limit or a list has denied. */
+    @FunctionalInterface
+    public interface DenialWriter {
+        /** Writes the body. The status and the RateLimit headers are set already, and may be changed. */
+        void write(HttpServletRequest request, HttpServletResponse response, Verdict verdict) throws IOException;
+    }
+
+    final Terms terms;
+    private final Weir weir;
+    private final Subjects subjects;
+    private final boolean hasRate;
+    private final Predicate<HttpServletRequest> skip;
+    private final @Nullable ToLongFunction<HttpServletRequest> hits;
+    private final @Nullable DenialWriter denied;
+
+    private WeirFilter(Builder builder, Subjects subjects) {
+        this.subjects = subjects;
+        weir = builder.weir;
+        terms = new Terms(builder.counts, Map.copyOf(builder.costFields), builder.reserve, builder.hits != null);
+        hasRate = builder.rates != null;
+        skip = hasRate ? builder.skip.or(RequestAttributes::isPreflight) : builder.skip;
+        hits = builder.hits;
+        denied = builder.denied;
+    }
+
+    /** Begins a filter. Without {@link Builder#rate}, the policies of the client's domain decide. */
+    public static Builder builder(Weir weir) {
+        return new Builder(weir);
+    }
+
+    @Override
+    public void doFilter(ServletRequest request, ServletResponse response, FilterChain chain)
+            throws IOException, ServletException {
+        if (request.getDispatcherType() != DispatcherType.REQUEST) {
+            chain.doFilter(request, response);
+            return;
+        }
+        if (admit((HttpServletRequest) request, (HttpServletResponse) response)) {
+            boolean threw = true;
+            try {
+                chain.doFilter(request, response);
+                threw = false;
+            } finally {
+                finish(request, threw);
+            }
+        }
+    }
+
+    /**
+     * Decides a request outside a filter chain, as in an interceptor. If it returns true, serve the request and then
+     * call {@link #finish}. Otherwise it has written the response.
+     */
+    public boolean admit(HttpServletRequest request, HttpServletResponse response) throws IOException {
+        Admission admission = Admission.findOrCreate(request, response);
+        boolean isFirstDispatch = admission.enter(this);
+        boolean passes = false;
+        try {
+            passes = !isFirstDispatch || decide(request, response, admission);
+            return passes;
+        } finally {
+            if (!passes) {
+                admission.skipHandler();
+                admission.leave(request, false);
+            }
+        }
+    }
+
+    /** Records that the handler of an admitted request has returned, or has thrown an exception. */
+    public void finish(ServletRequest request, boolean threw) {
+        Admission.of(request).leave(request, threw);
+    }
+
+    /** Writes the response for a verdict that denies a request, such as that of a {@link DeniedException}. */
+    public void deny(HttpServletRequest request, HttpServletResponse response, Verdict verdict) throws IOException {
+        if (verdict.reason() == Verdict.Reason.UNAVAILABLE) {
+            Denials.writeUnavailable(response);
+            return;
+        }
+        Denials.writeHead(response, verdict);
+        if (denied == null) {
+            Denials.writeBody(response, verdict, hasRate && hits == null && !terms.estimates());
+        } else {
+            denied.write(request, response, verdict);
+        }
+    }
+
+    private boolean decide(HttpServletRequest request, HttpServletResponse response, Admission admission)
+            throws IOException {
+        if (RequestAttributes.hasAmbiguousPath(request)) {
+            Denials.writeMalformed(response);
+            return false;
+        } else if (skip.test(request)) {
+            return true;
+        }
+        try {
+            Ticket ticket = acquire(request);
+            admission.add(ticket);
+            Verdict verdict = ticket.permit.verdict();
+            RateLimitFields.add(response, verdict);
+            if (verdict.isAnswered()) {
+                subjects.allowed(request, verdict);
+            }
+            return true;
+        } catch (DeniedException e) {
+            deny(request, response, e.verdict());
+        } catch (WeirException | IllegalArgumentException e) {
+            weir.warn("a request is refused as malformed: " + e.getMessage());
+            Denials.writeMalformed(response);
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            Denials.writeUnavailable(response);
+        }
+        return false;
+    }
+
+    private Ticket acquire(HttpServletRequest request) throws InterruptedException {
+        List<Check> checks = subjects.checksOf(request);
+        if (hits != null) {
+            long cost = hits.applyAsLong(request);
+            checks = checks.stream().map(check -> check.hits(cost)).toList();
+        }
+        Reservation reservation = terms.needsReservation() ? weir.reserve(checks) : null;
+        Permit permit = reservation == null ? weir.permit(checks) : reservation.permit();
+        return new Ticket(weir, terms, hasRate ? checks : List.of(), permit, reservation);
+    }
+
+    /** The options of a filter. If a function throws {@link IllegalArgumentException}, the request gets 400. */
+    public static final class Builder {
+        private final Weir weir;
+        private final Map<String, Hook> attributes = new LinkedHashMap<>();
+        private final Map<String, String> costFields = new HashMap<>();
+        private String name = "";
+        private @Nullable BiFunction<HttpServletRequest, String, List<Check>> rates;
+        private @Nullable Function<HttpServletRequest, @Nullable String> key;
+        private Predicate<HttpServletRequest> skip = request -> false;
+        private @Nullable ToLongFunction<HttpServletRequest> hits;
+        private @Nullable IntPredicate counts;
+        private boolean reserve;
+        private @Nullable DenialWriter denied;
+
+        private Builder(Weir weir) {
+            this.weir = weir;
+        }
+
+        /** Gives policies an attribute, or replaces a usual one. If the function returns null, it is left as it is. */
+        public Builder attribute(String name, Function<HttpServletRequest, ? extends @Nullable Object> value) {
+            attributes.put(name, new Hook(weir, "the attribute " + name, "no policy that needs it has applied", value));
+            return this;
+        }
+
+        /** Gives policies the first value of a header as an attribute. */
+        public Builder header(String attribute, String header) {
+            return attribute(attribute, request -> RequestAttributes.header(request, header));
+        }
+
+        /**
+         * Limits by rates such as "5/s" and "100/h", in place of policies. Filters with the same name share a count.
+         * The preflights of CORS do not count.
+         */
+        public Builder rate(String name, String... rates) {
+            List<String> fixed = List.of(rates);
+            Function<String, List<Check>> checks = fixed.size() == 1
+                    ? who -> List.of(Check.limit(who, fixed.get(0)).name(name))
+                    : who -> RateSubjects.byPeriod(name, fixed, who);
+            var unused = checks.apply("key"); // it throws if the name or a rate is malformed
+            this.name = name;
+            this.rates = (request, who) -> checks.apply(who);
+            return this;
+        }
+
+        /** Limits by the rates that a function gives. What was used stays used for each period. */
+        public Builder rate(String name, Function<HttpServletRequest, List<String>> rates) {
+            var unused = RateSubjects.byPeriod(name, List.of("1/s"), "key"); // it throws if the name is malformed
+            this.name = name;
+            this.rates = (request, who) -> RateSubjects.byPeriod(name, rates.apply(request), who);
+            return this;
+        }
+
+        /** Sets whom a rate counts. The default is the principal. Without a key, the client's address is counted. */
+        public Builder key(Function<HttpServletRequest, @Nullable String> key) {
+            this.key = key;
+            return this;
+        }
+
+        /** Exempts requests. */
+        public Builder skip(Predicate<HttpServletRequest> skip) {
+            this.skip = skip;
+            return this;
+        }
+
+        /** Sets what a request costs, or an estimate of that. The default is 1. */
+        public Builder hits(ToLongFunction<HttpServletRequest> hits) {
+            this.hits = hits;
+            return this;
+        }
+
+        /** Says by the status of its response whether a request counts. The others are given back. */
+        public Builder counts(IntPredicate status) {
+            this.counts = status;
+            return this;
+        }
+
+        /** Takes the real cost of an attribute from a header of the response. The attribute "" stands for the hits. */
+        public Builder costField(String attribute, String header) {
+            costFields.put(attribute, header);
+            return this;
+        }
+
+        /** Reserves the cost as an estimate, so that the handler can call {@link Admission#setCost(long)}. */
+        public Builder reserve() {
+            this.reserve = true;
+            return this;
+        }
+
+        /** Lets the application write its own denials. */
+        public Builder denied(DenialWriter writer) {
+            this.denied = writer;
+            return this;
+        }
+
+        /**
+         * Makes the filter.
+         *
+         * @throws IllegalArgumentException if an option would have no effect
+         */
+        public WeirFilter build() {
+            if (rates == null && key == null) {
+                return new WeirFilter(this, new PolicySubjects(weir, new LinkedHashMap<>(attributes)));
+            } else if (rates == null || !attributes.isEmpty()) {
+                throw new IllegalArgumentException("give a key only with a rate, and attributes only without one");
+            }
+            Hook hook = key == null ? null : new Hook(weir, "a key for the limit " + name, "it counts by address", key);
+            return new WeirFilter(this, new RateSubjects(weir, rates, hook));
+        }
+    }
+}

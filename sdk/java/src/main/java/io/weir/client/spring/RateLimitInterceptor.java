@@ -1,0 +1,119 @@
+package io.weir.client.spring;
+
+import io.weir.client.internal.Digest;
+import io.weir.client.servlet.WeirFilter;
+import jakarta.servlet.DispatcherType;
+import jakarta.servlet.http.HttpServletRequest;
+import jakarta.servlet.http.HttpServletResponse;
+import java.io.IOException;
+import java.lang.reflect.Method;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Supplier;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+import org.springframework.beans.factory.config.ConfigurableBeanFactory;
+import org.springframework.core.annotation.AnnotatedElementUtils;
+import org.springframework.web.method.HandlerMethod;
+import org.springframework.web.servlet.AsyncHandlerInterceptor;
+
+/** Applies {@link RateLimit} after Spring has chosen a handler, so that no spelling of a path avoids it. */
+final class RateLimitInterceptor implements AsyncHandlerInterceptor {
+    /** The characters of a default name that say whose it is. A hash and a period follow, within 64. */
+    private static final int READABLE_LENGTH = 32;
+
+    private record Route(Class<?> controller, Method method) {}
+
+    private final Supplier<WeirFilter.Builder> builders;
+    private final ConfigurableBeanFactory beans;
+    private final Map<Route, List<WeirFilter>> filters = new ConcurrentHashMap<>();
+
+    RateLimitInterceptor(Supplier<WeirFilter.Builder> builders, ConfigurableBeanFactory beans) {
+        this.builders = builders;
+        this.beans = beans;
+    }
+
+    /** Returns the limits of a handler: that of its controller, and its own. It throws if one is malformed. */
+    List<WeirFilter> filtersOf(HandlerMethod handler) {
+        return filters.computeIfAbsent(new Route(handler.getBeanType(), handler.getMethod()), route -> {
+            RateLimit inherited = AnnotatedElementUtils.findMergedAnnotation(route.controller, RateLimit.class);
+            RateLimit own = handler.getMethodAnnotation(RateLimit.class);
+            List<WeirFilter> limits = new ArrayList<>();
+            if (inherited != null) {
+                limits.add(filter(inherited, route, "controller"));
+            }
+            if (own != null) {
+                limits.add(filter(own, route, "handler"));
+            }
+            return limits;
+        });
+    }
+
+    @Override
+    public boolean preHandle(HttpServletRequest request, HttpServletResponse response, Object handler)
+            throws IOException {
+        List<WeirFilter> limits = filtersOf(request, handler);
+        int admitted = 0;
+        try {
+            while (admitted < limits.size() && limits.get(admitted).admit(request, response)) {
+                admitted++;
+            }
+            return admitted == limits.size();
+        } finally {
+            if (admitted < limits.size()) { // Spring then does not call afterCompletion
+                limits.subList(0, admitted).forEach(filter -> filter.finish(request, false));
+            }
+        }
+    }
+
+    @Override
+    public void afterConcurrentHandlingStarted(
+            HttpServletRequest request, HttpServletResponse response, Object handler) {
+        afterCompletion(request, response, handler, null);
+    }
+
+    @Override
+    public void afterCompletion(
+            HttpServletRequest request, HttpServletResponse response, Object handler, @Nullable Exception failure) {
+        filtersOf(request, handler).forEach(filter -> filter.finish(request, failure != null));
+    }
+
+    private List<WeirFilter> filtersOf(HttpServletRequest request, Object handler) {
+        boolean isErrorPage = request.getDispatcherType() == DispatcherType.ERROR;
+        return !isErrorPage && handler instanceof HandlerMethod method ? filtersOf(method) : List.of();
+    }
+
+    private WeirFilter filter(RateLimit limit, Route route, String level) {
+        try {
+            String[] rates =
+                    Stream.of(limit.value()).map(beans::resolveEmbeddedValue).toArray(String[]::new);
+            WeirFilter.Builder builder =
+                    builders.get().rate(limit.name().isEmpty() ? defaultName(route, level) : limit.name(), rates);
+            int[] statuses = limit.countStatus();
+            if (IntStream.of(statuses).anyMatch(status -> status < 100 || status > 599)) {
+                throw new IllegalArgumentException("countStatus is " + Arrays.toString(statuses) + ": give 100 to 599");
+            } else if (statuses.length > 0) {
+                builder.counts(status -> IntStream.of(statuses).anyMatch(counted -> counted == status));
+            }
+            return (limit.reserve() ? builder.reserve() : builder).build();
+        } catch (IllegalArgumentException e) {
+            throw new IllegalStateException(
+                    "@RateLimit of " + route.controller.getName() + "." + route.method.getName() + ": "
+                            + e.getMessage(),
+                    e);
+        }
+    }
+
+    /** Returns a name such as "Shop.orders:" and a hash, which is the same in all processes. */
+    private static String defaultName(Route route, String level) {
+        String readable = (route.controller.getSimpleName() + "." + route.method.getName()).replaceAll("[^\\w.]", "_");
+        String hash = Digest.of(level + " " + route.controller.getName() + "." + route.method.getName()
+                + Arrays.toString(route.method.getParameterTypes()));
+        return readable.substring(0, Math.min(readable.length(), READABLE_LENGTH)) + ":"
+                + hash.substring(hash.length() - 12);
+    }
+}

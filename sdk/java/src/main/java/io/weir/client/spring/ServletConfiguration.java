@@ -1,0 +1,90 @@
+package io.weir.client.spring;
+
+import io.weir.client.Weir;
+import io.weir.client.servlet.AdmissionListener;
+import io.weir.client.servlet.WeirFilter;
+import java.lang.reflect.Method;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.Map;
+import java.util.Set;
+import java.util.function.Consumer;
+import org.springframework.beans.factory.ObjectProvider;
+import org.springframework.beans.factory.SmartInitializingSingleton;
+import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnWebApplication;
+import org.springframework.boot.web.servlet.FilterRegistrationBean;
+import org.springframework.context.annotation.Bean;
+import org.springframework.context.annotation.Configuration;
+import org.springframework.web.servlet.handler.MappedInterceptor;
+import org.springframework.web.servlet.mvc.method.RequestMappingInfoHandlerMapping;
+
+/** Registers the filter for policies, and the interceptor for {@link RateLimit}. */
+@Configuration(proxyBeanMethods = false)
+@ConditionalOnWebApplication(type = ConditionalOnWebApplication.Type.SERVLET)
+class ServletConfiguration {
+    static WeirFilter.Builder builder(Weir weir, ObjectProvider<WeirFilter.DenialWriter> denied) {
+        WeirFilter.Builder builder = WeirFilter.builder(weir);
+        denied.ifAvailable(builder::denied);
+        return builder;
+    }
+
+    @Bean
+    AdmissionListener weirAdmissionListener() {
+        return new AdmissionListener();
+    }
+
+    @Bean
+    FilterRegistrationBean<WeirFilter> weirPolicyFilter(
+            Weir weir,
+            WeirProperties properties,
+            ObjectProvider<WeirFilter.DenialWriter> denied,
+            ObjectProvider<Consumer<WeirFilter.Builder>> customizers) {
+        WeirFilter.Builder builder = builder(weir, denied);
+        properties.filter().headers().forEach(builder::header);
+        customizers.orderedStream().forEach(customizer -> customizer.accept(builder));
+        FilterRegistrationBean<WeirFilter> registration = new FilterRegistrationBean<>(builder.build());
+        registration.setEnabled(properties.filter().enabled());
+        registration.setOrder(properties.filter().order());
+        return registration;
+    }
+
+    @Configuration(proxyBeanMethods = false)
+    @ConditionalOnWebApplication(type = ConditionalOnWebApplication.Type.SERVLET)
+    @ConditionalOnClass(MappedInterceptor.class)
+    static class Mvc {
+        @Bean
+        RateLimitInterceptor weirRateLimits(
+                ObjectProvider<Weir> weir,
+                ObjectProvider<WeirFilter.DenialWriter> denied,
+                ConfigurableListableBeanFactory beans) {
+            return new RateLimitInterceptor(() -> builder(weir.getObject(), denied), beans);
+        }
+
+        /** Every handler mapping finds such a bean, also in an application that configures Spring MVC by itself. */
+        @Bean
+        MappedInterceptor weirInterceptor(RateLimitInterceptor interceptor) {
+            return new MappedInterceptor(null, interceptor);
+        }
+
+        @Bean
+        SmartInitializingSingleton weirRateLimitAudit(
+                RateLimitInterceptor interceptor,
+                ObjectProvider<RequestMappingInfoHandlerMapping> mappings,
+                ConfigurableListableBeanFactory beans) {
+            return () -> {
+                Map<Class<?>, Set<Method>> handlers = new HashMap<>();
+                mappings.stream()
+                        .flatMap(mapping -> mapping.getHandlerMethods().values().stream())
+                        .forEach(handler -> {
+                            if (!interceptor.filtersOf(handler).isEmpty()) {
+                                handlers.computeIfAbsent(handler.getBeanType(), type -> new HashSet<>())
+                                        .add(handler.getMethod());
+                            }
+                        });
+                RateLimitAudit.requireOnlyOn(handlers, beans);
+            };
+        }
+    }
+}

@@ -1,0 +1,54 @@
+package io.weir.client.spring;
+
+import io.weir.client.Weir;
+import io.weir.client.internal.Rate;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import org.jspecify.annotations.Nullable;
+import org.springframework.boot.context.properties.ConfigurationProperties;
+import org.springframework.boot.context.properties.bind.DefaultValue;
+
+/** The properties "weir.*". sdk/java/README.md describes them. An unknown one stops the start. */
+@ConfigurationProperties(prefix = "weir", ignoreUnknownFields = false)
+record WeirProperties(
+        @DefaultValue List<String> nodes,
+        @DefaultValue("") String domain,
+        @DefaultValue("1s") Duration timeout,
+        @DefaultValue("open") Weir.NoAnswer noAnswer,
+        @DefaultValue("open") Weir.NoAnswer beforeFirstVerdict,
+        @DefaultValue("") String key,
+        @DefaultValue("") String keyFile,
+        boolean plaintextKey,
+        @DefaultValue("") String sslBundle,
+        @DefaultValue Filter filter,
+        @DefaultValue Login login) {
+
+    /** The filter that applies policies. The headers are by the names of their attributes. */
+    record Filter(@DefaultValue("true") boolean enabled, int order, @DefaultValue Map<String, String> headers) {}
+
+    /** The rates of failed logins. */
+    record Login(@Nullable String rate, @Nullable String addressRate) {
+        Login {
+            if (rate == null && addressRate != null) {
+                throw new IllegalArgumentException("weir.login.address-rate needs weir.login.rate");
+            }
+            requireRate("weir.login.rate", rate);
+            requireRate("weir.login.address-rate", addressRate);
+        }
+
+        private static void requireRate(String property, @Nullable String rate) {
+            try {
+                var unused = rate == null ? null : Rate.parse(rate);
+            } catch (IllegalArgumentException e) {
+                throw new IllegalArgumentException(property + ": " + e.getMessage(), e);
+            }
+        }
+    }
+
+    /** Leaves out the key. */
+    @Override
+    public String toString() {
+        return "weir.nodes=" + nodes + " weir.domain=" + domain;
+    }
+}

@@ -1,0 +1,79 @@
+package io.weir.client;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+import static org.junit.jupiter.api.DynamicTest.dynamicTest;
+
+import io.weir.client.testing.Nodes;
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.net.Socket;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.DynamicTest;
+import org.junit.jupiter.api.TestFactory;
+import org.junit.jupiter.api.Timeout;
+
+/** Servers that are no nodes. The tests run with a heap of 512 MiB, which an endless answer would fill. */
+@Timeout(120)
+class BadAnswerTest {
+    private static final String OK = "HTTP/1.1 200 OK\r\n";
+    private static final String CHUNKED = OK + "Transfer-Encoding: chunked\r\n\r\n";
+
+    /** The server sends the start, and then repeats the rest with pauses of so many milliseconds. */
+    private record Case(String start, String rest, int pause, String error) {}
+
+    private static Case body(String body, String error) {
+        return new Case(OK + "Content-Length: " + body.length() + "\r\n\r\n" + body, "", 0, error);
+    }
+
+    @TestFactory
+    Stream<DynamicTest> aBadAnswerGivesAnErrorAndNoAllow() {
+        return Stream.of(
+                        new Case(OK + "\r\n", "x".repeat(8192), 0, "the answer has more than"),
+                        new Case(CHUNKED, "1000\r\n" + "x".repeat(4096) + "\r\n", 0, "the answer has more than"),
+                        new Case(CHUNKED + "0\r\n", "A: b\r\n".repeat(1000), 0, "the answer has more than"),
+                        new Case(OK, "A: b\r\n".repeat(1000), 0, "the head of the answer"),
+                        new Case(OK + "Content-Length: 99999999999\r\n\r\n", "", 0, "the answer has more than"),
+                        new Case(CHUNKED + "-5\r\n", "", 0, "malformed status or length"),
+                        new Case("SSH-2.0-OpenSSH\r\n", "", 0, "is not HTTP/1"),
+                        new Case(OK + "Content-Length: 9000\r\n\r\n", " ", 20, "timed out"),
+                        body("<html>", "is not a node's"),
+                        body("{}", "is not a node's"),
+                        body("{\"allowed\":tru}", "bad JSON"),
+                        body("{\"allowed\":true,\"a\":" + "[".repeat(100_000), "nested too deeply"))
+                .map(bad -> dynamicTest(bad.error, () -> run(bad)));
+    }
+
+    private static void run(Case bad) throws Exception {
+        List<String> errors = new CopyOnWriteArrayList<>();
+        Duration timeout = Duration.ofMillis(bad.pause > 0 ? 500 : 20_000);
+        try (ServerSocket server = new ServerSocket(0, 8, InetAddress.getLoopbackAddress());
+                Weir weir = Nodes.client("http://127.0.0.1:" + server.getLocalPort(), "jvm")
+                        .timeout(timeout)
+                        .onError(error -> errors.add(error.getMessage()))
+                        .build()) {
+            new Thread(() -> serve(server, bad)).start();
+            Verdict verdict = weir.limit("ann", "1/s");
+            assertEquals(Verdict.Reason.UNAVAILABLE, verdict.reason());
+            assertTrue(errors.get(0).contains(bad.error), errors.toString());
+        }
+    }
+
+    private static void serve(ServerSocket server, Case bad) {
+        try (Socket socket = server.accept()) {
+            socket.getOutputStream().write(bad.start.getBytes(UTF_8));
+            while (!bad.rest.isEmpty()) {
+                socket.getOutputStream().write(bad.rest.getBytes(UTF_8));
+                Thread.sleep(bad.pause);
+            }
+            socket.getInputStream().readAllBytes();
+        } catch (IOException | InterruptedException e) {
+            // The client has closed the connection.
+        }
+    }
+}

@@ -1,0 +1,346 @@
+package io.weir.client.servlet;
+
+import static io.weir.client.testing.Nodes.eventually;
+import static io.weir.client.testing.Nodes.newKey;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+import static org.junit.jupiter.api.DynamicTest.dynamicTest;
+
+import io.weir.client.Check;
+import io.weir.client.Weir;
+import io.weir.client.internal.Json;
+import io.weir.client.testing.Http;
+import io.weir.client.testing.Nodes;
+import io.weir.client.testing.WeirServer;
+import jakarta.servlet.AsyncContext;
+import jakarta.servlet.DispatcherType;
+import jakarta.servlet.FilterRegistration;
+import jakarta.servlet.ServletContext;
+import jakarta.servlet.http.HttpServlet;
+import jakarta.servlet.http.HttpServletRequest;
+import jakarta.servlet.http.HttpServletResponse;
+import java.io.IOException;
+import java.net.Socket;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.EnumSet;
+import java.util.HashMap;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
+import org.apache.catalina.Context;
+import org.apache.catalina.connector.Connector;
+import org.apache.catalina.startup.Tomcat;
+import org.apache.catalina.valves.RemoteIpValve;
+import org.apache.tomcat.util.descriptor.web.ErrorPage;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.DynamicTest;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.TestFactory;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+
+/** The filter in plain Tomcat. sdk/test/test_middleware.py explains the shared cases. */
+@Timeout(120)
+class WeirFilterTest {
+    private static final List<String> WARNINGS = new CopyOnWriteArrayList<>();
+    private static final Tomcat TOMCAT = new Tomcat();
+    private static WeirServer node;
+    private static Weir weir;
+    private static int port;
+
+    @BeforeAll
+    static void start(@TempDir Path folder) throws Exception {
+        node = Nodes.start(Path.of("../test/policies.yaml"));
+        weir = Nodes.client(node.url(), "site")
+                .onError(error -> WARNINGS.add(error.getMessage()))
+                .build();
+        TOMCAT.setBaseDir(folder.toString());
+        TOMCAT.setSilent(true);
+        TOMCAT.setPort(0);
+        Connector connector = TOMCAT.getConnector();
+        connector.setProperty("address", "127.0.0.1");
+        // By default, Tomcat itself refuses the paths of some cases.
+        connector.setEncodedSolidusHandling("passthrough");
+        connector.setURIEncoding("ISO-8859-1");
+        TOMCAT.getEngine().getPipeline().addValve(new RemoteIpValve());
+        Context context = TOMCAT.addContext("", null);
+        Tomcat.addServlet(context, "shop", new Shop()).setAsyncSupported(true);
+        context.addServletMappingDecoded("/*", "shop");
+        ErrorPage page = new ErrorPage();
+        page.setExceptionType(SecurityException.class.getName());
+        page.setLocation("/error?status=401");
+        context.addErrorPage(page);
+        context.addServletContainerInitializer((classes, servlets) -> addFilters(servlets), null);
+        TOMCAT.start();
+        port = connector.getLocalPort();
+    }
+
+    private static void addFilters(ServletContext context) {
+        context.addListener(new AdmissionListener());
+        Function<HttpServletRequest, String> user = request -> request.getHeader("X-User");
+        Map<String, WeirFilter.Builder> filters = new LinkedHashMap<>();
+        filters.put(
+                "/*",
+                WeirFilter.builder(weir)
+                        .header("user", "X-User")
+                        .header("tokens", "X-Estimate")
+                        .skip(request -> request.getRequestURI().equals("/health"))
+                        .counts(status -> status == 200 || (status >= 400 && status < 500))
+                        .costField("", "X-Cost")
+                        .costField("tokens", "X-Tokens"));
+        filters.put(
+                "/route",
+                WeirFilter.builder(weir)
+                        .rate("route", "1/h")
+                        .denied((request, response, verdict) -> response.setStatus(418)));
+        filters.put(
+                "/login",
+                WeirFilter.builder(weir).rate("login", "2/h").key(user).counts(status -> status == 401));
+        filters.put(
+                "/errors",
+                WeirFilter.builder(weir).rate("errors", "2/h").key(user).counts(status -> status < 500));
+        filters.put(
+                "/plans",
+                WeirFilter.builder(weir)
+                        .rate("plans", request -> List.of(request.getParameterValues("rate")))
+                        .key(user));
+        filters.put(
+                "/keyless",
+                WeirFilter.builder(weir).rate("keyless", "100/h").key(request -> request.getHeader("X-Mistyped")));
+        filters.put(
+                "/export",
+                WeirFilter.builder(weir)
+                        .rate("export", "100/day")
+                        .key(user)
+                        .hits(request -> 50)
+                        .reserve());
+        filters.forEach((path, builder) -> {
+            FilterRegistration.Dynamic filter = context.addFilter(path, builder.build());
+            filter.setAsyncSupported(true);
+            filter.addMappingForUrlPatterns(EnumSet.allOf(DispatcherType.class), true, path);
+        });
+    }
+
+    @AfterAll
+    static void stop() throws Exception {
+        if (node != null) {
+            TOMCAT.stop();
+            TOMCAT.destroy();
+            weir.close();
+            node.close();
+        }
+    }
+
+    @SuppressWarnings("serial")
+    private static final class Shop extends HttpServlet {
+        @Override
+        protected void service(HttpServletRequest request, HttpServletResponse response) throws IOException {
+            Map<String, String[]> query = request.getParameterMap();
+            if (query.containsKey("raise") && request.getDispatcherType() == DispatcherType.REQUEST) {
+                throw request.getParameter("raise").equals("401")
+                        ? new SecurityException()
+                        : new IllegalStateException("the handler fails");
+            }
+            response.setStatus(query.containsKey("status") ? Integer.parseInt(request.getParameter("status")) : 200);
+            Stream.of("cost", "tokens")
+                    .filter(query::containsKey)
+                    .forEach(name -> response.setHeader("X-" + name, request.getParameter(name)));
+            response.getOutputStream().print("served");
+            Admission admission = Admission.of(request);
+            if (query.containsKey("reset")) {
+                admission.reset();
+            } else if (query.containsKey("after")) {
+                long cost = Long.parseLong(request.getParameter("after"));
+                CompletableFuture.delayedExecutor(200, TimeUnit.MILLISECONDS).execute(() -> admission.setCost(cost));
+            } else if (query.containsKey("timeout")) {
+                request.startAsync().setTimeout(100);
+            } else if (query.containsKey("late") || query.containsKey("endless")) {
+                String late = request.getParameter("late");
+                AsyncContext async = request.startAsync();
+                async.start(() -> stream(async, admission, late));
+            }
+        }
+
+        private static void stream(AsyncContext async, Admission admission, String late) {
+            try {
+                while (late == null) {
+                    async.getResponse().getOutputStream().print("served");
+                    async.getResponse().flushBuffer();
+                    Thread.sleep(20);
+                }
+                admission.setCost(Long.parseLong(late));
+                async.complete();
+            } catch (IOException | InterruptedException e) {
+                // The client has left, and the container ends the request.
+            }
+        }
+    }
+
+    private static long left(String user, String target) {
+        return weir.peek(Check.of(Map.of("user", user, "path", target.split("\\?")[0])))
+                .remaining();
+    }
+
+    private static List<Integer> statuses(String user, String... targets) throws IOException {
+        List<Integer> statuses = new ArrayList<>();
+        for (String target : targets) {
+            statuses.add(Http.get(port, target, "X-User: " + user).status());
+        }
+        return statuses;
+    }
+
+    @TestFactory
+    Stream<DynamicTest> sharedCases() throws IOException {
+        Json cases = Json.parse(Files.readString(Path.of("../test/cases.json")));
+        return cases.names().stream()
+                .map(name -> dynamicTest(name, () -> {
+                    String user = newKey();
+                    for (Json step : cases.list(name, Json.class)) {
+                        play(step, user);
+                    }
+                }));
+    }
+
+    private static void play(Json step, String user) throws Exception {
+        Map<String, String> sent = new HashMap<>(Map.of("X-User", user));
+        step.object("send")
+                .names()
+                .forEach(name -> sent.put(name, expand(step.object("send").text(name))));
+        String target = step.text("get");
+        Http response = Http.get(
+                port,
+                expand(target),
+                sent.entrySet().stream()
+                        .map(h -> h.getKey() + ": " + h.getValue())
+                        .toArray(String[]::new));
+        assertEquals(step.number("status"), response.status(), target);
+        if (response.status() != 500) {
+            assertEquals(
+                    Set.of("ok", "no_policy").contains(step.text("verdict")),
+                    response.body().equals("served"),
+                    target);
+            assertEquals(
+                    Set.of("ok", "limited").contains(step.text("verdict")),
+                    response.headers().containsKey("RateLimit"),
+                    target);
+        }
+        for (String name : step.object("fields").names()) {
+            String got = response.headers().get(name);
+            assertTrue(matches(got, step.object("fields"), name), target + " has " + name + ": " + got);
+        }
+        assertTrue(!step.has("body") || matches(response.body(), step, "body"), response.body());
+        if (step.has("left")) {
+            eventually((long) step.number("left"), () -> left(user, target));
+        }
+    }
+
+    private static String expand(String text) {
+        return text.replace("<long>", "a".repeat(3000)).replace("<deep>", "/a".repeat(1500));
+    }
+
+    /** A wanted value of null means that there is none. */
+    private static boolean matches(String got, Json wanted, String name) {
+        String pattern =
+                Pattern.quote(wanted.text(name)).replace("<n>", "\\E\\d+\\Q").replace("<any>", "\\E.*\\Q");
+        return got == null ? !wanted.has(name) : wanted.has(name) && got.matches("(?s)" + pattern);
+    }
+
+    @Test
+    void aStreamHoldsItsPermitUntilTheClientLeaves() throws Exception {
+        String user = newKey();
+        try (Socket socket = Http.open(port, "GET /slot?endless=1", "", "X-User: " + user)) {
+            assertEquals(400, socket.getInputStream().readNBytes(400).length);
+            assertEquals(List.of(429), statuses(user, "/slot"));
+        }
+        eventually(1L, () -> left(user, "/slot"));
+    }
+
+    @Test
+    void aTimeoutReleasesThePermit() throws Exception {
+        String user = newKey();
+        assertEquals(List.of(500), statuses(user, "/slot?timeout=1"));
+        eventually(1L, () -> left(user, "/slot"));
+    }
+
+    @Test
+    void aLeakyBucketDelays() throws IOException {
+        long began = System.nanoTime();
+        assertEquals(List.of(200, 200), statuses(newKey(), "/shaped", "/shaped"));
+        assertTrue(System.nanoTime() - began > 190e6);
+    }
+
+    @Test
+    void aRateCountsByNetworkAndNoPreflight() throws IOException {
+        String[] preflight = {
+            "X-Forwarded-For: 2001:db8::1", "Origin: https://a.example", "Access-Control-Request-Method: GET"
+        };
+        assertEquals(200, Http.send(port, "OPTIONS /route", "", preflight).status());
+        assertEquals(
+                200, Http.get(port, "/route", "X-Forwarded-For: 2001:db8::1").status());
+        assertEquals(
+                418,
+                Http.get(port, "/route", "X-Forwarded-For: 2001:db8::5:0:0:2").status());
+        assertEquals(
+                200,
+                Http.get(port, "/route", "X-Forwarded-For: 2001:db8:0:1::1").status());
+    }
+
+    @Test
+    void theStatusIsTheOneThatTheClientGets() throws IOException {
+        assertEquals(
+                List.of(200, 200, 200, 401, 401, 429),
+                statuses(newKey(), "/login", "/login", "/login", "/login?status=401", "/login?raise=401", "/login"));
+        assertEquals(List.of(500, 500, 429), statuses(newKey(), "/login?raise=1", "/login?raise=1", "/login"));
+        assertEquals(
+                List.of(500, 500, 401, 401, 429),
+                statuses(
+                        newKey(),
+                        "/errors?raise=1",
+                        "/errors?raise=1",
+                        "/errors?raise=401",
+                        "/errors?raise=401",
+                        "/errors"));
+    }
+
+    @Test
+    void ratesCountTogetherAndCanBeReset() throws IOException {
+        String both = "/plans?rate=5/h&rate=2/d";
+        assertEquals(
+                List.of(200, 200, 200, 200, 429, 400),
+                statuses(newKey(), both, both + "&reset=1", both, both, both, "/plans?rate=many"));
+    }
+
+    @Test
+    void aCostCountsWheneverItIsSet() throws Exception {
+        for (Map.Entry<String, Long> cost : Map.of("late=10", 90L, "after=20", 80L, "never=1", 50L, "status=400", 100L)
+                .entrySet()) {
+            String user = newKey();
+            statuses(user, "/export?" + cost.getKey());
+            eventually(
+                    cost.getValue(),
+                    () -> weir.peek(Check.limit(user, "100/day").name("export")).remaining());
+        }
+    }
+
+    @Test
+    void aMissingKeyAndAMissedPolicyAreReported() throws IOException {
+        statuses(newKey(), Collections.nCopies(20, "/keyless").toArray(String[]::new));
+        assertTrue(WARNINGS.contains(
+                "none of the first 20 requests had a key for the limit keyless, so it counts by address"));
+        statuses(newKey(), "/twin/");
+        assertTrue(
+                WARNINGS.stream().anyMatch(warning -> warning.startsWith("policy twin was not applied")),
+                WARNINGS.toString());
+    }
+}

@@ -1,0 +1,349 @@
+package io.weir.client.spring;
+
+import static io.weir.client.testing.Nodes.eventually;
+import static io.weir.client.testing.Nodes.newKey;
+import static java.nio.charset.StandardCharsets.UTF_8;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.micrometer.core.instrument.MeterRegistry;
+import io.weir.client.Check;
+import io.weir.client.Weir;
+import io.weir.client.testing.Http;
+import io.weir.client.testing.Nodes;
+import io.weir.client.testing.WeirServer;
+import java.io.File;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.Base64;
+import java.util.Collections;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.concurrent.Callable;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Supplier;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+import org.springframework.boot.SpringBootVersion;
+import org.springframework.context.ConfigurableApplicationContext;
+import org.springframework.context.annotation.Bean;
+import org.springframework.security.authentication.AuthenticationManager;
+import org.springframework.web.bind.annotation.GetMapping;
+import org.springframework.web.bind.annotation.RestController;
+
+/** Real applications of Spring Boot, judged by their own books. Most limits allow three of eight requests. */
+@Timeout(180)
+class SpringTest {
+    private static final String GRPC = "127.0.0.1:" + Nodes.freePort();
+    private static final String FORM = "Content-Type: application/x-www-form-urlencoded";
+    private static final List<String> SPELLINGS =
+            List.of("/v1;x/orders", "/v1/orders;y", "/%761/orders", "/v1;x=1;y/report/a");
+    private static final List<String> DOTS =
+            List.of("/v1/report/../../x", "/v1/report/%2e%2e/%2E./x", "/v1/report/..;x/..;/x");
+
+    private static WeirServer node;
+
+    /** It has Spring Security, a context path and the guard of logins. */
+    private static ConfigurableApplicationContext secured;
+
+    /** Its requests do not pass Spring Security, whose firewall would refuse odd paths. */
+    private static ConfigurableApplicationContext open;
+
+    @BeforeAll
+    static void start() {
+        System.out.println("Spring Boot " + SpringBootVersion.getVersion() + " on Java "
+                + Runtime.version().feature());
+        node = Nodes.start(Nodes.POLICIES, "--grpc-addr=" + GRPC);
+        secured = start(
+                List.of(),
+                "server.servlet.context-path=/shop",
+                "weir.login.rate=5/h",
+                "server.forward-headers-strategy=native",
+                "spring.threads.virtual.enabled=true");
+        open = start(
+                List.of(),
+                "spring.security.filter.dispatcher-types=include",
+                "server.forward-headers-strategy=framework");
+    }
+
+    private static ConfigurableApplicationContext start(List<Class<?>> further, String... properties) {
+        Stream<String> usual = Stream.of(
+                "weir.nodes=" + node.url(),
+                "weir.domain=jvm",
+                "weir.timeout=20s",
+                "weir.no-answer=closed",
+                "weir.filter.headers.api_key=X-Api-Key");
+        return Shop.start(further, Stream.concat(usual, Stream.of(properties)).toArray(String[]::new));
+    }
+
+    @AfterAll
+    static void stop() throws Exception {
+        for (AutoCloseable part : new AutoCloseable[] {secured, open, node}) {
+            if (part != null) {
+                part.close();
+            }
+        }
+    }
+
+    private static int port(ConfigurableApplicationContext app) {
+        return app.getEnvironment().getRequiredProperty("local.server.port", Integer.class);
+    }
+
+    private static String basic(String user, String password) {
+        return "Authorization: Basic " + Base64.getEncoder().encodeToString((user + ":" + password).getBytes(UTF_8));
+    }
+
+    private static String apiKey() {
+        return "X-Api-Key: " + newKey();
+    }
+
+    /** Sends eight requests to the targets in turn, and returns how many the shop has served. */
+    private static int servedOfEight(int port, List<String> targets, String... headers) throws IOException {
+        int before = Shop.SERVED.get();
+        for (int i = 0; i < 8; i++) {
+            Http.get(port, targets.get(i % targets.size()), headers);
+        }
+        return Shop.SERVED.get() - before;
+    }
+
+    @Test
+    void noSpellingOfAPathAvoidsTheFilter() throws IOException {
+        assertEquals(3, servedOfEight(port(open), SPELLINGS, apiKey()));
+        assertEquals(0, servedOfEight(port(open), DOTS, apiKey()));
+        assertEquals(400, Http.get(port(open), DOTS.get(0)).status());
+        assertEquals(3, servedOfEight(port(open), List.of("/v1/orders"), apiKey(), "X-Forwarded-Prefix: /x"));
+        assertEquals(3, servedOfEight(port(secured), List.of("/shop/v1/orders", "/%73hop/v1/orders"), apiKey()));
+    }
+
+    @Test
+    void noSpellingOfAPathAvoidsTheProxy(@TempDir Path folder) throws Exception {
+        try (ConfigurableApplicationContext bare =
+                start(List.of(), "spring.security.filter.dispatcher-types=include", "weir.filter.enabled=false")) {
+            assertEquals(8, servedOfEight(port(bare), SPELLINGS, apiKey()));
+            assertEquals(8, servedOfEight(port(bare), DOTS.subList(0, 1), apiKey()));
+            behindProxy(bare, "", proxy -> {
+                assertEquals(0, servedOfEight(proxy, DOTS));
+                assertEquals(3, servedOfEight(proxy, SPELLINGS));
+            });
+            Path secret = Files.writeString(folder.resolve("secret"), newKey() + newKey());
+            behindProxy(
+                    bare,
+                    " --jwt-issuer=shop --jwt-audience=shop --jwt-secret-file=" + secret
+                            + " --require-token=/v1/** --attribute=user=jwt:sub",
+                    proxy -> {
+                        assertEquals(0, servedOfEight(proxy, DOTS));
+                        assertEquals(400, Http.get(proxy, DOTS.get(0)).status());
+                        for (String target : SPELLINGS) {
+                            assertEquals(401, Http.get(proxy, target).status(), target);
+                        }
+                    });
+        }
+    }
+
+    private interface Trial {
+        void run(int port) throws IOException;
+    }
+
+    private static void behindProxy(ConfigurableApplicationContext app, String flags, Trial trial) throws Exception {
+        int port = Nodes.freePort();
+        String command = "weir proxy --listen=127.0.0.1:" + port + " --upstream=http://127.0.0.1:" + port(app)
+                + " --addr=" + GRPC + " --domain=proxied --timeout=20s --no-answer=closed" + flags;
+        Process proxy = new ProcessBuilder(command.split(" "))
+                .redirectErrorStream(true)
+                .redirectOutput(new File("target/proxy.log"))
+                .start();
+        try {
+            eventually(200, () -> Http.get(port, "/me").status());
+            trial.run(port);
+        } finally {
+            proxy.destroyForcibly().waitFor();
+        }
+    }
+
+    @Test
+    void asyncAndForwardedRequestsCountOnce() throws IOException {
+        for (String target : List.of("/shop/v1/async", "/shop/v1/forward", "/shop/invoices", "/shop/to-orders")) {
+            assertEquals(3, servedOfEight(port(secured), List.of(target), apiKey(), basic(newKey(), "right")), target);
+        }
+    }
+
+    @Test
+    void anAsyncRequestReleasesItsPermit() throws Exception {
+        String key = newKey();
+        for (String path : List.of("/slot/async", "/slot/fail")) {
+            assertEquals(
+                    path.endsWith("fail") ? 500 : 200,
+                    Http.get(port(secured), "/shop" + path, "X-Api-Key: " + key).status());
+            eventually(true, () -> secured.getBean(Weir.class)
+                    .peek(Check.of(Map.of("path", path, "api_key", key)))
+                    .allowed());
+        }
+    }
+
+    @Test
+    void keysThatAreNotAsciiHaveTheirOwnCounts() throws IOException {
+        for (String key : List.of("jürgen", "jörgen")) {
+            assertEquals(3, servedOfEight(port(open), List.of("/v1/orders"), "X-Api-Key: " + key));
+            assertFalse(open.getBean(Weir.class)
+                    .peek(Check.of(Map.of("path", "/v1/orders", "api_key", key)))
+                    .allowed());
+        }
+    }
+
+    @Test
+    void limitsCountByUserOrElseByAddress() throws IOException {
+        List<String> orders = List.of("/shop/orders", "/shop/orders/7");
+        for (String user : List.of(basic(newKey(), "right"), basic(newKey(), "right"))) {
+            assertEquals(3, servedOfEight(port(secured), orders, user));
+            assertEquals(3, servedOfEight(port(secured), List.of("/shop/invoices"), user));
+            assertEquals(3, servedOfEight(port(secured), List.of("/shop/me"), user));
+        }
+        for (String address : List.of("192.0.2.1", "192.0.2.2")) {
+            assertEquals(3, servedOfEight(port(secured), orders, "X-Forwarded-For: " + address));
+        }
+        assertTrue(secured.getBean(MeterRegistry.class)
+                        .get("weir.checks")
+                        .tags("outcome", "limited", "decider", "node")
+                        .timer()
+                        .count()
+                >= 40);
+    }
+
+    @Test
+    void aPreflightIsFreeAndADenialHasTheHeadersOfCors() throws IOException {
+        String[] headers = {
+            "X-Forwarded-For: 192.0.2.3", "Origin: https://a.example", "Access-Control-Request-Method: GET"
+        };
+        assertEquals(
+                200,
+                Http.send(port(secured), "OPTIONS /shop/orders", "", headers).status());
+        assertEquals(3, servedOfEight(port(secured), List.of("/shop/orders"), headers));
+        Http denial = Http.get(port(secured), "/shop/orders", headers);
+        assertEquals(429, denial.status());
+        assertEquals("*", denial.headers().get("Access-Control-Allow-Origin"));
+        assertTrue(denial.body().contains("the limit of 3 requests an hour is reached"), denial.body());
+    }
+
+    @Test
+    void aThrownStatusCountsAndACostIsSettled() throws Exception {
+        String user = newKey();
+        assertEquals(
+                3,
+                servedOfEight(
+                        port(secured),
+                        List.of("/shop/code?right=true", "/shop/code?right=false"),
+                        basic(user, "right")));
+        Http.get(port(secured), "/shop/rows", basic(user, "right"));
+        eventually(60L, () -> secured.getBean(Weir.class)
+                .peek(Check.limit(user, "100/d").name("rows"))
+                .remaining());
+    }
+
+    @Test
+    void fiveOfTwentyGuessesAreTried() throws Exception {
+        AtomicInteger address = new AtomicInteger();
+        Supplier<String> from = () -> "X-Forwarded-For: 198.51.100." + address.incrementAndGet();
+        Map<String, Callable<Http>> guesses = Map.of(
+                "form",
+                        () -> Http.send(
+                                port(secured), "POST /shop/login", "username=ann&password=guess", FORM, from.get()),
+                "Basic",
+                        () -> Http.get(
+                                port(secured),
+                                "/shop/any",
+                                basic(address.get() % 2 == 0 ? "bob" : "BOB ", "guess"),
+                                from.get()));
+        for (Map.Entry<String, Callable<Http>> guess : guesses.entrySet()) {
+            Shop.WRONG_PASSWORDS_TRIED.set(0);
+            List<Http> responses = Nodes.atOnce(20, guess.getValue());
+            assertEquals(5, Shop.WRONG_PASSWORDS_TRIED.get(), guess.getKey());
+            assertEquals(
+                    15,
+                    responses.stream()
+                            .filter(r -> r.status() == 429 && r.headers().containsKey("Retry-After"))
+                            .count());
+        }
+    }
+
+    @Test
+    void anAddressHasALimitAndRightPasswordsAreFree() throws Exception {
+        Shop.WRONG_PASSWORDS_TRIED.set(0);
+        for (int i = 0; i < 60; i++) {
+            Http.get(port(secured), "/shop/any", basic(newKey(), "guess"), "X-Forwarded-For: 203.0.113.1");
+        }
+        assertEquals(50, Shop.WRONG_PASSWORDS_TRIED.get());
+        assertEquals(Collections.nCopies(30, 200), Nodes.atOnce(30, () -> Http.get(
+                        port(secured), "/shop/v1/orders", basic("eve", "right"))
+                .status()));
+    }
+
+    @Test
+    void aFilterBeforeSpringSecuritySeesLogins() throws IOException {
+        try (ConfigurableApplicationContext early = start(List.of(), "weir.filter.order=-101")) {
+            Shop.WRONG_PASSWORDS_TRIED.set(0);
+            String key = apiKey();
+            for (int i = 0; i < 8; i++) {
+                Http.send(port(early), "POST /login", "username=ann&password=guess", FORM, key);
+            }
+            assertEquals(3, Shop.WRONG_PASSWORDS_TRIED.get());
+        }
+    }
+
+    @Test
+    void limitsThatSeemToBeOffAreReported() throws Exception {
+        assertTrue(Shop.WARNINGS.stream().anyMatch(warning -> warning.startsWith("logins are not limited")));
+        try (ConfigurableApplicationContext fresh = start(List.of(), "server.servlet.context-path=/shop")) {
+            Http.get(port(fresh), "/shop/export");
+        }
+        assertTrue(Shop.WARNINGS.stream().anyMatch(warning -> warning.startsWith("policy prefixed was not applied")));
+    }
+
+    @RestController
+    static class Mistyped {
+        @RateLimit("10/min")
+        @GetMapping("/mistyped")
+        void handle() {}
+    }
+
+    static class Service {
+        @RateLimit("10/m")
+        void work() {}
+    }
+
+    static class OwnManager {
+        @Bean
+        AuthenticationManager manager() {
+            return login -> login;
+        }
+    }
+
+    @Test
+    void aMistakeStopsTheStartAndNamesItsPlace() {
+        assertStops("SpringTest$Mistyped.handle: \"10/min\" is not a rate", () -> start(List.of(Mistyped.class)));
+        assertStops("SpringTest$Service.work would limit nothing", () -> start(List.of(Service.class)));
+        assertStops(
+                "cannot guard the AuthenticationManager",
+                () -> start(List.of(OwnManager.class), "weir.login.rate=5/h"));
+        assertStops("weir.login.rate: \"5\" is not a rate", () -> start(List.of(), "weir.login.rate=5"));
+        assertStops("weir.login.rat]", () -> start(List.of(), "weir.login.rat=5/h"));
+        assertStops("set the properties weir.nodes and weir.domain", () -> Shop.start(List.of()));
+    }
+
+    private static void assertStops(String message, Supplier<ConfigurableApplicationContext> start) {
+        Throwable failure =
+                assertThrows(RuntimeException.class, () -> start.get().close());
+        String causes = Stream.iterate(failure, Objects::nonNull, Throwable::getCause)
+                .map(Throwable::toString)
+                .collect(Collectors.joining("\n"));
+        assertTrue(causes.contains(message), causes);
+    }
+}
