@@ -235,6 +235,14 @@ bench-sdk: build ## Measurements: a check from Python and Node.js beside INCR of
 bench-outgoing: build ## Measurements: twenty workers in three languages that share the limits of a mock provider; 3 minutes
 	GO='$(GO)' sdk/test/run.sh outgoing
 
+.PHONY: java-test
+java-test: build ## Integrations: lint the Java client, and test it alone, in Tomcat and in Spring Boot against real nodes
+	sdk/java/test.sh
+
+.PHONY: bench-jvm
+bench-jvm: build ## Measurements: the Java client beside Bucket4j and Lettuce over redis-server; ROUNDS=5
+	sdk/java/bench/run.sh $(ROUNDS)
+
 .PHONY: gubernator
 gubernator: ## Integrations: Gubernator's own client against weir, and random calls against both; FLAGS='-seed=2 -calls=9000'
 	cd internal/test/gubernator && $(GO) test $(UNOPTIMISED) -count=1 -v -run='$(RUN)' . -args $(FLAGS)

@@ -145,6 +145,8 @@ release() {
 	mkdir "$out"
 	step "the packages for Python and Node.js"
 	sdk/build.sh "$out" "$version"
+	step "the jar for Java"
+	sdk/java/build.sh "$out" "$version"
 	for platform in $(printf '%s\n' "${platforms[@]}" | sort -u); do
 		os=${platform%/*} arch=${platform#*/}
 		name=weir_${version#v}_${os}_$arch

@@ -24,14 +24,7 @@ type pageFilter struct {
 	present, lint, serve string
 }
 
-const tomcat = "/usr/share/java/tomcat10-embed-core.jar:/usr/share/java/jakarta-annotation-api.jar"
-
 var pageFilters = []pageFilter{
-	{
-		"java", "WeirFilter.java", "javac -version && ls " + strings.ReplaceAll(tomcat, ":", " "),
-		"javac -J-XX:TieredStopAtLevel=1 -Xlint:all,-path,-classfile -Werror -cp " + tomcat + " *.java",
-		"exec java -XX:TieredStopAtLevel=1 -cp .:" + tomcat + " Main $1",
-	},
 	{"php", "weir.php", "php -r 'curl_init();'", "php -l weir.php", "exec php -S 127.0.0.1:$1 index.php"},
 	{"ruby", "weir.rb", "ruby -rrack -rwebrick -e 1", `test -z "$(ruby -w weir.rb 2>&1)"`, "exec rackup -E none -s webrick -o 127.0.0.1 -p $1"},
 }
@@ -81,7 +74,7 @@ func TestOtherLanguages(t *testing.T) {
 			c := nodetest.Start(t, 1)
 			c.Apply(c.Nodes[0], strings.Replace(pageBlock("yaml"), "3/m", "3/h", 1))
 			// A busy machine may take longer than the page's timeout.
-			s := f.start(t, nodeAddr, c.Nodes[0].Addresses().HTTP, "(500)", "(60000)", "=> 500", "=> 60000", " 0.5,", " 60,")
+			s := f.start(t, nodeAddr, c.Nodes[0].Addresses().HTTP, "=> 500", "=> 60000", " 0.5,", " 60,")
 			for i, target := range []string{"/v1/a", "/v1/%61?x=1", "/v1;x/a", "/v1/a"} {
 				resp, body := s.get(target, "X-Api-Key: k1")
 				denied := i == 3

@@ -16,12 +16,12 @@ import java.util.function.Consumer;
 final class Background {
     private static final int RETRY_THREADS = 16;
 
-    /** Further jobs get only one attempt. */
+    /** Further jobs get only the attempt that their caller makes. */
     private static final int MAX_JOBS = 10_000;
 
     private final Consumer<WeirException> onError;
     private final Set<Thread> threads = ConcurrentHashMap.newKeySet();
-    private final Set<CompletableFuture<Boolean>> jobs = ConcurrentHashMap.newKeySet();
+    private final Set<Job> jobs = ConcurrentHashMap.newKeySet();
 
     /** A worker serves a caller that waits, a renewal, a probe or an open attempt, so those bound their number. */
     private final ExecutorService workers = Executors.newCachedThreadPool(this::newThread);
@@ -72,7 +72,7 @@ final class Background {
      */
     void retry(String failure, double delay, Runnable attempt) {
         Job job = new Job(failure, attempt);
-        jobs.add(job.done);
+        jobs.add(job);
         if (delay == 0) {
             job.run();
         } else {
@@ -84,7 +84,7 @@ final class Background {
     void awaitJobs(double timeout) {
         double until = Time.now() + 2 * (Backoff.RETRY_TIME + timeout);
         while (!jobs.isEmpty() && Time.now() < until) {
-            Time.await(CompletableFuture.allOf(jobs.toArray(CompletableFuture<?>[]::new)), until);
+            jobs.forEach(job -> Time.await(job.done, until));
         }
         if (!jobs.isEmpty()) {
             warn("closed before " + jobs.size() + " settlements and releases were sent");
@@ -161,7 +161,7 @@ final class Background {
         }
 
         private void end() {
-            jobs.remove(done);
+            jobs.remove(this);
             done.complete(true);
         }
     }

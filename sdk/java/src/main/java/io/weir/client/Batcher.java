@@ -20,7 +20,7 @@ final class Batcher {
     /** The characters of a batch, each of up to three bytes. A node reads 1 MiB. */
     private static final int MAX_LENGTH = 200 << 10;
 
-    private record Queued(Request request, double deadline, CompletableFuture<Outcome> outcome) {}
+    private record Queued(Request request, CompletableFuture<Outcome> outcome) {}
 
     private final Cluster cluster;
     private final Returns returns;
@@ -40,7 +40,7 @@ final class Batcher {
     }
 
     Outcome send(Request request) {
-        Queued own = new Queued(request, Time.now() + cluster.timeout, new CompletableFuture<>());
+        Queued own = new Queued(request, new CompletableFuture<>());
         if (takeSlotOrQueue(own)) {
             SharedCall call = new SharedCall(List.of(own));
             try {
@@ -109,7 +109,7 @@ final class Batcher {
         /** Gives each caller its outcome. It does not throw, since they would wait forever. */
         void run() {
             try {
-                List<Outcome> outcomes = send(cluster, returns, batch.get(0).deadline);
+                List<Outcome> outcomes = send(cluster, returns, Time.now() + cluster.timeout);
                 boolean refusedForOne = batch.size() > 1 && failure instanceof NodeError e && e.placeInBatch() >= 0;
                 for (int i = 0; i < batch.size(); i++) {
                     if (refusedForOne) {

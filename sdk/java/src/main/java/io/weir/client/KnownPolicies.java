@@ -134,7 +134,8 @@ final class KnownPolicies {
                             !other.access.isEmpty() || (other.group.equals(policy.group) && other.rank < policy.rank));
             if (outranked || !policy.matches(check)) {
                 continue;
-            } else if (policy.partial) {
+            }
+            if (policy.partial) {
                 policy.optional = true;
                 callers.put(policy.callerId(check), Applies.NO);
             } else {

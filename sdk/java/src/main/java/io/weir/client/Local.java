@@ -2,7 +2,6 @@ package io.weir.client;
 
 import io.weir.client.internal.Json;
 import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
@@ -15,10 +14,11 @@ import org.jspecify.annotations.Nullable;
 /** The mode "local", which decides by the last verdicts. docs/no-answer.md has the rules. */
 final class Local {
     /** One check, with what the known policies say of it. The verdict's fields are null if its counts decide. */
-    private record Part(Check check, List<Charge> charges, double[] waits, @Nullable Map<String, Object> uncounted) {
+    private record Part(
+            Check check, List<Charge> charges, List<Double> waits, @Nullable Map<String, Object> uncounted) {
         boolean hasRoom() {
             return uncounted == null
-                    ? Arrays.stream(waits).allMatch(wait -> wait == 0)
+                    ? waits.stream().allMatch(wait -> wait == 0)
                     : Boolean.TRUE.equals(uncounted.get("allowed"));
         }
     }
@@ -128,11 +128,10 @@ final class Local {
     private Part examine(Check check, Map<Count, Double> sums, double now) {
         List<KnownPolicy> chosen = policies.choose(check);
         List<Charge> charges = counts.charges(chosen, check);
-        double[] waits = new double[charges.size()];
-        for (int i = 0; i < waits.length; i++) {
-            Charge charge = charges.get(i);
+        List<Double> waits = new ArrayList<>();
+        for (Charge charge : charges) {
             double cost = sums.merge(charge.count(), charge.limit().cost(check), Double::sum);
-            waits[i] = charge.count().retryAfter(cost, now);
+            waits.add(charge.count().retryAfter(cost, now));
         }
         return new Part(check, charges, waits, withoutCounts(check, chosen, charges));
     }
@@ -159,12 +158,12 @@ final class Local {
         List<Json> statuses = new ArrayList<>();
         for (int i = 0; i < part.charges.size(); i++) {
             Charge charge = part.charges.get(i);
-            boolean allowed = part.waits[i] == 0;
+            boolean allowed = part.waits.get(i) == 0;
             Map<String, Object> fields = Verdict.withoutAnswer(allowed, allowed ? "ok" : "limited");
             fields.put("permit", takes ? counts.take(charge, charge.limit().cost(part.check), now) : "");
             fields.put("policy", charge.policy().name);
             fields.put("limit_name", charge.limit().name);
-            fields.put("retry_after", part.waits[i]);
+            fields.put("retry_after", part.waits.get(i));
             if (!allowed && !charge.policy().response.names().isEmpty()) {
                 fields.put("response", charge.policy().response);
             }

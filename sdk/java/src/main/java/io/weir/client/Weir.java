@@ -98,7 +98,7 @@ public final class Weir implements AutoCloseable {
     }
 
     /**
-     * Decides up to 10,000 checks in one call, each for itself. A malformed one is denied as {@link
+     * Decides up to 10,000 checks of 1 MiB in all in one call, each for itself. A malformed one is denied as {@link
      * Verdict.Reason#MALFORMED}. It throws only if all are.
      */
     public List<Verdict> batch(List<Check> checks) {

@@ -156,7 +156,7 @@ class FaultsTest {
         phase = name;
         fault.play();
         phase = "idle";
-        Thread.sleep(3000); // marked rows get their late reports too
+        Thread.sleep(1500); // marked rows get their late reports too
         eventually(List.of(), () -> wrongBills(name));
         List<Json> rows = ledger(name);
         System.out.printf(

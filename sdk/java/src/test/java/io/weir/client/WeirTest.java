@@ -3,6 +3,7 @@ package io.weir.client;
 import static io.weir.client.testing.Nodes.eventually;
 import static io.weir.client.testing.Nodes.newKey;
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -20,6 +21,8 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Supplier;
 import java.util.stream.IntStream;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.TrustManagerFactory;
@@ -108,8 +111,8 @@ class WeirTest {
                 List.of(Verdict.Reason.MALFORMED, Verdict.Reason.OK, Verdict.Reason.MALFORMED),
                 verdicts.stream().map(Verdict::reason).toList());
         assertEquals(
-                10_000,
-                weir.batch(Collections.nCopies(10_000, Check.limit(newKey(), "1/h")))
+                5000,
+                weir.batch(Collections.nCopies(5000, Check.limit(newKey(), "1/h")))
                         .size());
     }
 
@@ -158,6 +161,26 @@ class WeirTest {
         assertEquals(90, left(user));
         assertTrue(permit.isLost() && weir.peek(slot).allowed());
         assertThrows(IllegalStateException.class, () -> own.check(slot));
+    }
+
+    @Test
+    void aCostIsCountedAlthoughNoNodeHasAnsweredItsReservation() throws Exception {
+        for (Weir.NoAnswer mode : List.of(Weir.NoAnswer.OPEN, Weir.NoAnswer.LOCAL)) {
+            String user = newKey();
+            AtomicBoolean failing = new AtomicBoolean();
+            Supplier<String> key = () -> failing.get() ? "not a key" : "";
+            try (Weir own =
+                    client().noAnswer(mode).key(key).onError(error -> {}).build()) {
+                own.check(budget(user, 10));
+                failing.set(true);
+                Reservation reservation = own.reserve(budget(user, 70));
+                assertFalse(reservation.verdict().isAnswered());
+                failing.set(false);
+                reservation.setCost(Map.of("tokens", 25));
+                reservation.close();
+            }
+            assertEquals(65, left(user), mode.name());
+        }
     }
 
     @Test

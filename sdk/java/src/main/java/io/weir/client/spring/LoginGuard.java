@@ -9,11 +9,13 @@ import io.weir.client.internal.Addresses;
 import io.weir.client.internal.Rate;
 import java.net.InetAddress;
 import java.text.Normalizer;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
 import java.util.Objects;
 import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.springframework.security.authentication.AuthenticationManager;
@@ -33,6 +35,7 @@ final class LoginGuard {
     private static final int ADDRESS_FACTOR = 10;
 
     private static final int STRIPES = 1024;
+    private static final Duration LONGEST_WAIT = Duration.ofSeconds(10);
 
     /** Takes a denial to {@link LoginDenialFilter}. Spring Security would answer its own kind as a wrong password. */
     static final class Denial extends RuntimeException {
@@ -64,10 +67,8 @@ final class LoginGuard {
         Rate rate = Rate.parse(accountRate);
         this.weir = weir;
         this.accountRate = accountRate;
-        this.addressRate = addressRate == null
-                ? ADDRESS_FACTOR * rate.count() + "/" + rate.periodMillis() / 1000 + "s" + rate.periodMillis() % 1000
-                        + "ms"
-                : addressRate;
+        String period = accountRate.substring(accountRate.indexOf('/'));
+        this.addressRate = addressRate == null ? (ADDRESS_FACTOR * rate.count()) + period : addressRate;
         int atOnce = (int) Math.max(Math.min(rate.count() / 2, Integer.MAX_VALUE), 1);
         turns = Stream.generate(() -> new Semaphore(atOnce, true))
                 .limit(STRIPES)
@@ -84,7 +85,7 @@ final class LoginGuard {
                 .strip()
                 .toLowerCase(Locale.ROOT);
         Semaphore turn = turns.get(Math.floorMod(account.hashCode(), STRIPES));
-        turn.acquireUninterruptibly();
+        boolean hasTurn = awaitTurn(turn);
         guarding.set(true);
         try (Reservation reservation = reserve(account)) {
             try {
@@ -97,7 +98,17 @@ final class LoginGuard {
             }
         } finally {
             guarding.remove();
-            turn.release();
+            turn.release(hasTurn ? 1 : 0);
+        }
+    }
+
+    /** A login that gets no turn in time goes on without one. The limit still holds for it. */
+    private static boolean awaitTurn(Semaphore turn) {
+        try {
+            return turn.tryAcquire(LONGEST_WAIT.toMillis(), TimeUnit.MILLISECONDS);
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            return false;
         }
     }
 

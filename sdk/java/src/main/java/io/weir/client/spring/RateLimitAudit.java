@@ -28,7 +28,11 @@ final class RateLimitAudit {
                 throw misplaced(type.getName());
             }
             for (Method method : methodsOf(type)) {
-                if (!own.contains(method) && AnnotatedElementUtils.hasAnnotation(method, RateLimit.class)) {
+                // A handler may override a method with other types of parameters, as that of a generic interface.
+                boolean isHandler = own.stream()
+                        .anyMatch(handler -> handler.getName().equals(method.getName())
+                                && handler.getParameterCount() == method.getParameterCount());
+                if (!isHandler && AnnotatedElementUtils.hasAnnotation(method, RateLimit.class)) {
                     throw misplaced(type.getName() + "." + method.getName());
                 }
             }

@@ -13,6 +13,7 @@ import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.beans.factory.SmartInitializingSingleton;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnProperty;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnWebApplication;
 import org.springframework.boot.web.servlet.FilterRegistrationBean;
 import org.springframework.context.annotation.Bean;
@@ -33,6 +34,13 @@ class ServletConfiguration {
     @Bean
     AdmissionListener weirAdmissionListener() {
         return new AdmissionListener();
+    }
+
+    @Bean
+    @ConditionalOnProperty(name = "server.forward-headers-strategy", havingValue = "framework")
+    SmartInitializingSingleton weirForwardedAudit(Weir weir) {
+        return () -> weir.warn("with server.forward-headers-strategy=framework, a client chooses its address by "
+                + "X-Forwarded-For, unless your proxy replaces that header: use the strategy native");
     }
 
     @Bean

@@ -77,8 +77,10 @@ public final class WeirAutoConfiguration {
     @ConditionalOnProperty("weir.login.rate")
     @ConditionalOnMissingClass("org.springframework.security.web.SecurityFilterChain")
     SmartInitializingSingleton weirLoginWithoutSecurity() {
-        throw new IllegalStateException(
-                "weir.login.rate needs Spring Security: without it, use @RateLimit with countStatus");
+        return () -> {
+            throw new IllegalStateException(
+                    "weir.login.rate needs Spring Security: without it, use @RateLimit with countStatus");
+        };
     }
 
     @Configuration(proxyBeanMethods = false)

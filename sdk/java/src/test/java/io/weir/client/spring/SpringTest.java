@@ -33,11 +33,18 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.springframework.beans.factory.annotation.Autowired;
+import org.springframework.boot.SpringApplication;
 import org.springframework.boot.SpringBootVersion;
+import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.annotation.Bean;
+import org.springframework.context.annotation.Lazy;
 import org.springframework.security.authentication.AuthenticationManager;
+import org.springframework.security.authentication.UsernamePasswordAuthenticationToken;
+import org.springframework.security.config.annotation.authentication.configuration.AuthenticationConfiguration;
 import org.springframework.web.bind.annotation.GetMapping;
+import org.springframework.web.bind.annotation.RequestParam;
 import org.springframework.web.bind.annotation.RestController;
 
 /** Real applications of Spring Boot, judged by their own books. Most limits allow three of eight requests. */
@@ -64,7 +71,7 @@ class SpringTest {
                 + Runtime.version().feature());
         node = Nodes.start(Nodes.POLICIES, "--grpc-addr=" + GRPC);
         secured = start(
-                List.of(),
+                List.of(TokenLogin.class),
                 "server.servlet.context-path=/shop",
                 "weir.login.rate=5/h",
                 "server.forward-headers-strategy=native",
@@ -253,15 +260,16 @@ class SpringTest {
         AtomicInteger address = new AtomicInteger();
         Supplier<String> from = () -> "X-Forwarded-For: 198.51.100." + address.incrementAndGet();
         Map<String, Callable<Http>> guesses = Map.of(
+                "controller",
+                () -> Http.get(port(secured), "/shop/token?password=guess", from.get()),
                 "form",
-                        () -> Http.send(
-                                port(secured), "POST /shop/login", "username=ann&password=guess", FORM, from.get()),
+                () -> Http.send(port(secured), "POST /shop/login", "username=ann&password=guess", FORM, from.get()),
                 "Basic",
-                        () -> Http.get(
-                                port(secured),
-                                "/shop/any",
-                                basic(address.get() % 2 == 0 ? "bob" : "BOB ", "guess"),
-                                from.get()));
+                () -> Http.get(
+                        port(secured),
+                        "/shop/any",
+                        basic(address.get() % 2 == 0 ? "bob" : "BOB ", "guess"),
+                        from.get()));
         for (Map.Entry<String, Callable<Http>> guess : guesses.entrySet()) {
             Shop.WRONG_PASSWORDS_TRIED.set(0);
             List<Http> responses = Nodes.atOnce(20, guess.getValue());
@@ -301,10 +309,75 @@ class SpringTest {
     @Test
     void limitsThatSeemToBeOffAreReported() throws Exception {
         assertTrue(Shop.WARNINGS.stream().anyMatch(warning -> warning.startsWith("logins are not limited")));
+        assertTrue(Shop.WARNINGS.stream().anyMatch(warning -> warning.endsWith("use the strategy native")));
         try (ConfigurableApplicationContext fresh = start(List.of(), "server.servlet.context-path=/shop")) {
             Http.get(port(fresh), "/shop/export");
         }
         assertTrue(Shop.WARNINGS.stream().anyMatch(warning -> warning.startsWith("policy prefixed was not applied")));
+    }
+
+    /** Logs in by itself, as an application that gives out tokens does. */
+    @RestController
+    static class TokenLogin {
+        @Autowired
+        @Lazy
+        AuthenticationManager manager;
+
+        @Bean
+        static AuthenticationManager manager(AuthenticationConfiguration configuration) throws Exception {
+            return configuration.getAuthenticationManager();
+        }
+
+        @GetMapping("/token")
+        String token(@RequestParam("password") String password) {
+            return manager.authenticate(UsernamePasswordAuthenticationToken.unauthenticated("cat", password))
+                    .getName();
+        }
+    }
+
+    /** The application of docs/java.md. */
+    @EnableAutoConfiguration
+    @RestController
+    static class Minimal {
+        @RateLimit("3/h")
+        @GetMapping("/orders")
+        String orders() {
+            return "orders";
+        }
+
+        public static void main(String[] arguments) {
+            SpringApplication.run(Minimal.class, arguments);
+        }
+    }
+
+    @Test
+    void itWorksWithoutSpringSecurityAndMicrometer() throws Exception {
+        String classes = Stream.of(System.getProperty("java.class.path").split(File.pathSeparator))
+                .filter(entry -> !entry.matches(".*(security|micrometer-core|jspecify)[^/]*\\.jar"))
+                .collect(Collectors.joining(File.pathSeparator));
+        int port = Nodes.freePort();
+        Process app = new ProcessBuilder(
+                        ProcessHandle.current().info().command().orElseThrow(),
+                        "-XX:TieredStopAtLevel=1",
+                        "-cp",
+                        classes,
+                        Minimal.class.getName(),
+                        "--server.address=127.0.0.1",
+                        "--server.port=" + port,
+                        "--weir.nodes=" + node.url(),
+                        "--weir.domain=jvm",
+                        "--weir.timeout=20s")
+                .redirectErrorStream(true)
+                .redirectOutput(new File("target/minimal.log"))
+                .start();
+        try {
+            eventually(404, () -> Http.get(port, "/").status());
+            for (int want : new int[] {200, 200, 200, 429}) {
+                assertEquals(want, Http.get(port, "/orders").status());
+            }
+        } finally {
+            app.destroyForcibly().waitFor();
+        }
     }
 
     @RestController
