@@ -40,7 +40,7 @@ boot_4() {
 }
 
 rm -rf target
-./maven.sh --quiet -Plint spotless:check test-compile
+./maven.sh -Plint spotless:check test-compile
 
 # The shared cases mostly wait, so they run beside the others.
 shared_cases >target/shared-cases.log 2>&1 &

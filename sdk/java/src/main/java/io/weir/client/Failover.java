@@ -199,12 +199,12 @@ final class Failover {
     private void broke(Attempt attempt, Throwable cause) {
         call.sent = true;
         call.unanswered = true;
-        boolean timedOut = cause instanceof SocketTimeoutException;
+        boolean timedOut = cause instanceof SocketTimeoutException || Time.now() >= deadline;
         boolean mayBeStale = attempt.reused && !timedOut && !(cause instanceof ProtocolException);
         if (mayBeStale && call.isRepeatable() && deniedRepeat == null) {
             untried.addFirst(attempt.node);
         } else {
-            failed(attempt, String.valueOf(cause.getMessage()), timedOut);
+            failed(attempt, timedOut ? "timed out" : String.valueOf(cause.getMessage()), timedOut);
         }
     }
 

@@ -24,6 +24,7 @@ final class RequestAttributes {
             "(/|%2f)(\\.|%2e){1,2}([/;]|%2f|%3b|$)|[\\\\#]|%(?![\\da-f]{2})|^//|^(?!/|\\*$)|;[^/;]*%2f|/;[^/]*/",
             Pattern.CASE_INSENSITIVE);
 
+    private static final Pattern PARAMETERS = Pattern.compile(";[^/]*");
     private static final Pattern SLASHES = Pattern.compile("/{2,}");
 
     private RequestAttributes() {}
@@ -32,7 +33,7 @@ final class RequestAttributes {
         return AMBIGUOUS.matcher(request.getRequestURI()).find();
     }
 
-    /** Returns the decoded path below the context path, by which the application routes. */
+    /** Returns the decoded path by which the application routes: below the context path, and without parameters. */
     static String path(HttpServletRequest request) {
         String path = request.getRequestURI();
         // The request may spell the context path in another way, so its segments are counted.
@@ -45,8 +46,9 @@ final class RequestAttributes {
         return decode(path);
     }
 
-    /** Decodes a path that is not ambiguous. */
-    static String decode(String path) {
+    /** Decodes a path that is not ambiguous. It drops parameters such as ";v=1", which older nodes would match. */
+    static String decode(String sent) {
+        String path = sent.indexOf(';') < 0 ? sent : PARAMETERS.matcher(sent).replaceAll("");
         if (path.indexOf('%') < 0) {
             return withoutDoubledSlashes(path);
         }

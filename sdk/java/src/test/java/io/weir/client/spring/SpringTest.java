@@ -353,7 +353,7 @@ class SpringTest {
     @Test
     void itWorksWithoutSpringSecurityAndMicrometer() throws Exception {
         String classes = Stream.of(System.getProperty("java.class.path").split(File.pathSeparator))
-                .filter(entry -> !entry.matches(".*(security|micrometer-core|jspecify)[^/]*\\.jar"))
+                .filter(entry -> !entry.matches(".*(security|micrometer-core)[^/]*\\.jar"))
                 .collect(Collectors.joining(File.pathSeparator));
         int port = Nodes.freePort();
         Process app = new ProcessBuilder(

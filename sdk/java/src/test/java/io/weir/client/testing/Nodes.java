@@ -8,6 +8,7 @@ import io.weir.client.Weir;
 import java.io.File;
 import java.io.IOException;
 import java.io.UncheckedIOException;
+import java.net.BindException;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.nio.file.Files;
@@ -21,12 +22,17 @@ import java.util.concurrent.Callable;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Stream;
 
 /** Nodes, clients and commands for the tests. */
 public final class Nodes {
     public static final Path POLICIES = Path.of("src/test/resources/policies.yaml");
     private static final Duration PATIENCE = Duration.ofSeconds(60);
+
+    /** They lie below those of outgoing connections and of sdk/test, and differ between the JVMs of the tests. */
+    private static final AtomicInteger PORTS =
+            new AtomicInteger(2000 + 50 * (int) (ProcessHandle.current().pid() % 199));
 
     private Nodes() {}
 
@@ -49,10 +55,14 @@ public final class Nodes {
     }
 
     public static int freePort() {
-        try (ServerSocket socket = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
-            return socket.getLocalPort();
-        } catch (IOException e) {
-            throw new UncheckedIOException(e);
+        while (true) {
+            try (ServerSocket socket = new ServerSocket(PORTS.incrementAndGet(), 1, InetAddress.getLoopbackAddress())) {
+                return socket.getLocalPort();
+            } catch (BindException e) {
+                // The next one may be free.
+            } catch (IOException e) {
+                throw new UncheckedIOException(e);
+            }
         }
     }
 
