@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import static org.junit.jupiter.api.DynamicTest.dynamicTest;
 
 import io.weir.client.testing.Nodes;
+import io.weir.client.testing.WeirServer;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.ServerSocket;
@@ -15,6 +16,7 @@ import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.DynamicTest;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestFactory;
 import org.junit.jupiter.api.Timeout;
 
@@ -47,6 +49,20 @@ class BadAnswerTest {
                         body("{\"allowed\":tru}", "bad JSON"),
                         body("{\"allowed\":true,\"a\":" + "[".repeat(100_000), "nested too deeply"))
                 .map(bad -> dynamicTest(bad.error, () -> run(bad)));
+    }
+
+    @Test
+    void evenAReservationMovesOnFromAnOverloadedNode() throws Exception {
+        String problem = "{\"detail\":\"too many calls wait\",\"reason\":\"overloaded\"}";
+        Case overloaded =
+                new Case("HTTP/1.1 503 Busy\r\nContent-Length: " + problem.length() + "\r\n\r\n" + problem, "", 0, "");
+        try (ServerSocket server = new ServerSocket(0, 8, InetAddress.getLoopbackAddress());
+                WeirServer node = Nodes.start(Nodes.POLICIES);
+                Weir weir = Nodes.client("http://127.0.0.1:" + server.getLocalPort() + "," + node.url(), "jvm")
+                        .build()) {
+            new Thread(() -> serve(server, overloaded)).start();
+            assertEquals(4, weir.reserve(Check.limit("ann", "5/h")).verdict().remaining());
+        }
     }
 
     private static void run(Case bad) throws Exception {

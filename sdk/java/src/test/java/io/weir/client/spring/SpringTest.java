@@ -295,6 +295,34 @@ class SpringTest {
     }
 
     @Test
+    void propertiesGiveTlsAndAKey(@TempDir Path folder) throws Exception {
+        String grpc = "127.0.0.1:" + Nodes.freePort();
+        String ca = "--tls-ca=" + folder + "/ca.crt";
+        Nodes.run("weir cert ca --dir " + folder);
+        Nodes.run("weir cert node --dir " + folder + " --node-id n --host 127.0.0.1");
+        try (WeirServer secure = Nodes.start(
+                Nodes.POLICIES,
+                "--auth=on",
+                "--grpc-addr=" + grpc,
+                ca,
+                "--tls-cert=" + folder + "/n.crt",
+                "--tls-key=" + folder + "/n.key")) {
+            Path key = Files.writeString(
+                    folder.resolve("key"), Nodes.run("weir auth bootstrap --addr " + grpc + " " + ca));
+            try (ConfigurableApplicationContext app = Shop.start(
+                    List.of(),
+                    "weir.nodes=" + secure.url().replace("http:", "https:"),
+                    "weir.domain=jvm",
+                    "weir.timeout=20s",
+                    "weir.key-file=" + key,
+                    "weir.ssl-bundle=weir",
+                    "spring.ssl.bundle.pem.weir.truststore.certificate=file:" + folder + "/ca.crt")) {
+                assertEquals(3, servedOfEight(port(app), List.of("/orders")));
+            }
+        }
+    }
+
+    @Test
     void aFilterBeforeSpringSecuritySeesLogins() throws IOException {
         try (ConfigurableApplicationContext early = start(List.of(), "weir.filter.order=-101")) {
             Shop.WRONG_PASSWORDS_TRIED.set(0);
@@ -353,7 +381,7 @@ class SpringTest {
     @Test
     void itWorksWithoutSpringSecurityAndMicrometer() throws Exception {
         String classes = Stream.of(System.getProperty("java.class.path").split(File.pathSeparator))
-                .filter(entry -> !entry.matches(".*(security|micrometer-core)[^/]*\\.jar"))
+                .filter(entry -> !entry.matches(".*(spring[^/]*security|micrometer-core)[^/]*\\.jar"))
                 .collect(Collectors.joining(File.pathSeparator));
         int port = Nodes.freePort();
         Process app = new ProcessBuilder(
