@@ -107,21 +107,28 @@ func (l *Limiter) prepare(charges []taken) *Error {
 	return nil
 }
 
+// youngReservation is the age up to which every owner remembers a settlement. It is a minute, less a margin for clocks
+// and for the call.
+const youngReservation = 45 * time.Second
+
 // revise makes charges those of a bill that corrects the previous one. The first bill may never have arrived, so the
-// first correction repeats it for the owners that track the reservation, and so recognise a repetition at any time.
+// first correction repeats it for the owners that recognise a repetition. Those that track the reservation do so at any
+// time. One without an estimate is not tracked, so its bill is repeated only while it is young.
 func (l *Limiter) revise(ctx context.Context, charges []taken, bill *Bill) error {
 	counted, bad := finalCosts(charges, bill.Previous)
 	if bad != nil {
 		return bad
 	}
-	var tracked []taken
+	var repeated []taken
 	var first []int64
+	young := len(charges) > 0 && l.Repeatable() && time.Duration(l.clock.Now()-charges[len(charges)-1].issued) < youngReservation
 	for i := range charges {
 		c := &charges[i]
-		if bill.Revision == 1 && c.flags&costTracked != 0 {
-			tracked, first = append(tracked, *c), append(first, counted[i])
-		}
 		tookNothing := c.Hits == 0 && c.receipt == 0
+		recognised := c.flags&costTracked != 0 || (tookNothing && young && c.Extra != nil)
+		if bill.Revision == 1 && recognised {
+			repeated, first = append(repeated, *c), append(first, counted[i])
+		}
 		c.Hits = counted[i]
 		if c.Extra != nil {
 			c.Extra = new(*c.Extra)
@@ -129,7 +136,7 @@ func (l *Limiter) revise(ctx context.Context, charges []taken, bill *Bill) error
 			c.Extra.Once, c.Extra.Reservation = max(c.Extra.Once+uint64(bill.Revision), 1), 0
 		}
 	}
-	if _, err := l.settle(ctx, tracked, first); err != nil {
+	if _, err := l.settle(ctx, repeated, first); err != nil {
 		return unreached("settle", err)
 	}
 	return nil

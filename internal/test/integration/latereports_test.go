@@ -112,3 +112,23 @@ func TestACorrectionGivesBackWhatASettlementWithoutAnEstimateTook(t *testing.T) 
 		}
 	})
 }
+
+func TestACorrectionOvertakesASettlementWithoutAnEstimate(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		s := newSeller(t, "2031-01-17")
+		s.set("prepaid", `{"tier":"prepaid","grants":{"pay":{"limit":"wallet/credit","amount":100}}}`)
+		s.ask(0, "prepaid", 50)
+		in := apitest.Request("api", "api_key", "prepaid")
+		in.Peek, in.Reserve = true, true
+		v, err := s.cluster.Nodes[0].Limiter.Check(t.Context(), in)
+		if err != nil {
+			t.Fatal(err)
+		}
+		reservation := fmt.Sprintf(`{"reservation":%q,`, base64.StdEncoding.EncodeToString(v.GetReservation()))
+		for _, bill := range []string{`"hits":10,"revision":1,"previous":{"hits":40}}`, `"hits":40}`} {
+			s.visit("/v1/settle", reservation+bill, http.StatusOK)
+			s.has("prepaid", 0, 40, 100, "")
+			s.bills("period=current", "#,wallet,credit,2031-01-01,2031-01-31,60,hits,0,0,")
+		}
+	})
+}
