@@ -125,8 +125,12 @@ func ignoredSignUps(before, after *records.Table, changes []*weirv1.RecordChange
 	if ignored == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("sign-ups that are known already (%d) have left these fields as they were: %s; "+
-		"leave start out to set a field, or give a later time", ignored, strings.Join(slices.Sorted(maps.Keys(fields)), ", "))}
+	whose := "this start is"
+	if len(changes) > 1 {
+		whose = fmt.Sprintf("the start in %d of the changes is", ignored)
+	}
+	return []string{fmt.Sprintf("%s known already, so these fields were ignored: %s; leave start out to set a field, or give a later time",
+		whose, strings.Join(slices.Sorted(maps.Keys(fields)), ", "))}
 }
 
 // refuseGrantByName refuses a grant that would create a record under the name of another client. Commands and pages show

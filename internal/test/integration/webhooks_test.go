@@ -28,7 +28,7 @@ func TestASignUpThatComesLateOrTwiceKeepsPaidCredit(t *testing.T) {
 		s.set("now", budgetGrant("pay", 200))
 		s.has("now", 100, 1100, 1200, "02-17 00:00")
 		s.skipTo("2031-01-18 09:00:00")
-		s.set("now", now, "!changes", "as they were: start;")
+		s.set("now", now, "!changes", "were ignored: start;")
 		s.has("now", 0, 1100, 1200, "02-17 00:00")
 		s.bills("since=2031-01-17")
 
@@ -64,7 +64,7 @@ func TestAStartOnTheFirstDayKeepsThePeriod(t *testing.T) {
 		s.has("sk-1", 100, 1100, 1200, "03-17 00:00")
 		s.set("sk-1", renewal, `"period":"2031-02-17..2031-03-16"`)
 		s.set("sk-1", `{"tier_until":"period","next_access":"block"}`)
-		s.set("sk-1", renewal, "!changes", "as they were: next_access, tier_until;")
+		s.set("sk-1", renewal, "!changes", "were ignored: next_access, tier_until;")
 		s.restartAll()
 		s.has("sk-1", 0, 1100, 1200, "03-17 00:00")
 		s.skipTo("2031-02-20")
@@ -86,7 +86,7 @@ func TestWhatCancelsTheEndOfATier(t *testing.T) {
 		const whole = `{"tier":"pro","start":"2031-01-17T11:00:00Z","tier_until":"period","next_access":"block"}`
 		s := newSeller(t, "2031-01-17")
 		s.set("sk-1", `{"tier":"pro","start":"2031-01-17T11:00:00Z"}`)
-		s.set("sk-1", whole, "!changes", "as they were: next_access, tier_until;")
+		s.set("sk-1", whole, "!changes", "were ignored: next_access, tier_until;")
 		s.set("sk-1", `{"tier_until":"period","next_access":"block"}`)
 		s.set("sk-1", whole, "!warnings")
 		s.set("sk-1", `{"tier_until":"2031-02-16T00:00:00Z"}`, "~ tier_until", "!next_access")
