@@ -155,6 +155,9 @@ func (a *Admin) clients(ctx context.Context, in *weirv1.GetRecordsRequest) (*wei
 		missing := noRecord("client", in)
 		if former := a.customers(known, in.GetDomain()).Known(in.GetName()); former != nil {
 			missing.Message += a.keptBalances(ctx, former, in.GetName())
+			if former.Imported != nil {
+				missing.Message += patch.WasImported
+			}
 		}
 		return nil, missing
 	}

@@ -148,3 +148,65 @@ policies:
 		run(apply, "the use of 1 client was imported")
 	})
 }
+
+// An empty cell is no use in its unit. A request that lacks a cost would cost its hits, or be refused.
+func TestImportLeavesOtherUnitsAlone(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		c := nodetest.Start(t, 1)
+		c.Apply(c.Nodes[0], `domain: api
+policies:
+  - {name: plan, key: [client], meter: true, limits: [
+      {name: budget, algorithm: fixed_window, rate: 9000/month, cost: {attribute: cents, required: true}},
+      {name: calls, algorithm: fixed_window, rate: 1000/month},
+      {name: text, algorithm: fixed_window, rate: 9000/month, cost: {weights: {in: 2, out: 3}, unit: tokens}}]}
+`)
+		run := func(command string) result {
+			return weir(t, strings.Fields(command+" --addr "+c.Nodes[0].Addresses().GRPC)...)
+		}
+		sheet := file(t, "customers.csv", "id,used,used.cents,used.in\na,30,,\nb,7,500,\nc,,,12\n")
+		run("clients apply --domain api -f "+sheet).want(t, exitOK, "the use of 3 clients was imported")
+		bill := run("billing --domain api --period current").want(t, exitOK, ",30,hits,", ",7,hits,", ",500,cents,", ",24,tokens,")
+		if rows := strings.Count(bill.out, ",plan,"); rows != 4 {
+			t.Errorf("the bill has %d rows, want 4:\n%s", rows, bill.out)
+		}
+	})
+}
+
+func TestImportRemembersAnExpiredRecord(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		clock := new(dateClock)
+		clock.skipTo(time.January, 17)
+		c := nodetest.Start(t, 1, func(cfg *node.Config) { cfg.Clock = clock })
+		c.Apply(c.Nodes[0], "domain: api\npolicies: [{name: plan, key: [client], meter: true, limits: [{algorithm: fixed_window, rate: 999/month}]}]")
+		run := func(command string, want ...string) {
+			t.Helper()
+			weir(t, strings.Fields(command+" --addr "+c.Nodes[0].Addresses().GRPC)...).want(t, exitOK, want...)
+		}
+		apply := "clients apply --domain api -f " + file(t, "customers.csv", "id,expires,used\ntrial,2031-01-25,300\nformer,2031-01-10,40\n")
+		run(apply, "the use of 2 clients was imported")
+		clock.skipTo(time.February, 2)
+		run(apply, "the use of 0 clients was imported", "the use of 2 clients was left out, because it was imported before")
+		run("billing --domain api --period current", "no metered usage")
+	})
+}
+
+func TestBillingFindsALabelInAnotherCase(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		c := nodetest.Start(t, 1)
+		c.Apply(c.Nodes[0], "domain: api\npolicies: [{name: plan, key: [client], meter: true, limits: [{algorithm: fixed_window, rate: 999/month}]}]")
+		run := func(command string, want ...string) result {
+			t.Helper()
+			return weir(t, strings.Fields(command+" --addr "+c.Nodes[0].Addresses().GRPC)...).want(t, exitOK, want...)
+		}
+		run("clients apply --domain api -f " + file(t, "customers.csv", "ID,Label.Stripe,Used\nacme,cus_1,5\nzed,cus_2,6\n"))
+		run("clients set api zed --label stripe=cus_3")
+		const bill = "billing --domain api --period current"
+		if r := run(bill+" --labels stripe,tier", ",5,hits,0,0,,cus_1,", ",6,hits,0,0,,cus_3,"); r.err != "" {
+			t.Errorf("an export of labels that exist warns: %s", r.err)
+		}
+		run(bill+" --labels Stripe", ",cus_1,", ",cus_2,")
+		run(bill+" --labels strype", "no row has the label strype")
+		run(bill+" --account strype", "no row has the label strype")
+		run(bill+" --account stripe", "acme", "cus_3,plan,", "some clients have the label Stripe and not stripe")
+	})
+}

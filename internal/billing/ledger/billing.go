@@ -36,6 +36,10 @@ type Bill struct {
 	losses          weirv1.GetLedgerResponse
 	// nextSince is the time up to which the bill has all closed periods, if it was asked for those since a time.
 	nextSince string
+	// found has those of Labels and account that some row has.
+	found map[string]bool
+	// nearAccount is a label that differs from account only in letter case, of a client that lacks account.
+	nearAccount string
 }
 
 // billed names a row of a bill.
@@ -65,6 +69,7 @@ func NewBill(in *weirv1.GetBillingRequest) (*Bill, error) {
 		Domain: in.GetDomain(), Period: cmp.Or(in.GetPeriod(), Closed), By: Total, Key: in.GetKey(), Policy: in.GetPolicy(), Limit: MaxRows,
 		AsBilled: true, WithEarlier: in.GetAccount() != "",
 	}}
+	b.found = map[string]bool{"tier": true} // it is no mistake that no client has a tier
 	if in.GetSince() != "" {
 		if b.Totals.GetPeriod() != Closed {
 			return nil, watch.Invalid("since", "selects closed periods: leave period out")
@@ -88,6 +93,48 @@ func labelOf(row *weirv1.LedgerRow, name string) string {
 	return cmp.Or(row.GetClient()[name], row.GetKey()[reserved.LabelPrefix+name], row.GetKey()[name])
 }
 
+// spellingOf returns the name of a row's label. That is name, unless its client has the label only in another letter case,
+// as after the import of a spreadsheet with the column Label.Stripe.
+func spellingOf(row *weirv1.LedgerRow, name string) string {
+	if labelOf(row, name) != "" {
+		return name
+	}
+	spelling := ""
+	for label := range row.GetClient() {
+		if strings.EqualFold(label, name) {
+			spelling = max(spelling, label)
+		}
+	}
+	return cmp.Or(spelling, name)
+}
+
+// accountLabelOf returns the label by which a row is added up. Its letter case must match, because the ids of exported
+// rows depend on it.
+func (b *Bill) accountLabelOf(row *weirv1.LedgerRow) string {
+	spelling := spellingOf(row, b.account)
+	if spelling != b.account {
+		b.nearAccount = spelling
+	}
+	if labelOf(row, spelling) != "" {
+		b.found[b.account] = true
+	}
+	return labelOf(row, b.account)
+}
+
+// Warnings names the labels of the request that may be mistyped.
+func (b *Bill) Warnings() (warnings []string) {
+	for _, name := range append([]string{b.account}, b.Labels...) {
+		if name != "" && !b.found[name] && len(b.rows) > 0 {
+			warnings = append(warnings, fmt.Sprintf("no row has the label %s: compare it with the labels of the records", name))
+		}
+	}
+	if b.nearAccount != "" {
+		warnings = append(warnings, fmt.Sprintf("some clients have the label %s and not %s, so each of them is an account of its own",
+			b.nearAccount, b.account))
+	}
+	return warnings
+}
+
 // Add adds a page of totals. It reuses the rows.
 func (b *Bill) Add(page *weirv1.GetLedgerResponse) error {
 	AddLosses(&b.losses, page)
@@ -96,7 +143,7 @@ func (b *Bill) Add(page *weirv1.GetLedgerResponse) error {
 	for _, row := range page.GetRows() {
 		account, oneKey := row.GetClientId(), len(row.GetKey()) == 1
 		if b.account != "" {
-			account, oneKey = labelOf(row, b.account), false
+			account, oneKey = b.accountLabelOf(row), false
 		}
 		if account == "" { // the pairs tell it apart from an account that has the key's value as its name
 			account, oneKey = cmp.Or(printable.Pairs(row.GetKey()), "id="+row.GetId()), true
@@ -116,8 +163,8 @@ func (b *Bill) Add(page *weirv1.GetLedgerResponse) error {
 			b.rows[at] = sum
 		}
 		for i, name := range b.Labels {
-			if value := labelOf(row, name); value != "" && !slices.Contains(sum.labels[i], value) {
-				sum.labels[i] = append(sum.labels[i], value)
+			if value := labelOf(row, spellingOf(row, name)); value != "" && !slices.Contains(sum.labels[i], value) {
+				sum.labels[i], b.found[name] = append(sum.labels[i], value), true
 			}
 		}
 		row.Key, row.Client = nil, nil

@@ -107,6 +107,10 @@ func (p Patch) OnlyGrants() bool {
 	return p.Has("grants") && len(p) == len([]string{"domain", "id", "grants"})
 }
 
+// WasImported ends the error for a record that was removed or has expired, if it has the mark of an import. The command
+// that imports reads it there.
+const WasImported = "; its earlier use was imported"
+
 // OnlyImported reports whether the patch changes the mark of an import and nothing else.
 func (p Patch) OnlyImported() bool {
 	return p.Has("imported") && len(p) == len([]string{"domain", "id", "imported"})

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -103,8 +104,11 @@ func (c *clientApplyCmd) recordsOf(ctx context.Context, clients []sheetClient) (
 		if err == nil {
 			found[at], err = records.ParseClient(r.GetRecords()[0])
 		}
-		if status.Code(err) == codes.NotFound { // it has expired
+		if missing := status.Convert(err); missing.Code() == codes.NotFound { // it has expired
 			found[at], err = new(records.Client), nil
+			if strings.HasSuffix(missing.Message(), fieldpatch.WasImported) {
+				found[at].Imported = new(time.Time)
+			}
 		}
 		if err != nil {
 			return nil, fmt.Errorf("client %q: %w", at.Name, err)
@@ -137,6 +141,20 @@ func (c *sheetClient) hasUse() bool {
 	return slices.ContainsFunc(slices.Collect(maps.Values(c.used)), func(n int64) bool { return n > 0 })
 }
 
+// addUnusedCosts gives the client a use of 0 in each cost attribute of its limits that its row lacks. A request without
+// the attribute would cost such a limit its hits, or be refused.
+func (c *sheetClient) addUnusedCosts(d *weirv1.Description) {
+	for _, p := range d.GetPolicies() {
+		for _, l := range p.GetLimits() {
+			for name := range l.GetWeights() {
+				if _, given := c.used[name]; !given {
+					c.used[name] = 0
+				}
+			}
+		}
+	}
+}
+
 func (im *useImport) report(ctx context.Context, clients []sheetClient) error {
 	peeks := new(weirv1.CheckBatchRequest)
 	for i := range clients {
@@ -162,6 +180,7 @@ func (im *useImport) report(ctx context.Context, clients []sheetClient) error {
 			im.counted = append(im.counted, clients[i].at.Name)
 			im.done = append(im.done, clients[i].at)
 		default:
+			clients[i].addUnusedCosts(before[i].GetDescription())
 			for part, r := range im.requestsOf(&clients[i]) {
 				r.Age, r.Quiet, r.Requests = importAge, true, 1
 				// Two commands that run at once see the same version of the record, and so count once.

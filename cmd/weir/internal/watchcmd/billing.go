@@ -87,6 +87,9 @@ func (c *Billing) Run(ctx context.Context, s *console.Streams, line *kong.Contex
 	if err := bill.CheckCopies(); err != nil {
 		return err
 	}
+	for _, warning := range bill.Warnings() {
+		s.Warn("%s", warning)
+	}
 	dropped := bill.CheckKept()
 	if nextSince != "" && dropped == nil && !s.JSON {
 		s.Note("the next export can have --since %s", nextSince)
