@@ -178,7 +178,10 @@ var commonFields = []string{
 // checkField refuses a field that never has a value, or that would make ordinary requests ambiguous.
 func (p *Proxy) checkField(a Attribute) error {
 	field := http.CanonicalHeaderKey(a.Header)
-	alternative := slices.ContainsFunc(p.cfg.Attributes, func(b Attribute) bool { return b.Name == a.Name && b != a })
+	alternative := slices.ContainsFunc(p.cfg.Attributes, func(b Attribute) bool {
+		exclusive := (a.Form != "" && b.JSON != "") || (a.JSON != "" && b.Form != "") // a body is only one of the two
+		return b.Name == a.Name && b != a && !exclusive
+	})
 	switch {
 	case field == "Transfer-Encoding" || field == "Trailer":
 		return fmt.Errorf("the server consumes the field %s: name another", field)

@@ -65,3 +65,20 @@ func TestBodiesWithoutTheFieldAreLogged(t *testing.T) {
 		t.Errorf("want one warning, for POST /login: %s", &log)
 	}
 }
+
+func TestAFormAndJSONAreNoRivalSources(t *testing.T) {
+	t.Parallel()
+	for second, warns := range map[proxy.Attribute]bool{{Name: "account", JSON: "/user"}: false, {Name: "account", Form: "email"}: true} {
+		var log bytes.Buffer
+		s := start(t, 1, echoTarget, func(cfg *proxy.Config) {
+			cfg.Logger, cfg.ReadBody = slog.New(slog.NewTextHandler(&log, nil)), []string{"POST /login"}
+			cfg.Attributes = []proxy.Attribute{{Name: "account", Form: "user"}, second}
+		})
+		if err := s.stop(); err != nil {
+			t.Fatal(err)
+		}
+		if strings.Contains(log.String(), "several sources") != warns {
+			t.Errorf("with %+v, want a warning: %v; the log has %s", second, warns, &log)
+		}
+	}
+}

@@ -242,6 +242,9 @@ func TestRecipeLoginHoldsForEverySpelling(t *testing.T) {
 	} {
 		p.want(try.status, "POST /login", strings.NewReader("username="+try.account), "Content-Type", form)
 	}
+	for _, line := range []string{"POST /login/index", "POST /index.php/login.json", "POST /index.php/login/index"} {
+		p.want(http.StatusTooManyRequests, line, strings.NewReader("username=carol"), "Content-Type", form)
+	}
 	if got, want := p.served.Load(), int64(10*30+5); got != want {
 		t.Errorf("the service got %d logins, want %d", got, want)
 	}
