@@ -172,12 +172,16 @@ policies:
 	})
 }
 
+const oneQuota = `domain: api
+policies: [{name: plan, key: [client], meter: true, limits: [{algorithm: fixed_window, rate: 999/month}]}]
+`
+
 func TestImportRemembersAnExpiredRecord(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		clock := new(dateClock)
 		clock.skipTo(time.January, 17)
 		c := nodetest.Start(t, 1, func(cfg *node.Config) { cfg.Clock = clock })
-		c.Apply(c.Nodes[0], "domain: api\npolicies: [{name: plan, key: [client], meter: true, limits: [{algorithm: fixed_window, rate: 999/month}]}]")
+		c.Apply(c.Nodes[0], oneQuota)
 		run := func(command string, want ...string) {
 			t.Helper()
 			weir(t, strings.Fields(command+" --addr "+c.Nodes[0].Addresses().GRPC)...).want(t, exitOK, want...)
@@ -193,7 +197,7 @@ func TestImportRemembersAnExpiredRecord(t *testing.T) {
 func TestBillingFindsALabelInAnotherCase(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		c := nodetest.Start(t, 1)
-		c.Apply(c.Nodes[0], "domain: api\npolicies: [{name: plan, key: [client], meter: true, limits: [{algorithm: fixed_window, rate: 999/month}]}]")
+		c.Apply(c.Nodes[0], oneQuota)
 		run := func(command string, want ...string) result {
 			t.Helper()
 			return weir(t, strings.Fields(command+" --addr "+c.Nodes[0].Addresses().GRPC)...).want(t, exitOK, want...)
