@@ -31,9 +31,9 @@ spec:
       labels:
         {{- include "weir.jobSelector" . | nindent 8 }}
         {{- with .Values.podLabels }}{{ toYaml . | nindent 8 }}{{ end }}
-      annotations:
+      annotations: # not podAnnotations, which may ask for a sidecar that never ends
         weir/settings: {{ toYaml .Values.settings | quote }}
-        {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
+        linkerd.io/inject: disabled
     spec:
       {{- include "weir.jobPod" . | nindent 6 }}
       containers:
