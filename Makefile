@@ -368,15 +368,14 @@ lint-go: $(TOOLS)/golangci-lint ## Source: golangci-lint, also in the modules of
 	for dir in deploy/helm internal/test/gubernator; do (cd $$dir && '$(CURDIR)/$<' run) || exit; done
 
 .PHONY: lint-examples
-lint-examples: ## Source: lint the Python and Node.js packages and examples, and check their types; .ci/run needs lists the tools
+lint-examples: ## Source: lint the Python and Node.js packages and examples, and check their types; needs micromamba
 	internal/test/examples/lint.sh
 
-# A Node.js that is not Debian's does not look for Debian's modules by itself.
 .PHONY: lint-js
-lint-js: export NODE_PATH := $(NODE_PATH):/usr/share/nodejs
-lint-js: ## Source: lint the dashboard's JavaScript and check its types; needs Debian's eslint and node-typescript
-	eslint --config internal/frontend/ui/.eslintrc.json --format=unix --max-warnings=0 internal/frontend/ui/static internal/test/browser/testdata
-	tsc --allowJs --checkJs --strict --noEmit --target es2020 --typeRoots internal/frontend/ui/static internal/frontend/ui/static/*.js
+lint-js: ## Source: lint the dashboard's JavaScript and check its types; needs micromamba
+	sdk/install.sh
+	dist/sdk-tools/node_modules/.bin/eslint --config internal/frontend/ui/.eslintrc.json --format=unix --max-warnings=0 internal/frontend/ui/static internal/test/browser/testdata
+	dist/sdk-tools/node_modules/typescript/bin/tsc --allowJs --checkJs --strict --noEmit --target es2020 --typeRoots internal/frontend/ui/static internal/frontend/ui/static/*.js
 
 .PHONY: tidy
 tidy: ## Source: tidy all module files

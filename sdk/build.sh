@@ -1,16 +1,16 @@
 #!/usr/bin/env bash
-# Builds the Python wheel and the npm archive, without a registry: build.sh OUT [VERSION]
-# It needs Debian's python3-pip, python3-setuptools, python3-wheel and node-typescript, and npm.
+# Builds the Python wheel and the npm archive: build.sh OUT [VERSION]
+# It needs Python 3.11 with pip, and npm. They fetch setuptools and TypeScript.
 set -euo pipefail
 mkdir -p "${1:?give the folder for the packages}"
 out=$(cd "$1" && pwd)
 version=${2:-0.0.0}
 version=${version#v}
 cd "$(dirname "${BASH_SOURCE[0]}")"
-python=${PYTHON:-/usr/bin/python3}
+python=${PYTHON:-python3}
 
-if ! type tsc npm >/dev/null || ! "$python" -c 'import pip, wheel'; then
-	echo "sdk/build.sh: install python3-pip, python3-setuptools, python3-wheel, node-typescript and npm" >&2
+if ! type npm >/dev/null || ! "$python" -c 'import pip'; then
+	echo "sdk/build.sh: install Python with pip, and Node.js with npm" >&2
 	exit 2
 fi
 
@@ -27,9 +27,12 @@ mkdir "$work/python" "$work/node"
 cp -R ../LICENSE python/{README.md,src} "$work/python"
 sed "s/^version = .*/version = \"$python_version\"/" python/pyproject.toml >"$work/python/pyproject.toml"
 chmod -R u=rwX,go=rX "$work/python"
-"$python" -m pip wheel --quiet --no-index --no-deps --no-build-isolation --wheel-dir "$out" "$work/python"
+"$python" -m pip wheel --quiet --no-deps --wheel-dir "$out" "$work/python"
 
-cp ../LICENSE node/README.md "$work/node"
+cp -R ../LICENSE node/{README.md,package-lock.json,tsconfig.json,src} "$work/node"
 sed "s/\"version\": \"0.0.0\"/\"version\": \"$version\"/" node/package.json >"$work/node/package.json"
-NODE_PATH=/usr/share/nodejs tsc --project node --typeRoots "$(./node-types.sh)" --outDir "$work/node/dist"
-(cd "$work/node" && npm pack --silent --offline --no-update-notifier --ignore-scripts --pack-destination "$out" >/dev/null)
+cd "$work/node"
+export npm_config_update_notifier=false
+npm ci --loglevel=error --include=dev --prefer-offline --ignore-scripts --no-audit --no-fund >/dev/null
+node_modules/.bin/tsc
+npm pack --silent --ignore-scripts --pack-destination "$out" >/dev/null

@@ -1,5 +1,4 @@
 // The Node.js client. test_client.py starts the nodes and the relay of conftest.py, and names them in STAGE.
-/* global Request, Response */
 "use strict";
 
 const assert = require("node:assert/strict");

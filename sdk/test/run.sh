@@ -1,16 +1,17 @@
 #!/usr/bin/env bash
-# Builds both packages, installs them outside the checkout, and tests them against bin/weir.
+# Builds both packages, installs them beside the frameworks of sdk/install.sh, and tests them against bin/weir.
 #
 #   run.sh [ARGUMENTS OF PYTEST]
 #   run.sh bench                   compares their latency with that of a Redis INCR
 #   run.sh outgoing                measures workers that share the limits of a provider
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
-python=${PYTHON:-/usr/bin/python3} # Debian's modules are installed for this one
-work=$(mktemp -d)
+tools=$("$root/sdk/install.sh")
+python=$tools/newest/bin/python
+export PATH=$tools/newest/bin:$PATH
+work=$(mktemp -d "$tools/run.XXXXXX") # Node.js finds the frameworks in a folder above
 trap 'rm -rf "$work"' EXIT
 cd "$root"
-NODE_TYPES=$(sdk/node-types.sh)
 "${GO:-go}" build -o dist/sdk-test/goapp ./sdk/test/testdata/goapp
 "${GO:-go}" build -o dist/sdk-test/goadapter ./sdk/test/testdata/goadapter
 if [[ ${1:-} == outgoing ]]; then "${GO:-go}" build -o dist/sdk-test/goworker ./sdk/test/testdata/goworker; fi
@@ -22,10 +23,9 @@ git -C "$work/origin" init --quiet
 git -C "$work/origin" add .
 git -C "$work/origin" -c user.name=test -c user.email=test@example.com -c commit.gpgsign=false commit --quiet -m test
 git clone --quiet "file://$work/origin" "$work/clone"
-ln -s "$root/dist" "$work/clone/dist"
 "$work/clone/sdk/build.sh" "$work/packages"
 
-install() { "$python" -m pip install --quiet --root-user-action=ignore --no-index --no-build-isolation --target "$@"; }
+install() { uv pip install --quiet --python "$python" --target "$@"; }
 install "$work/from-wheel" "$work"/packages/*.whl
 install "$work/from-git" "git+file://$work/origin#subdirectory=sdk/python"
 diff -r -x __pycache__ "$work"/from-{wheel,git}/weir_client
@@ -35,7 +35,7 @@ cd "$work/test"
 echo '{}' >package.json
 npm install --silent --offline --no-audit --no-update-notifier "$work"/packages/*.tgz
 
-export PATH=$root/bin:$root/dist/sdk-test:$PATH PYTHONPATH=$work/from-wheel NODE_PATH=/usr/share/nodejs NODE_TYPES
-export CHECKOUT=$root
+export PATH=$root/bin:$root/dist/sdk-test:$PATH PYTHONPATH=$work/from-wheel
+export CHECKOUT=$root TOOLS=$tools
 unset "${!WEIR_@}"
 if [[ ${1:-} == bench || ${1:-} == outgoing ]]; then "$python" "$1.py"; else "$python" -m pytest --quiet --tb=short "$@"; fi

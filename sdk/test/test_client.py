@@ -344,8 +344,8 @@ def test_node_client(node, relay, secure):
 
 def test_node_types_and_es_module():
     options = {"strict": True, "module": "node16", "target": "es2022", "skipLibCheck": True, "types": ["node"],
-               "typeRoots": [os.environ["NODE_TYPES"]]}
+               "rootDir": "."}
     with open("tsconfig.json", "w") as config:
         json.dump({"compilerOptions": options, "files": ["testdata/consumer.mts"]}, config)
-    subprocess.run(["tsc"], check=True)
+    subprocess.run(["node", os.environ["TOOLS"] + "/node_modules/typescript7/bin/tsc"], check=True)
     assert subprocess.check_output(["node", "testdata/consumer.mjs"], timeout=60) == b"9\n"

@@ -1,5 +1,4 @@
 // Turns, pauses and permits in Node.js. test_wait.py starts the node and the relay, and names them in STAGE.
-/* global Request, Response */
 "use strict";
 
 const assert = require("node:assert/strict");

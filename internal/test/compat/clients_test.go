@@ -3,7 +3,6 @@
 package compat
 
 import (
-	"cmp"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -28,15 +27,17 @@ type clientPackage struct {
 	probe           []string
 }
 
+// sdkTools is the folder that sdk/install.sh fills.
+const sdkTools = "../../../dist/sdk-tools"
+
 var clientPackages = []clientPackage{
-	{"python", cmp.Or(os.Getenv("PYTHON"), "/usr/bin/python3"), "names.py", []string{"-c", "import django, fastapi, flask"}},
-	{"node", "node", "names.cjs", []string{"-e", "require.resolve('typescript')"}},
+	{"python", sdkTools + "/oldest/bin/python", "names.py", []string{"-c", "import django, fastapi, flask"}},
+	{"node", sdkTools + "/newest/bin/node", "names.cjs", []string{"-e", "require.resolve('typescript')"}},
 }
 
 func (c clientPackage) command(t *testing.T, args ...string) (string, error) {
 	cmd := exec.CommandContext(t.Context(), c.program, args...)
-	// A Node.js that is not Debian's does not look for Debian's modules by itself.
-	cmd.Env = append(os.Environ(), "NODE_PATH="+os.Getenv("NODE_PATH")+":/usr/share/nodejs", "PYTHONDONTWRITEBYTECODE=1")
+	cmd.Env = append(os.Environ(), "NODE_PATH="+sdkTools+"/node_modules", "PYTHONDONTWRITEBYTECODE=1")
 	return process.Output(cmd)
 }
 
@@ -44,7 +45,10 @@ func (c clientPackage) command(t *testing.T, args ...string) (string, error) {
 func (c clientPackage) facts(t *testing.T, dir string) []string {
 	t.Helper()
 	if _, err := c.command(t, c.probe...); err != nil {
-		t.Skipf("install the packages that `.ci/run needs` lists: %v", err)
+		if os.Getenv("CI") == "true" {
+			t.Fatalf("sdk/install.sh has not run: %v", err)
+		}
+		t.Skipf("run sdk/install.sh: %v", err)
 	}
 	out, err := c.command(t, filepath.Join("testdata", "clients", c.script), dir)
 	must(t, err)

@@ -1,16 +1,16 @@
 #!/usr/bin/env bash
-# Lints the Python and Node.js packages and examples, and checks their types. It needs Debian's flake8, mypy, eslint,
-# node-typescript, python3-flask and python3-fastapi.
+# Lints the Python and Node.js packages and examples, and checks their types, with the tools of sdk/install.sh.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../../.."
 
-types=$(sdk/node-types.sh)
-export NODE_PATH=${NODE_PATH:-}:/usr/share/nodejs
+tools=$(sdk/install.sh)
+export PATH=$tools/newest/bin:$PATH
+modules=$tools/node_modules
 flake8 --config examples/python/.flake8 examples/python sdk internal/test/{examples,compat}/testdata
 mypy --strict --cache-dir dist/mypy examples/python
-mypy --config-file sdk/python/pyproject.toml --python-executable /usr/bin/python3 --cache-dir dist/mypy sdk/python/src
-eslint --format=unix --max-warnings=0 --ext .cjs --config examples/node/.eslintrc.json \
+mypy --config-file sdk/python/pyproject.toml --cache-dir dist/mypy sdk/python/src
+"$modules/.bin/eslint" --format=unix --max-warnings=0 --ext .cjs,.mjs --config examples/node/.eslintrc.json \
 	examples/node sdk/test internal/test/{examples,compat}/testdata
-tsc --allowJs --checkJs --strict --noEmit --skipLibCheck --target es2020 --module node16 --typeRoots "$types" --types node \
-	examples/node/*.cjs
-tsc --project sdk/node --noEmit --typeRoots "$types"
+tsc() { "$modules/typescript7/bin/tsc" --noEmit --typeRoots "$modules/@types" "$@"; }
+tsc --allowJs --checkJs --strict --skipLibCheck --target es2020 --module node16 --types node examples/node/*.cjs
+tsc --project sdk/node

@@ -1,5 +1,4 @@
 // The application of apps.py for Express, and as a function from Request to Response: apps.cjs KIND HOST:PORT
-/* global Request, Response, ReadableStream */
 "use strict";
 
 const http = require("node:http");

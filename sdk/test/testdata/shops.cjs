@@ -1,6 +1,5 @@
 // The shop of shops.py for Express, and as functions from Request to Response: shops.cjs KIND HOST:PORT
 // The kind "web" runs weir-client/web as a bundle, in a context that has web APIs and nothing of Node.js.
-/* global Request, Response, ReadableStream */
 "use strict";
 
 const { execFileSync } = require("node:child_process");
@@ -78,7 +77,8 @@ function express() {
 }
 
 function web() {
-  const bundle = execFileSync("esbuild", ["--bundle", "--platform=browser", "--global-name=weir"],
+  const bundle = execFileSync(`${process.env.TOOLS}/node_modules/.bin/esbuild`,
+    ["--bundle", "--platform=browser", "--global-name=weir"],
     { input: 'export * from "weir-client/web";', encoding: "utf8" });
   const apis = ["fetch", "Request", "Response", "Headers", "ReadableStream", "AbortController", "URL",
     "URLSearchParams", "TextEncoder", "TextDecoder", "performance", "console", "clearTimeout"];
