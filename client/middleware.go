@@ -66,8 +66,9 @@ type MiddlewareOptions struct {
 	// Legacy adds the fields X-RateLimit-Limit, -Remaining and -Reset (in seconds).
 	Legacy bool
 	// Counts reports whether a request that was answered with a status counts; nil counts all. Each request is
-	// reserved first, and given back if it does not count. A panic is status 500, and a request whose handler
-	// writes nothing stays counted. Limits with a fixed cost always count.
+	// reserved first, and given back if it does not count. A panic is status 500, but stays counted if
+	// status 200 does not count. A request whose handler writes nothing stays counted.
+	// Limits with a fixed cost always count.
 	Counts func(status int) bool
 	// CostFields names the headers or trailers in which the handler reports what a request cost. Its keys are cost
 	// attributes, or "" for the request's hits. Without the field, the cost stays as it was checked, except that
@@ -99,6 +100,8 @@ type MiddlewareOptions struct {
 //     UTF-8 are replaced by their hash, and [httpattr.Ends] is added for globs.
 //   - The answer is also 400 if the check has an attribute twice, or has a path and the
 //     request's target is [httpattr.Ambiguous].
+//   - If no policy applies to the first 20 requests, or an attribute is empty in all of them,
+//     that is logged to [log/slog.Default].
 func Middleware(c Checker, request func(*http.Request) Request, opts MiddlewareOptions) func(http.Handler) http.Handler {
 	if opts.Skip == nil {
 		opts.Skip = func(*http.Request) bool { return false }
@@ -134,6 +137,7 @@ type middleware struct {
 
 	settling atomic.Int64 // settlements in flight
 	paths    pathWatch
+	start    startWatch
 }
 
 func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Handler) {
@@ -151,6 +155,7 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 	if m.opts.byResponse() && !request.Peek {
 		request.intent = reserve
 	}
+	given := request // it has the attributes without a value too
 	request = checkable(request)
 	request.fallsBack = m.opts.NoAnswer == FailLocal
 	otherPaths := m.paths.others(r, request.Attributes)
@@ -162,7 +167,10 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 	}
 	if v.DegradedReason == reasonNoAnswer {
 		m.opts.OnError(r, v.whyUnanswered())
-	} else if v.from != nil {
+	} else {
+		m.start.see(&given, &v)
+	}
+	if v.DegradedReason != reasonNoAnswer && v.from != nil {
 		for _, other := range otherPaths {
 			v.from.comparePaths(request, other, v)
 		}

@@ -34,6 +34,8 @@ type admission struct {
 	verdict Verdict
 	// unanswered is set if the request is served without a reservation, because no node has answered.
 	unanswered bool
+	// panicked is set if the handler has panicked before it wrote a status.
+	panicked bool
 }
 
 // refusedKey is the key of an *atomic.Bool in a request's context. It is set if a middleware further in does not
@@ -59,7 +61,7 @@ func (m *middleware) serveReserved(w http.ResponseWriter, r *http.Request, next 
 	defer func() {
 		status := k.status
 		if status == 0 && !returned && r.Context().Err() == nil {
-			status = http.StatusInternalServerError // the handler panics
+			status, a.panicked = http.StatusInternalServerError, true
 		}
 		if costs := m.costs(r, a, status, k.Header(), refused.Load()); len(costs) > 0 {
 			m.settle(r, a, costs)
@@ -73,6 +75,9 @@ func (m *middleware) serveReserved(w http.ResponseWriter, r *http.Request, next 
 // could otherwise avoid the limit by disconnecting.
 func (m *middleware) costs(r *http.Request, a *admission, status int, header http.Header, refused bool) map[string]float64 {
 	uncounted := status != 0 && m.opts.Counts != nil && !m.opts.Counts(status)
+	if uncounted && a.panicked {
+		uncounted = m.opts.Counts(http.StatusOK) // a limiter that counts only failures, as of logins, counts this one
+	}
 	costs := map[string]float64{}
 	if uncounted {
 		if !a.unanswered {

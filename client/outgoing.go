@@ -50,7 +50,8 @@ func (c *Client) askPause(ctx context.Context, r Request, policy string, d time.
 // [http.DefaultTransport].
 //
 // After a status 429, or any error status with Retry-After, it pauses the request's key in policy for all processes.
-// It returns that response like any other, and does not repeat the request. A pause that fails is logged to [log/slog.Default].
+// It returns that response like any other, and does not repeat the request. A pause that fails is logged to [log/slog.Default],
+// as is a request to which no policy applies.
 func (c *Client) Transport(base http.RoundTripper, policy string, request func(*http.Request) Request) http.RoundTripper {
 	if base == nil {
 		base = http.DefaultTransport
@@ -75,6 +76,10 @@ func (t *transport) RoundTrip(out *http.Request) (*http.Response, error) {
 			_ = out.Body.Close() // a RoundTripper must
 		}
 		return nil, err
+	}
+	if hold.Verdict.unmatched() {
+		t.log(fmt.Errorf("client: policy %s does not apply to a request, so it did not wait: "+
+			"check the domain %s and the names of the attributes", t.policy, r.Domain))
 	}
 	resp, err := t.base.RoundTrip(out)
 	if err != nil {
