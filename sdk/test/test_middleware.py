@@ -6,10 +6,7 @@ verdict's reason, and the expected status, fields and body. left is what the lim
 
 import contextlib
 import json
-import os
 import re
-import signal
-import sys
 import threading
 import time
 import uuid
@@ -17,12 +14,13 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from stage import eventually, free_address, get, opened, running, three_nodes
+from servers import OLDEST, command_of, selected, serving
+from stage import eventually, free_address, get, opened, three_nodes
 from weir_client import Client
 
 CASES = json.loads(Path("cases.json").read_text("utf-8"))
-FRAMEWORKS = ["fastapi", "flask", "django", "express"]
-PACKAGES = [*FRAMEWORKS, "wsgi", "fetch"]
+FRAMEWORKS = ["fastapi", "flask", "django", *OLDEST, "express", "express-oldest", "fastify", "hono"]
+PACKAGES = [*FRAMEWORKS, "wsgi", "fetch", "koa"]
 ALL = [*PACKAGES, "go", "proxy"]
 
 
@@ -34,26 +32,24 @@ def cluster(tmp_path_factory):
 
 
 @pytest.fixture(scope="module")
-def apps(cluster):
-    at = {name: free_address() for name in [*ALL, "upstream"]}
-    commands = {
-        "fastapi": f"{sys.executable} -m uvicorn --factory apps:fastapi --port {at['fastapi'].split(':')[1]}",
-        **{name: f"{sys.executable} -m gunicorn --preload --workers 2 --bind {at[name]} apps:{name}()"
-           for name in ("flask", "django", "wsgi")},
-        **{name: f"node apps.cjs {name} {at[name]}" for name in ("express", "fetch")},
-        **{name: f"goapp {at[name]}" for name in ("go", "upstream")},
-        "proxy": f"weir proxy --listen {at['proxy']} --upstream http://{at['upstream']} --addr {cluster.grpc} "
-                 "--domain site --timeout 10s --no-answer closed --trusted-proxies loopback "
-                 "--attribute user=header:X-User --attribute tokens=header:X-Estimate "
-                 "--count-status 200,4xx --cost-field X-Cost --cost-field tokens=X-Tokens",
-    }
+def apps(request, cluster):
+    names = selected(request, ALL)
+    at = {name: free_address() for name in names + ["upstream"] * ("proxy" in names)}
+
+    def command(name):
+        if name == "proxy":
+            return (f"weir proxy --listen {at['proxy']} --upstream http://{at['upstream']} --addr {cluster.grpc} "
+                    "--domain site --timeout 10s --no-answer closed --trusted-proxies loopback "
+                    "--attribute user=header:X-User --attribute tokens=header:X-Estimate "
+                    "--count-status 200,4xx --cost-field X-Cost --cost-field tokens=X-Tokens").split()
+        return command_of("apps", name, at[name]) if name in PACKAGES else ["goapp", at[name]]
+
     with contextlib.ExitStack() as stack:
-        for name, command in commands.items():
-            env = {**os.environ, "NODES": {"go": cluster.grpc, "upstream": ""}.get(name, cluster.urls)}
-            stop = signal.SIGINT if "gunicorn" in command else signal.SIGKILL  # gunicorn must stop its workers
-            stack.enter_context(running(command.split(), stop, cwd="testdata", env=env))
+        for name in at:
+            nodes = {"go": cluster.grpc, "upstream": ""}.get(name, cluster.urls)
+            stack.enter_context(serving(command(name), {"NODES": nodes}))
         for address in at.values():
-            eventually(lambda: get(address, "/other").status, 200)
+            eventually(lambda: get(address, "/other").status, 200, patience=120)
         yield at
 
 
@@ -82,6 +78,8 @@ def test_case(cluster, apps, app, case, user):
     for step in CASES[case]:
         headers = {name: expand(value) for name, value in step.get("send", {}).items()}
         response = get(apps[app], expand(step["get"]), user | headers)
+        if app == "fastify" and "%ff" in step["get"]:  # its router refuses the path before any hook runs
+            step = {"status": 400, "verdict": "malformed"}
         assert response.status == step["status"], step
         if response.status != 500:
             assert (response.text == "served") == (step["verdict"] in ("ok", "no_policy")), step
@@ -145,6 +143,7 @@ def test_routes_count_separately_by_network(apps, app):
         ("/route2", "2001:db8::1", 200),
         ("/route2", "2001:db8::1", 418),
     ]:
+        address = address.replace("db8", f"d{ALL.index(app)}")  # two versions of a framework share their counts
         response = get(apps[app], target, {"X-Forwarded-For": address})
         assert response.status == status, (target, address)
         assert status == 418 or ";r=0" in response.getheader("RateLimit")

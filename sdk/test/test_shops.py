@@ -5,9 +5,8 @@ The last tests suspend and kill nodes.
 
 import collections
 import contextlib
-import os
+import re
 import signal
-import sys
 import time
 import uuid
 from concurrent.futures import ThreadPoolExecutor
@@ -15,11 +14,14 @@ from decimal import Decimal
 from types import SimpleNamespace
 
 import pytest
-from stage import eventually, free_address, get, opened, running, three_nodes
+from servers import OLDEST, command_of, selected, serving, workerd_command
+from stage import eventually, free_address, get, opened, three_nodes
 from weir_client import Client, Unavailable
 
-PACKAGES = ["fastapi", "flask", "django", "express", "web"]
+PACKAGES = ["fastapi", "flask", "django", "django-asgi", *OLDEST, "express", "express-oldest", "fastify", "hono", "koa",
+            "workerd"]
 ALL = [*PACKAGES, "go", "unary", "proxy"]
+CLIENTS = ["fastapi", "flask", "django", "express", "workerd", "go", "unary", "proxy"]  # which meet failing nodes
 TIMEOUT = 2  # seconds, of the shops' clients
 ONE_ESTIMATE = 50_000  # microdollars; a request whose owner failed may be missing, or count twice
 
@@ -31,28 +33,28 @@ def cluster(tmp_path_factory):
 
 
 @pytest.fixture(scope="module")
-def shops(cluster, tmp_path_factory):
-    folder, at = tmp_path_factory.mktemp("shops"), {name: free_address() for name in [*ALL, "upstream"]}
+def shops(request, cluster, tmp_path_factory):
+    names, folder = selected(request, ALL), tmp_path_factory.mktemp("shops")
+    at = {name: free_address() for name in names + ["upstream"] * ("proxy" in names)}
     (folder / "books").touch()
-    commands = {
-        "fastapi": f"{sys.executable} -m uvicorn --factory shops:fastapi --port {at['fastapi'].split(':')[1]}",
-        **{name: f"{sys.executable} -m gunicorn --preload --workers 2 --bind {at[name]} shops:{name}()"
-           for name in ("flask", "django")},
-        **{name: f"node shops.cjs {name} {at[name]}" for name in ("express", "web")},
-        **{name: f"goapp {at[name]}" for name in ("go", "unary", "upstream")},
-        "proxy": f"weir proxy --listen {at['proxy']} --upstream http://{at['upstream']} --addr {cluster.grpc} "
-                 f"--domain shop --timeout {TIMEOUT}s --attribute customer=header:X-Customer "
-                 "--attribute usd=value:0.05 --cost-field usd=X-Usd",
-    }
+
+    def command(name):
+        if name == "proxy":
+            return (f"weir proxy --listen {at['proxy']} --upstream http://{at['upstream']} --addr {cluster.grpc} "
+                    f"--domain shop --timeout {TIMEOUT}s --attribute customer=header:X-Customer "
+                    "--attribute usd=value:0.05 --cost-field usd=X-Usd").split()
+        if name == "workerd":
+            return workerd_command("shop-worker.mjs", at[name], folder, {"NODES": cluster.urls})
+        return command_of("shops", name, at[name]) if name in PACKAGES else ["goapp", at[name]]
+
     with contextlib.ExitStack() as stack:
-        for name, command in commands.items():
-            env = {**os.environ, "BOOKS": str(folder / "books"), "UNARY": "yes" if name == "unary" else "",
+        for name in at:
+            env = {"BOOKS": str(folder / "books"), "UNARY": "yes" if name == "unary" else "",
                    "NODES": {"go": cluster.grpc, "unary": cluster.grpc, "upstream": ""}.get(name, cluster.urls)}
-            stop = signal.SIGQUIT if "gunicorn" in command else signal.SIGKILL  # gunicorn must stop its workers
             log = stack.enter_context((folder / name).open("w"))
-            stack.enter_context(running(command.split(), stop, cwd="testdata", env=env, stdout=log, stderr=log))
+            stack.enter_context(serving(command(name), env, stdout=log, stderr=log))
         for address in at.values():
-            eventually(lambda: get(address, "/nowhere").status, 404)
+            eventually(lambda: get(address, "/nowhere").status, 404, patience=120)
         yield SimpleNamespace(at=at, folder=folder, client=Client(cluster.urls, domain="shop", timeout=10))
 
 
@@ -63,8 +65,9 @@ def new_customer(app):
 def differences(shops, customers, inexact=0):
     """Returns the customers whose microdollars in the ledger are not those in the books, with both and the marks."""
     books, found = collections.Counter(), {}
-    for line in (shops.folder / "books").read_text().splitlines():
-        books[line.split()[0]] += int(Decimal(line.split()[1]) * 1_000_000)
+    for file in {shops.folder / "books", shops.folder / "workerd"} & set(shops.folder.iterdir()):
+        for customer, usd in re.findall(r"(?m)^(\S+-[0-9a-f]{12}) (\S+)$", file.read_text()):
+            books[customer] += int(Decimal(usd) * 1_000_000)
     for customer in customers:
         try:
             rows = shops.client.usage(customer, by="month").rows
@@ -89,25 +92,40 @@ def statuses(shops, app, visitor, *targets):
     return [response.status for response in responses]
 
 
-def test_the_ledger_equals_the_books(shops):
+@pytest.mark.parametrize("app", ALL)
+def test_the_ledger_equals_the_books(shops, app):
     customers = []
-    for app in ALL:
-        for target, want in [
-            ("/api/chat?usd=0.0042", [200, 200]), ("/api/chat?usd=7e-06", [200]), ("/api/chat?usd=0", [200]),
-            ("/api/chat?usd=0.3", [200]), ("/api/stream?usd=0.001", [200]), ("/api/later?usd=0.002", [200]),
-            ("/api/fail?usd=0.003", [502]), ("/api/chat", [422 if app == "fastapi" else 400]), ("/nowhere", [404]),
-            ("/api/rare?usd=0.004", [200, 200 if app == "proxy" else 429]),
-        ]:
-            customers.append(new_customer(app))
-            for status in want:
-                response = get(shops.at[app], target, {"X-Customer": customers[-1]})
-                assert response.status == status, (app, target)
-                assert '"plan"' in response.getheader("RateLimit"), (app, target)
-        if app != "proxy":  # it ends the service's request, and so never learns more than the first part's cost
-            customers.append(new_customer(app))
-            with opened(shops.at[app], "/api/stream?usd=0.001", {"X-Customer": customers[-1]}) as response:
-                assert response.read(6) == b"served"
+    for target, want in [
+        ("/api/chat?usd=0.0042", [200, 200]), ("/api/chat?usd=7e-06", [200]), ("/api/chat?usd=0", [200]),
+        ("/api/chat?usd=0.3", [200]), ("/api/stream?usd=0.001", [200]), ("/api/later?usd=0.002", [200]),
+        ("/api/never?usd=0.05", [200]), ("/api/fail?usd=0.003", [502]),
+        ("/api/chat", [422 if app.startswith("fastapi") else 400]), ("/nowhere", [404]),
+        ("/api/rare?usd=0.004", [200, 200 if app == "proxy" else 429]),
+    ]:
+        customers.append(new_customer(app))
+        for status in want:
+            response = get(shops.at[app], target, {"X-Customer": customers[-1]})
+            assert response.status == status, target
+            assert '"plan"' in response.getheader("RateLimit"), target
+    if app != "proxy":  # it ends the service's request, and so never learns more than the first part's cost
+        customers.append(new_customer(app))
+        with opened(shops.at[app], "/api/stream?usd=0.001", {"X-Customer": customers[-1]}) as response:
+            assert response.read(6) == b"served"
     assert_books(shops, customers)
+
+
+@pytest.mark.parametrize("app", [app for app in PACKAGES if app != "workerd"])  # see test_workerd.py
+def test_close_settles_an_open_stream(shops, app):
+    customer = new_customer(app)
+    with opened(shops.at[app], "/api/shutdown?usd=0.007", {"X-Customer": customer}) as response:
+        assert response.read(6) == b"served"
+        eventually(lambda: differences(shops, [customer]), {})
+
+
+@pytest.mark.parametrize("app", PACKAGES)
+def test_a_limit_by_user(shops, app):
+    for user in (new_customer(app), new_customer(app)):  # they have one address
+        assert statuses(shops, app, user, *["/mine"] * 3) == [200, 200, 429]
 
 
 @pytest.mark.parametrize("app", PACKAGES)
@@ -118,11 +136,12 @@ def test_each_route_has_its_own_count(shops, app):
 
 
 @pytest.mark.parametrize("app", PACKAGES)
-def test_counts_sees_the_status_of_an_error_handler(shops, app):
+@pytest.mark.parametrize("failure, status", [("returned", 401), ("wrong", 401), ("crash", 500)])
+def test_only_failed_logins_count(shops, app, failure, status):
     visitor = new_customer(app)
-    for password, status in [("right", 200)] * 3 + [("wrong", 401)] * 2 + [("right", 429)]:
-        assert statuses(shops, app, visitor, f"/login?password={password}") == [status]
-        time.sleep(0.1)  # Express settles after the response
+    for password, want in [("right", 200)] * 2 + [(failure, status)] * 2 + [("right", 429)]:
+        assert get(shops.at[app], f"/login?password={password}", {"X-Visitor": visitor}).status == want
+        time.sleep(0.1)  # some frameworks settle after the response
     text = get(shops.at[app], "/login?password=right", {"X-Visitor": visitor}).text
     assert "the limit of 2 requests an hour is reached: try again in " in text
 
@@ -140,11 +159,11 @@ def test_stacked_limits_have_names_of_their_own(shops, app):
     assert sorted(response.getheader("RateLimit").split('"')[1::2]) == ["_inline", "_inline#2", "plan"]
 
 
-@pytest.mark.parametrize("app", ["fastapi", "express"])
+@pytest.mark.parametrize("app", ["fastapi", "fastapi-oldest", "express"])
 def test_websockets_connect_and_count(shops, app):
     headers = {"X-Visitor": new_customer(app), "Upgrade": "websocket", "Connection": "Upgrade",
                "Sec-WebSocket-Version": "13", "Sec-WebSocket-Key": "A" * 22 + "=="}
-    for status in (101, 101, 403 if app == "fastapi" else 429):
+    for status in (101, 101, 429 if app == "express" else 403):
         with opened(shops.at[app], "/live", headers) as response:
             assert response.status == status
             assert status == 403 or "RateLimit" in response.headers
@@ -153,7 +172,7 @@ def test_websockets_connect_and_count(shops, app):
 @pytest.mark.parametrize("app", ALL)
 def test_a_policy_that_a_final_slash_misses_is_named(shops, app):
     response = get(shops.at[app], "/export/")
-    if app == "express":  # it checks paths without the slash
+    if app in ("express", "express-oldest", "koa"):  # they check paths without the slash
         assert '"inner"' in response.getheader("RateLimit")
     else:
         eventually(lambda: "policy inner" in (shops.folder / app).read_text().replace("=", " "), True)
@@ -173,8 +192,8 @@ def traffic(shops, seconds):
             time.sleep(0.05)
         return customers, delayed
 
-    with ThreadPoolExecutor(len(ALL)) as pool:
-        results = dict(zip(ALL, pool.map(buy, ALL)))
+    with ThreadPoolExecutor(len(CLIENTS)) as pool:
+        results = dict(zip(CLIENTS, pool.map(buy, CLIENTS)))
     return [c for customers, _ in results.values() for c in customers], {app: n for app, (_, n) in results.items()}
 
 

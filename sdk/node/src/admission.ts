@@ -1,11 +1,11 @@
-// The life of an admission, which both middlewares share. docs/middleware.md has its rules as a table.
+// The life of an admission, which all middlewares share. docs/middleware.md has its rules as a table.
 
 import { Account, Costs, NOTHING } from "./account.js";
 import type { BaseClient } from "./client.js";
 import { messageOf, WeirError } from "./errors.js";
 import { Denial, denial, fields } from "./fields.js";
 import { COST, Cost, Limit, MAX_HITS, namedCosts, Subject } from "./request.js";
-import { limitsOf, Verdict } from "./verdict.js";
+import { Json, limitsOf, Verdict } from "./verdict.js";
 
 /** What a handler knows of its request's limits. */
 export interface Admission {
@@ -19,6 +19,20 @@ export interface Admission {
   reset(): Promise<void>;
 }
 
+/** An Admission, with what middleware needs to answer the request and to end it. */
+export interface Step extends Admission {
+  /** The RateLimit fields and Retry-After, for the response to an allowed or a denied request. */
+  readonly fields: [name: string, value: string][];
+  /** Returns the response that is due if the verdict does not allow the request. */
+  denial(): Denial;
+  /** Takes costs from the headers or the trailers of the response. get is given names in lower case. */
+  readHeaders(get: (name: string) => unknown): void;
+  /** Records that the handler has thrown a value, and returns the status that it carries, or else 500. */
+  threw(error: unknown): number;
+  /** Releases permits and settles the cost, once. Give the status that the client gets, or 0 if it has left before. */
+  end(status: number): Promise<void>;
+}
+
 /** The options of a limiter that decide what a request costs. */
 export interface Terms {
   rate?: unknown;
@@ -29,19 +43,38 @@ export interface Terms {
 }
 
 const estimates = (terms: Terms) => Boolean(terms.reserve || terms.costFields);
-export const reserves = (terms: Terms): boolean => estimates(terms) || Boolean(terms.counts);
+
+/** A rate reserves a request with the method OPTIONS, since it gives back a preflight that the framework answers. */
+export const reserves = (terms: Terms, method = ""): boolean =>
+  estimates(terms) || Boolean(terms.counts) || (method === "OPTIONS" && Boolean(terms.rate));
+
+/** Returns the status of a thrown Response, of an HTTP error, or of what redirect and notFound throw in Next.js. */
+function statusOf(error: unknown): number {
+  const { status, statusCode, digest } = Object(error) as Json;
+  const ofNext = digest === "NEXT_NOT_FOUND" ? 404 : /^NEXT_.*;(\d{3});?$/s.exec(String(digest))?.[1];
+  return [status, statusCode, Number(ofNext)].find((one) => Number.isInteger(one) && one >= 200 && one < 600) ?? 500;
+}
+
+/** Reports whether a response to OPTIONS only lists methods, as those of routers and of CORS middleware do. */
+function listsMethods(status: number, get: (name: string) => unknown): boolean {
+  const [allow, length] = [get("allow"), Number(get("content-length") ?? NaN)];
+  const bare = status === 204 || (status === 200 && (length === 0 || length === String(allow).length));
+  return bare && Boolean(allow ?? get("access-control-allow-methods"));
+}
 
 const visits = new WeakMap<object, Visit>();
 
 /** One request, and the admissions that its limiters have given it. */
 export class Visit {
   readonly tickets: Ticket[] = [];
+  /** How many of those limiters have each rate and route. */
+  readonly counts = new Map<string, number>();
   handlerSkipped = false;
 
   private constructor(readonly method: string) {}
 
-  static of(request: { method?: string }): Visit {
-    const visit = visits.get(request) ?? new Visit(request.method ?? "");
+  static of(request: { method?: string }, method = request.method ?? ""): Visit {
+    const visit = visits.get(request) ?? new Visit(method);
     visits.set(request, visit);
     return visit;
   }
@@ -63,6 +96,13 @@ export class Visit {
   }
 }
 
+/** Returns the admission of the last limiter that a request has passed. Give the object that the limiter's hooks get. */
+export function admissionOf(request: object): Admission {
+  const admission = visits.get(request)?.tickets.slice(-1)[0];
+  if (!admission) throw new WeirError("admissionOf needs a request or a context that has passed a limiter");
+  return admission;
+}
+
 /** Returns the verdict of several rates: the denial that lasts longest, or else the rate with the least room. */
 function merged(verdicts: Verdict[]): Verdict {
   if (verdicts.length === 1 || !verdicts[0].policy) return verdicts[0];
@@ -71,19 +111,25 @@ function merged(verdicts: Verdict[]): Verdict {
   return { ...first, others };
 }
 
-/** An Admission, with the methods that only middleware calls. */
-export class Ticket implements Admission {
+/** A Step, with the members that only this package's middleware uses. */
+export class Ticket implements Step {
   readonly verdict: Verdict;
   readonly fields: [string, string][];
   /** Whether anything may have to be done when the response ends. */
   readonly open: boolean;
   /** Whether a limit or a list has denied the request. */
   readonly limited: boolean;
+  /** It is called if the client is closed while the request is served. */
+  endAtClose: () => unknown = () => this.end(0);
   private readonly accounts: Account[];
   private readonly unanswered: boolean;
-  private state: "serving" | "ending" | "ended" = "serving";
+  private ending?: Promise<void>;
+  private ended = false;
   private status = 0; // it is 0 if the client has left before it
   private counted = true;
+  private thrown = false;
+  private header: (name: string) => unknown = () => undefined;
+  private readonly untrack?: () => void;
   private costs?: Costs;
   private badCost = false;
   private setAmong = 0; // how many tickets the request had when setCost was last called on this one
@@ -97,10 +143,11 @@ export class Ticket implements Admission {
     this.fields = fields(verdict, beside.join(""));
     const noAnswer = verdict.degradedReason === "no_answer";
     this.unanswered = noAnswer && !verdict.local; // nothing has been counted
-    const settles = reserves(terms) && verdict.allowed && (noAnswer || limitsOf(verdict).length > 0);
+    const settles = reserves(terms, visit.method) && verdict.allowed && (noAnswer || limitsOf(verdict).length > 0);
     this.accounts = settles ? subjects.map((subject, i) => new Account(client, verdicts[i], subject, hits)) : [];
     this.open = settles || limitsOf(verdict).some((status) => status.permit);
     this.limited = verdict.reason === "limited" || verdict.reason === "blocked";
+    if (this.open) this.untrack = client.track(this);
     visit.tickets.push(this);
     if (!verdict.allowed) visit.skipHandler();
   }
@@ -128,8 +175,23 @@ export class Ticket implements Admission {
     return denial(this.verdict, Boolean(this.terms.rate) && !this.terms.hits && !estimates(this.terms));
   }
 
-  /** Takes costs from the headers or the trailers of the response. */
-  readCosts(get: (field: string) => unknown): void {
+  threw(error: unknown): number {
+    this.thrown = true;
+    return statusOf(error);
+  }
+
+  /** Warns if the limiter needs the response of a request that goes on to a handler elsewhere. */
+  missesResponse(): void {
+    const { counts, costFields, reserve } = this.terms;
+    const holdsPermits = limitsOf(this.verdict).some((status) => status.permit);
+    if (this.open && (counts || costFields || (reserve && !this.costs) || holdsPermits)) {
+      this.warn("the limiter does not see the response, as in the proxy of Next.js, so each request counts and holds no " +
+        "permit: counts, costs and concurrency limits need withLimit around the route handler");
+    }
+  }
+
+  readHeaders(get: (name: string) => unknown): void {
+    this.header = get;
     for (const [name, field] of Object.entries(this.terms.costFields ?? {})) {
       const text = String(get(field.toLowerCase()) ?? "").trim();
       if (COST.test(text) && Number(text) <= MAX_HITS) {
@@ -144,22 +206,32 @@ export class Ticket implements Admission {
 
   /** A request with status 0 stays counted, or a client could avoid the limit by disconnecting. */
   async end(status: number): Promise<void> {
-    if (this.state !== "serving" || !this.open) return;
-    this.state = "ending";
+    if (this.open) await (this.ending ??= this.finish(status));
+  }
+
+  private async finish(status: number): Promise<void> {
     this.status = status;
     const released = this.client.release(this.verdict);
     try {
-      if (status && this.terms.counts) this.counted = await this.terms.counts(status);
+      if (status) this.counted = await this.counts(status);
     } catch (error) {
       this.warn(`counts has failed, so the request stays counted: ${messageOf(error)}`);
     }
-    this.state = "ended";
-    await Promise.all([released, this.update()]);
+    this.ended = true;
+    await Promise.all([released, this.update()]).finally(this.untrack);
+  }
+
+  private async counts(status: number): Promise<boolean> {
+    const { rate, counts } = this.terms;
+    if (rate && this.visit.method === "OPTIONS" && listsMethods(status, this.header)) return false;
+    if (!counts || await counts(status)) return true;
+    // A limiter that counts only failures, as of logins, also counts an exception that ends in status 500.
+    return this.thrown && status === 500 && !(await counts(200));
   }
 
   /** Settles what the request costs as far as is known now, once its response has ended. */
   async update(): Promise<void> {
-    if (this.state === "ended") await Promise.all(this.accounts.map((account) => account.want(this.finalCost())));
+    if (this.ended) await Promise.all(this.accounts.map((account) => account.want(this.finalCost())));
   }
 
   /** Returns undefined if the estimate stays. */

@@ -2,10 +2,11 @@
 
 import type { Batcher, Result } from "./batch.js";
 import type { Sent } from "./check-id.js";
+import { REPEAT_TIME } from "./cluster.js";
 import { BadRequest, WeirError } from "./errors.js";
 import type { Ask } from "./known.js";
 import type { Charge } from "./memory.js";
-import { after } from "./node.js";
+import { after, sleep } from "./node.js";
 import { needsUpgrade } from "./reason.js";
 import { encode, MAX_HITS, newId } from "./request.js";
 
@@ -15,6 +16,8 @@ const MAX_BATCH = 500;
 const MAX_BATCH_SIZE = 200 << 10; // characters, each of up to three bytes
 const TIMEOUT = 2000; // milliseconds for a batch, unless the client's timeout is longer
 const RETRY = 1000; // milliseconds
+const LATE = 500; // milliseconds after which a timer or a call that has not ended counts as ended by the runtime
+const HEAD_START = 100; // milliseconds for which a check waits for the reports that it has started
 const MAX_AGE = 7 * 86400; // nodes refuse more
 const MAX_COST = MAX_HITS / 2; // from which on a report takes no further requests
 
@@ -74,12 +77,16 @@ export class Backlog {
   private readonly latest = new Map<string, Report>(); // by their texts
   private size = 0;
   private lost = 0;
-  private sending = false;
+  /** The time by which the present timer or call ends, or 0 if there is none. It is one of performance.now. */
+  private busyUntil = 0;
+  private run = 0; // numbers the chains of timers and calls, of which only the last goes on
+  private pushed = 0; // when the last report was added
 
   constructor(
     private readonly batcher: Batcher,
     private readonly timeout: number,
     private readonly onError: (error: WeirError) => void,
+    private readonly keepAlive: (work: Promise<unknown>) => void,
   ) {}
 
   /** Returns the report that has the request, or undefined if there is no room. */
@@ -119,8 +126,21 @@ export class Backlog {
 
   /** Sends what nodes take at once, and gives up the rest. */
   async flush(ending = "closed"): Promise<void> {
-    for (let confirmed = true; confirmed && this.reports.size > 0;) confirmed = await this.send();
+    await this.sendAll();
     this.giveUp(ending);
+  }
+
+  /** Sends what nodes take at once. */
+  async sendAll(): Promise<void> {
+    for (let confirmed = true; confirmed && this.reports.size > 0;) confirmed = await this.send();
+  }
+
+  /** Sends the reports if the runtime has ended their timer together with its request. A check awaits the result. */
+  resume(): Promise<unknown> | undefined {
+    if (this.busyUntil === 0 || performance.now() < this.busyUntil + LATE) return undefined;
+    const sent = this.sendNow(++this.run);
+    this.keepAlive(sent);
+    return Promise.race([sent, sleep(HEAD_START)]);
   }
 
   /** Drops all reports, and logs their number. */
@@ -138,7 +158,8 @@ export class Backlog {
     this.size += report.text.length;
     unsent.add(this);
     watchExit();
-    if (!this.sending) this.sendAfter(RETRY);
+    this.pushed = performance.now();
+    if (this.busyUntil === 0) this.sendAfter(RETRY, ++this.run);
     return report;
   }
 
@@ -148,10 +169,19 @@ export class Backlog {
     if (this.reports.size === 0) unsent.delete(this);
   }
 
-  private sendAfter(time: number): void {
-    this.sending = this.reports.size > 0;
-    if (!this.sending) return;
-    after(time, () => void this.send().then((confirmed) => this.sendAfter(confirmed ? 0 : RETRY)), true);
+  private sendAfter(time: number, run: number): void {
+    if (run !== this.run) return;
+    this.busyUntil = this.reports.size > 0 ? performance.now() + time : 0;
+    if (this.busyUntil === 0) return;
+    const sent = new Promise((resolve) => after(time, () => resolve(this.sendNow(run)), true));
+    // A runtime is not kept alive throughout a long outage. A later check resumes the reports.
+    if (time === 0 || performance.now() < this.pushed + REPEAT_TIME) this.keepAlive(sent);
+  }
+
+  private async sendNow(run: number): Promise<void> {
+    if (run !== this.run) return;
+    this.busyUntil = performance.now() + Math.max(this.timeout, TIMEOUT);
+    this.sendAfter(await this.send() ? 0 : RETRY, run);
   }
 
   private oldest(): Report[] {

@@ -7,6 +7,9 @@ import { BadRequest, Refused, Unavailable, UnknownOutcome, WeirError } from "./e
 import { errorOf, OVERLOADED, reasonIn } from "./reason.js";
 import { Json, readDescribed, readVerdict, Verdict } from "./verdict.js";
 
+// Fake timers that a test installs later must not hold up its checks.
+const { setImmediate, setTimeout } = globalThis;
+
 const MAX_CHECKS = 256;
 const MAX_LENGTH = 256 << 10; // characters, each of up to three bytes; a node reads 1 MiB
 const BUSY = 4; // calls in flight, from which on a new batch waits a millisecond for more checks

@@ -1,14 +1,15 @@
 import { Account } from "./account.js";
+import type { Ticket } from "./admission.js";
 import { Backlog } from "./backlog.js";
 import { Batcher, verdictOf } from "./batch.js";
 import type { Call } from "./call.js";
-import { Cluster } from "./cluster.js";
+import { Cluster, REPEAT_TIME } from "./cluster.js";
 import { BadRequest, Denied, errorLog, messageOf, Refused, Unavailable, UnknownOutcome, WeirError } from "./errors.js";
 import { askOf } from "./known.js";
 import { Local } from "./local.js";
 import { Credentials, Node, sleep } from "./node.js";
 import { needsUpgrade } from "./reason.js";
-import { Renewer } from "./renewal.js";
+import { Renewer, weakly } from "./renewal.js";
 import {
   Attributes, Cost, encode, Limit, MAX_HITS, namedCosts, newId, sentAttributes, Subject, Value,
 } from "./request.js";
@@ -16,9 +17,11 @@ import {
   Json, limitsOf, LimitStatus, malformed, readRow, readStatus, readVerdict, RecordChange, Usage, Verdict,
 } from "./verdict.js";
 import { pauseAfter, waitForTurn } from "./wait.js";
+import { CountWatch } from "./watch.js";
 
 const FIRST_CHECKS = 20; // if no policy applies to any of them, that is reported
 const MAX_JOBS = 10_000; // in the background; further ones are not retried
+const MAX_ADMISSIONS = 1_000_000; // that close ends
 const UNNAMED_TIME = 60_000; // milliseconds for which reservations get no id after a node has refused one
 
 export interface BaseOptions extends Credentials {
@@ -35,6 +38,8 @@ export interface BaseOptions extends Credentials {
   beforeFirstVerdict?: "open" | "closed";
   /** Gets the errors that are not thrown. By default they go to console.warn. */
   onError?: (error: WeirError) => void;
+  /** Gets the background work of each request, in runtimes that would otherwise end it with the response. */
+  waitUntil?: (work: Promise<unknown>) => void;
 }
 
 export interface Abortable {
@@ -49,6 +54,13 @@ export interface CallOptions extends Abortable {
 export interface WaitOptions extends CallOptions {
   /** Milliseconds to wait at most. By default there is no bound. */
   timeout?: number;
+}
+
+export interface SendOptions<T> extends WaitOptions {
+  /** The policy whose key is paused. */
+  policy: string;
+  /** Reads the real cost from the response, or returns nothing to leave it. hits is then an estimate. */
+  cost?: (response: T) => Cost | null | undefined | Promise<Cost | null | undefined>;
 }
 
 export interface HoldOptions extends CallOptions {
@@ -106,14 +118,19 @@ export class BaseClient {
   private readonly repeatable: Batcher;
   private readonly unrepeatable: Batcher;
   private readonly renewer: Renewer;
-  private readonly jobs = new Set<Promise<unknown>>();
-  private readonly local?: Local;
+  private readonly jobs = new Map<Promise<unknown>, number>(); // with the times at which they began
+  private readonly admissions = new Set<{ deref(): Ticket | undefined }>();
+  private readonly waitUntil: BaseOptions["waitUntil"];
+  /** @internal */
+  readonly local?: Local;
   private unmatched = 0;
   private unnamedUntil = 0;
   /** @internal How many limiters were made at each place in the code. */
   readonly places = new Map<string, number>();
   /** @internal Whether one of them has had a request. */
   serving = false;
+  /** @internal */
+  readonly counts = new CountWatch((message) => this.onError(new WeirError(message)));
 
   protected constructor(options: BaseOptions, nodeAt: (url: string) => Node, sharesCalls: boolean) {
     const { nodes, domain, timeout = 1000, failOpen = true, onError = errorLog() } = options;
@@ -129,6 +146,10 @@ export class BaseClient {
     if (!(noAnswer === "local" ? ["open", "closed"] : ["open"]).includes(beforeFirstVerdict)) {
       throw new TypeError('weir: give beforeFirstVerdict as "open" or "closed", and only with noAnswer: "local"');
     }
+    if (options.waitUntil !== undefined && typeof options.waitUntil !== "function") {
+      throw new TypeError("weir: give waitUntil as a function");
+    }
+    this.waitUntil = options.waitUntil;
     this.domain = domain;
     this.failOpen = noAnswer !== "closed";
     this.onError = onError;
@@ -136,7 +157,8 @@ export class BaseClient {
     this.repeatable = new Batcher(this.cluster, sharesCalls, true, (late) => this.abandon(late));
     this.unrepeatable = new Batcher(this.cluster, sharesCalls, false, (late) => this.abandon(late));
     if (noAnswer === "local") {
-      this.local = new Local(new Backlog(this.repeatable, timeout, onError), onError, beforeFirstVerdict === "closed");
+      const backlog = new Backlog(this.repeatable, timeout, onError, (work) => this.keepAlive(work));
+      this.local = new Local(backlog, onError, beforeFirstVerdict === "closed");
     }
     this.renewer = new Renewer(this.cluster, onError, this.local);
   }
@@ -194,7 +216,7 @@ export class BaseClient {
    * error status with Retry-After, it pauses the key in the policy. It does not repeat the call. Permits are held until
    * call returns, so read a streamed body inside it.
    */
-  async send<T>(attributes: Attributes, call: () => Promise<T>, options: WaitOptions & { policy: string }): Promise<T> {
+  async send<T>(attributes: Attributes, call: () => Promise<T>, options: SendOptions<T>): Promise<T> {
     if (!options?.policy) throw new BadRequest("give the policy whose key is to pause after a status 429");
     const sharePause = async (response: unknown) => {
       const time = pauseAfter(response);
@@ -202,10 +224,16 @@ export class BaseClient {
       await this.pause(attributes, options.policy, time / 1000)
         .catch((error) => this.onError(new WeirError(`a pause was not shared: ${messageOf(error)}`)));
     };
-    const verdict = await this.wait(attributes, options);
+    const flags = options.cost ? { reserve: true } : {};
+    const verdict = await this.waitFor(attributes, options, flags, options.timeout ?? Infinity);
+    if (verdict.reason === "no_policy" && verdict.others.length === 0) {
+      this.onError(new WeirError(`policy ${options.policy} does not apply to a call of send, so it did not wait: ` +
+        `check the domain ${this.domain} and the names of the attributes`));
+    }
     try {
       const response = await call();
       await sharePause(response);
+      if (options.cost) await this.settleResponse(verdict, response, options.cost);
       return response;
     } catch (error) { // many libraries throw the response, or an error that has it
       await sharePause((error as Json | undefined)?.response ?? error);
@@ -314,12 +342,49 @@ export class BaseClient {
     return this.setClient(client, { grants: { [options.id]: { limit, amount, until: options.until } } }, options);
   }
 
-  /** Waits for settlements in the background, sends the late reports, and closes the connections. */
+  /** Ends open admissions, waits for their settlements, sends the late reports, and closes the connections. */
   async close(): Promise<void> {
+    await Promise.all([...this.admissions].map((ticket) => ticket.deref()?.endAtClose()));
     this.renewer.close();
-    while (this.jobs.size > 0) await Promise.all(this.jobs);
+    while (this.jobs.size > 0) await Promise.all(this.jobs.keys());
     await this.local?.backlog.flush();
     for (const node of this.cluster.nodes) node.disconnect();
+  }
+
+  /**
+   * @internal Waits for the jobs, and sends the late reports that nodes take. It polls, since a runtime may have ended
+   * a job together with its request, or may forbid to await the promise of another request.
+   */
+  protected async flush(): Promise<void> {
+    const jobs = [...this.jobs];
+    const longest = REPEAT_TIME + 2 * this.cluster.timeout;
+    for (const [job, began] of jobs) {
+      while (this.jobs.has(job) && performance.now() < began + longest) await sleep(10);
+      this.jobs.delete(job);
+    }
+    await this.local?.backlog.sendAll();
+  }
+
+  /** @internal Tells the runtime of work that may outlast the response. */
+  keepAlive(work: Promise<unknown>): void {
+    const { waitUntil } = this; // some runtimes refuse a call with another this
+    try {
+      waitUntil?.(work);
+    } catch (error) {
+      this.onError(new WeirError(`waitUntil has failed, so costs may be lost: ${messageOf(error)}`));
+    }
+  }
+
+  /** @internal Keeps the runtime alive for an open admission, and has close end it. The result is called at its end. */
+  track(ticket: Ticket): () => void {
+    const reference = weakly(ticket); // the permits of a ticket that nobody has kept are left to expire
+    if (this.admissions.size < MAX_ADMISSIONS) this.admissions.add(reference);
+    let ended: (() => void) | undefined;
+    if (this.waitUntil) this.keepAlive(new Promise<void>((resolve) => (ended = resolve)));
+    return () => {
+      this.admissions.delete(reference);
+      ended?.();
+    };
   }
 
   /** @internal Checks a request, and sleeps for the wait of a leaky bucket. */
@@ -367,8 +432,20 @@ export class BaseClient {
         clearTimeout(timer);
         resolve();
       });
-      this.jobs.add(job);
+      this.jobs.set(job, performance.now());
+      this.keepAlive(job);
     });
+  }
+
+  /** Settles the cost that a function reads from a response. The caller gets its response in any case. */
+  private async settleResponse<T>(verdict: Verdict, response: T, read: NonNullable<SendOptions<T>["cost"]>): Promise<void> {
+    try {
+      const cost = await read(response) ?? undefined;
+      if (cost === undefined || !verdict.reservation) return;
+      await this.detach(this.commit(verdict.reservation, cost), "a cost was not settled", verdict);
+    } catch (error) {
+      this.onError(new WeirError(`cost has failed, so the estimate stays counted: ${messageOf(error)}`));
+    }
   }
 
   private hold(subject: Subject, options: HoldOptions, flags: Json): Promise<Verdict> {
@@ -394,7 +471,7 @@ export class BaseClient {
   private async book(subject: Subject, hits: number | undefined, flags: Json): Promise<Verdict> {
     const send = (more: Json) => this.ask([subject], hits, { ...flags, ...more });
     const [result] = await (this.local?.remembered([askOf(this.domain, subject, hits, flags)], send) ?? send({}));
-    return verdictOf(result);
+    return this.watch(verdictOf(result));
   }
 
   private sleepTurn(verdict: Verdict, signal?: AbortSignal): Promise<void> {

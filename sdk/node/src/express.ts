@@ -1,8 +1,9 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { Admission, Ticket, Visit } from "./admission.js";
+import { Admission, Visit } from "./admission.js";
 import type { BaseClient } from "./client.js";
 import { Gate, LimitOptions, Seen } from "./gate.js";
 import { ownName } from "./place.js";
+import { endWithResponse } from "./server-response.js";
 import type { Verdict } from "./verdict.js";
 
 declare module "http" {
@@ -19,9 +20,12 @@ export interface MiddlewareOptions<Req, Res> extends LimitOptions<[req: Req, res
   exactPaths?: boolean;
 }
 
+type Middleware<Req, Res> = (req: Req, res: Res, next: (error?: unknown) => void) => void;
+
 interface Route {
   path: unknown;
   methods?: object;
+  stack?: { handle: object; method?: string }[];
 }
 
 interface Router {
@@ -49,76 +53,58 @@ function mountsOf(route: Route, router?: Router): string | undefined {
 
 const mounts = new WeakMap<Route, string>();
 
+/** The rates of each middleware. */
+const rateIds = new WeakMap<object, string[]>();
+
+/** Returns a limiter's method if the route has an earlier one with its rate, as in route(path).get(a).post(b). */
+function methodApart({ stack = [] }: Route, own: object): string {
+  const rates = rateIds.get(own) ?? [];
+  const alike = stack.filter(({ handle }) => rateIds.get(handle)?.some((rate) => rates.includes(rate)));
+  const method = alike.find(({ handle }) => handle === own)?.method;
+  return method && method !== alike[0].method ? ` ${method}` : "";
+}
+
 /** Returns the name of a request's route. req.baseUrl cannot serve, since clients choose its parameters and case. */
-function routeOf(req: ExpressRequest, next: unknown, place: string): string {
+function routeOf(req: ExpressRequest, next: unknown, place: string, own: object): string {
   const { route, app, baseUrl } = req;
   // req.route stays set when a request leaves a route. Only middleware outside of routes gets the router's own next.
   if (!route || next === req.next) return place;
   if (baseUrl && !mounts.has(route)) {
     mounts.set(route, `${app?.path?.() ?? ""}${mountsOf(route, app?._router ?? app?.router) ?? ""}`);
   }
-  return `${Object.keys(route.methods ?? {})} ${baseUrl ? mounts.get(route) || `${place} ` : ""}${route.path}`;
+  const mount = baseUrl ? mounts.get(route) || `${place} ` : "";
+  return `${Object.keys(route.methods ?? {})} ${mount}${route.path}${methodApart(route, own)}`;
 }
 
-const seen = (req: ExpressRequest, next: unknown, place: string): Seen => ({
+const seen = (req: ExpressRequest, route: () => string): Seen => ({
   address: req.ip ?? req.socket.remoteAddress ?? "",
   method: req.method ?? "",
   target: req.originalUrl ?? req.url ?? "", // a mounted router has cut its prefix off req.url
   host: String(req.hostname ?? req.headers[":authority"] ?? req.headers.host ?? ""),
   forwardedFor: String(req.headers["x-forwarded-for"] ?? ""),
-  route: () => routeOf(req, next, place),
+  route,
   root: req.baseUrl ?? "",
 });
-
-/** Ends a ticket when the response is complete or its client has left. */
-function follow(ticket: Ticket, req: IncomingMessage, res: ServerResponse): void {
-  if (res.getHeaderNames().length === 0) { // until a header is set, getHeader does not see those of writeHead
-    res.setHeader("RateLimit", "");
-    res.removeHeader("RateLimit");
-  }
-  const trailers = new Map<string, unknown>();
-  const addTrailers = res.addTrailers;
-  res.addTrailers = (added) => { // a response has no method that reads them
-    for (const [name, value] of Array.isArray(added) ? added : Object.entries(added)) {
-      trailers.set(name.toLowerCase(), value);
-    }
-    addTrailers.call(res, added);
-  };
-  const readCosts = () => ticket.readCosts((field) => trailers.get(field) ?? res.getHeader(field));
-  const socket = req.socket;
-  const end = () => {
-    socket.off("close", end);
-    res.off("close", end);
-    readCosts();
-    void ticket.end(res.headersSent ? res.statusCode : 0);
-    const endResponse = res.end;
-    res.end = ((...args: Parameters<typeof endResponse>) => { // the client has left, and the handler goes on
-      readCosts();
-      return endResponse.apply(res, args);
-    }) as typeof endResponse;
-  };
-  res.on("close", end);
-  if (!res.socket) socket.on("close", end); // a pipelined response that waits for its turn gets no event
-}
 
 /** Returns middleware for Express, Connect and node:http. Handlers find their Admission in req.weir. */
 export function middleware<Req extends IncomingMessage = IncomingMessage, Res extends ServerResponse = ServerResponse>(
   client: BaseClient, options: MiddlewareOptions<Req, Res> = {},
-): (req: Req, res: Res, next: (error?: unknown) => void) => void {
+): Middleware<Req, Res> {
   const gate = new Gate(client, options, !options.exactPaths);
-  const place = options.rate && !options.name ? ownName(client, 1) : "";
+  const place = ownName(client, options, middleware, 1);
 
   async function passes(req: Req, res: Res, next: unknown): Promise<boolean> {
     const visit = Visit.of(req);
+    const route = () => routeOf(req, next, place, limit);
     // The address of a client that has left is no longer known.
-    const ticket = req.socket.destroyed ? undefined : await gate.admit([req, res], visit, seen(req, next, place));
+    const ticket = req.socket.destroyed ? undefined : await gate.admit([req, res], visit, seen(req, route));
     if (!ticket || req.socket.destroyed || res.writableEnded) { // as by a timeout of another middleware
       visit.skipHandler();
       await ticket?.end(0);
       return false;
     }
     req.weir = ticket;
-    if (ticket.open) follow(ticket, req, res);
+    endWithResponse(ticket, res);
     for (const [name, value] of ticket.fields) {
       const stacked = name.startsWith("RateLimit") && res.hasHeader(name);
       res.setHeader(name, stacked ? `${value}, ${res.getHeader(name)}` : value);
@@ -135,11 +121,15 @@ export function middleware<Req extends IncomingMessage = IncomingMessage, Res ex
     return false;
   }
 
-  return (req, res, next) => void passes(req, res, next).then((passed) => passed && next(), (error) => {
+  const limit: Middleware<Req, Res> = (req, res, next) => void passes(req, res, next).then((passed) => {
+    if (passed) next();
+  }, (error) => {
     if (next.length > 0) return next(error || new Error("weir: a hook has failed"));
     // A callback without a parameter would serve the request without a limit.
     gate.warn(`a hook has failed: ${error}`);
     res.statusCode = 500;
     res.end();
   });
+  if (place) rateIds.set(limit, gate.rateIds);
+  return limit;
 }

@@ -1,4 +1,4 @@
-// What both middlewares share: from a request to its admission.
+// What all middlewares share: from a request to its admission.
 
 import { reserves, Ticket, Visit } from "./admission.js";
 import type { BaseClient } from "./client.js";
@@ -8,6 +8,7 @@ import { PathWatch } from "./paths.js";
 import { needsUpgrade } from "./reason.js";
 import { Attributes, entriesOf, Limit, parseRate, Subject, toText, Value } from "./request.js";
 import { malformed, readVerdict, Verdict } from "./verdict.js";
+import { KeyWatch } from "./watch.js";
 
 const MAX_RATES = 8;
 
@@ -28,6 +29,8 @@ export interface LimitOptions<A extends unknown[]> {
   clientIp?: Hook<A, Value>;
   /** Returns what a request costs, or an estimate of it. */
   hits?: Hook<A, number>;
+  /** The HTTP methods that are limited, by default all. GET includes HEAD. */
+  methods?: readonly string[];
   /** Exempts a request. */
   skip?: Hook<A, boolean>;
   /** Says by the status whether a request counts. The others are given back. */
@@ -39,7 +42,7 @@ export interface LimitOptions<A extends unknown[]> {
 }
 
 const OPTIONS = ["rate", "key", "name", "attributes", "clientIp", "hits", "skip", "counts", "costFields", "reserve",
-  "denied", "exactPaths"];
+  "methods", "denied", "exactPaths"];
 
 /** A request as its framework sees it. */
 export interface Seen {
@@ -62,17 +65,31 @@ function readRates(rates: Rates): Map<number, string> {
   throw new BadRequest(`give 1 to ${MAX_RATES} rates, each with another period`);
 }
 
+function readMethods(methods: readonly string[]): Set<string> {
+  const listed = [methods].flat().map((method) => String(method).toUpperCase());
+  if (listed.length === 0 || !listed.every((method) => /^[A-Z-]+$/.test(method))) {
+    throw new TypeError('weir: give methods as a list such as ["POST", "PUT"]');
+  }
+  return new Set(listed.includes("GET") ? [...listed, "HEAD"] : listed); // frameworks serve both by one handler
+}
+
 export class Gate<A extends unknown[]> {
   private readonly paths: PathWatch;
   private readonly rates?: Map<number, string>;
+  private readonly methods?: Set<string>;
+  private readonly keys = new KeyWatch((message) => this.warn(message));
+  /** Limiters of one route would share a count for each of these that they have in common. */
+  readonly rateIds: string[];
 
-  constructor(readonly client: BaseClient, readonly options: LimitOptions<A>, private readonly foldPaths: boolean) {
+  constructor(readonly client: BaseClient, readonly options: LimitOptions<A>, public foldPaths: boolean) {
     const unknown = Object.keys(options).find((name) => !OPTIONS.includes(name));
     if (unknown) throw new TypeError(`weir: ${unknown} is not an option: they are ${OPTIONS.join(", ")}`);
     if (options.rate === undefined ? options.key || options.name : options.attributes) {
       throw new TypeError("weir: give key and name only with a rate, and attributes only without one");
     }
     if ("rate" in options && typeof options.rate !== "function") this.rates = readRates(options.rate ?? "undefined");
+    this.rateIds = this.rates ? [...this.rates.values()].map((rate) => parseRate(rate).join("/")) : ["function"];
+    if (options.methods !== undefined) this.methods = readMethods(options.methods);
     this.paths = new PathWatch(client);
   }
 
@@ -81,14 +98,16 @@ export class Gate<A extends unknown[]> {
     client.serving = true;
     const path = pathOf(seen.target);
     if (!path) return new Ticket(client, options, visit, [malformed()]);
-    if (await options.skip?.(...args)) return new Ticket(client, options, visit, [readVerdict({ reason: "exempt" })]);
+    const count = options.rate && !options.name ? this.countName(visit, seen.route()) : "";
+    const skipped = this.methods?.has(seen.method) === false || await options.skip?.(...args);
+    if (skipped) return new Ticket(client, options, visit, [readVerdict({ reason: "exempt" })]);
     try {
       const address = toText("clientIp", await options.clientIp?.(...args));
       if (address) seen = { ...seen, address, forwardedFor: "" };
       const [attributes, sent] = options.rate ? [] : await this.attributes(args, seen, path);
-      const subjects = attributes ? [attributes] : await this.limits(args, seen);
+      const subjects = attributes ? [attributes] : await this.limits(args, seen, count);
       const hits = await options.hits?.(...args) ?? 1;
-      const verdicts = await this.decide(subjects, hits, signal);
+      const verdicts = await this.decide(subjects, hits, reserves(options, seen.method), signal);
       if (attributes && sent && verdicts[0].allowed && verdicts[0].degradedReason !== "no_answer") {
         this.paths.compare(attributes, verdicts[0], sent, this.foldPaths ? folded(seen.root) : seen.root);
       }
@@ -105,31 +124,45 @@ export class Gate<A extends unknown[]> {
     this.client.onError(new WeirError(message));
   }
 
-  private async decide(subjects: Subject[], hits: number, signal?: AbortSignal): Promise<Verdict[]> {
-    const reserve = reserves(this.options);
+  /** Returns the route, with a number if earlier limiters of the request have the same route and rate. */
+  private countName({ counts }: Visit, route: string): string {
+    const earlier = Math.max(...this.rateIds.map((rate) => counts.get(`${rate} ${route}`) ?? 0));
+    const name = earlier ? `${route}+${earlier}` : route;
+    for (const rate of this.rateIds) {
+      counts.set(`${rate} ${route}`, earlier + 1);
+      this.client.counts.claim(name, rate, this);
+    }
+    return name;
+  }
+
+  private async decide(subjects: Subject[], hits: number, reserve: boolean, signal?: AbortSignal): Promise<Verdict[]> {
     if (hits !== 0) return this.client.together(subjects, { hits, signal }, { reserve });
     return this.client.together(subjects, { signal }, { reserve, free: true }).catch((error) => {
       if (!needsUpgrade(error)) throw error;
       this.warn("a cost of 0 counts as 1 at nodes of v0.4.0 and earlier: upgrade them");
-      return this.decide(subjects, 1, signal);
+      return this.decide(subjects, 1, reserve, signal);
     });
   }
 
-  private async limits(args: A, seen: Seen): Promise<Limit[]> {
+  private async limits(args: A, seen: Seen, count: string): Promise<Limit[]> {
     const { rate, key, name } = this.options;
     const rates = this.rates ?? readRates(await (rate as Hook<A, Rates>)(...args));
+    const given = toText("the key", await key?.(...args));
+    if (key) this.keys.see({ key: given }, "they were counted by address");
     // The key of an address begins with a character that no header can hold.
-    const who = toText("the key", await key?.(...args)) || `\0${networkOf(this.address(seen))}`;
+    const who = given || `\0${networkOf(this.address(seen))}`;
     // The default name has the count. That of a function must not, or each new rate would begin a new count.
     const stem = name ?? (this.rates ? undefined : "sliding_window");
     const byPeriod = stem && (rates.size > 1 || !name);
-    return [...rates].map(([period, one]) => new Limit(name ? who : `${seen.route()} ${who}`, one,
+    return [...rates].map(([period, one]) => new Limit(name ? who : `${count} ${who}`, one,
       { name: byPeriod ? `${stem}:${period}ms` : stem }));
   }
 
   /** Returns the attributes, and the path as it was sent unless the application has replaced it. */
   private async attributes(args: A, seen: Seen, sent: string): Promise<[Attributes, string]> {
-    const own = Object.fromEntries(this.options.attributes ? entriesOf(await this.options.attributes(...args)) : []);
+    const given = this.options.attributes ? await this.options.attributes(...args) : {};
+    const own = Object.fromEntries(entriesOf(given));
+    if (this.options.attributes) this.keys.see({ ...given, ...own }, "the policies that need it did not apply");
     const path = this.foldPaths ? folded(sent) : sent;
     return [{
       method: seen.method, path, host: hostOf(seen.host), ...own,
@@ -144,7 +177,7 @@ export class Gate<A extends unknown[]> {
         "make the framework trust your proxy, or set clientIp");
     } else if (seen.forwardedFor && !seen.forwardedFor.includes(seen.address) && PRIVATE.test(address)) {
       this.warn("X-Forwarded-For is ignored, so all clients of the proxy share one limit: " +
-        'set "trust proxy" in Express, or clientIp');
+        'make the framework trust your proxy, as by "trust proxy" in Express, or set clientIp');
     }
     return address || "127.0.0.1";
   }

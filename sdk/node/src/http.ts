@@ -8,6 +8,7 @@ const MAX_ANSWER = 9 << 20; // bytes; the body of a node's answer has at most 8 
 const MAX_IDLE = 64; // connections to one node
 const IDLE_TIME = 30_000; // nodes and load balancers close idle connections later than this
 const MAX_LATE = 256; // connections to one node that wait for a late answer
+const NOT_A_NODE = "the answer is not a node's: check the port, and whether it needs https://";
 
 type Dial = (onread: net.OnReadOpts) => net.Socket;
 
@@ -16,7 +17,8 @@ export class Answer {
   status = 0;
   body = "";
   reusable = false; // whether the connection can take another request
-  private length = NaN; // it stays NaN if the body comes in chunks
+  private length = NaN; // it stays NaN if the body comes in chunks, or ends with the connection
+  private chunked = false;
   private unread: Buffer = Buffer.alloc(0);
   private chunks: Buffer[] = [];
   private size = 0;
@@ -26,14 +28,24 @@ export class Answer {
     this.size += data.length;
     if (this.size > MAX_ANSWER) throw new Error("the answer is too long");
     this.unread = this.unread.length > 0 ? Buffer.concat([this.unread, data]) : data;
-    if (!this.status && !this.readHead()) return false;
-    if (Number.isNaN(this.length)) return this.readChunks();
-    if (this.unread.length < this.length) return false;
+    while (this.status < 200) { // interim answers are skipped
+      if (!this.readHead()) return false;
+    }
+    if (this.chunked) return this.readChunks();
+    if (!(this.unread.length >= this.length)) return false;
     this.body = this.unread.toString();
     return true;
   }
 
+  /** Takes the end of the connection, and returns an error unless that completes the answer. */
+  end(): Error | undefined {
+    if (this.status < 200 || this.chunked || !Number.isNaN(this.length)) return new Error("the connection was closed");
+    [this.body, this.reusable] = [this.unread.toString(), false];
+    return this.body.startsWith("{") ? undefined : new Error(NOT_A_NODE);
+  }
+
   private readHead(): boolean {
+    if (this.unread.length === 0) return false;
     if (this.unread[0] !== "H".charCodeAt(0)) throw new Error("the answer is not HTTP/1: use the node's HTTP port");
     const end = this.unread.indexOf("\r\n\r\n");
     if (end < 0) return false;
@@ -41,9 +53,8 @@ export class Answer {
     this.unread = this.unread.subarray(end + 4);
     this.status = Number(/^http\/1\.[01] (\d{3})/.exec(head)?.[1]);
     this.length = Number(/\r\ncontent-length:[ \t]*(\d+)/.exec(head)?.[1]);
-    if (!this.status || (Number.isNaN(this.length) && !head.includes("\r\ntransfer-encoding: chunked"))) {
-      throw new Error("the answer is not a node's: check the port, and whether it needs https://");
-    }
+    if (!this.status) throw new Error(NOT_A_NODE);
+    this.chunked = /\r\ntransfer-encoding:[ \t]*chunked/.test(head);
     this.reusable = head.startsWith("http/1.1") && !head.includes("\r\nconnection: close");
     return true;
   }
@@ -78,7 +89,7 @@ class Connection implements Link {
     this.socket = socket;
     socket.setNoDelay().unref();
     socket.once(socket instanceof tls.TLSSocket ? "secureConnect" : "connect", () => this.wake?.());
-    socket.on("error", (error) => this.fail(error)).on("end", () => this.fail(new Error("the connection was closed")));
+    socket.on("error", (error) => this.finish(error)).on("end", () => this.finish(this.answer.end()));
     socket.on("data", (data) => this.receive(data));
   }
 
@@ -88,12 +99,13 @@ class Connection implements Link {
       if (!this.wake) this.socket.destroy();
       else if (this.answer.feed(data)) this.wake();
     } catch (error) {
-      this.fail(error);
+      this.finish(error);
     }
     return true;
   }
 
-  private fail(error: unknown): void {
+  /** Closes the connection. A call that waits gets the error, or without one the answer. */
+  private finish(error: unknown): void {
     this.socket.destroy();
     this.wake?.(error);
   }
@@ -103,7 +115,7 @@ class Connection implements Link {
     return new Promise((resolve, reject) => {
       const expire = () => {
         if (this.wake !== wake) return;
-        if (!late || this.node.awaited >= MAX_LATE) return this.fail(TIMED_OUT);
+        if (!late || this.node.awaited >= MAX_LATE) return this.finish(TIMED_OUT);
         wake(TIMED_OUT);
         this.node.awaited++;
         void this.wait({ deadline: performance.now() + LATE_TIME, background: true }).then(late).catch(() => {})

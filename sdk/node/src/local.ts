@@ -127,6 +127,8 @@ export class Local {
 
   /** Has nodes decide requests, and remembers their verdicts. */
   async remembered(asks: Ask[], send: Send): Promise<Result[]> {
+    const resumed = this.backlog.resume();
+    if (resumed) await resumed;
     const asked = seconds();
     const results = await this.described(send);
     results.forEach((result, i) => {

@@ -27,7 +27,7 @@ export class PathWatch {
     const due = others.size > 0 && this.admits(`${attributes.method} ${sent}`);
     if (!due) return;
     for (const path of others) {
-      void this.missed({ ...attributes, path }, verdict).then((policy) => {
+      this.client.keepAlive(this.missed({ ...attributes, path }, verdict).then((policy) => {
         if (!policy || this.reported.has(policy)) return;
         this.reported.add(policy);
         this.client.onError(new WeirError(path === sent
@@ -35,7 +35,7 @@ export class PathWatch {
             "write its path that way, or set exactPaths"
           : `policy ${policy} matches ${quoted(path)}, and was not applied to ${quoted(checked)}: ` +
             "if both have one route, add that path to the policy"));
-      });
+      }));
     }
   }
 

@@ -20,7 +20,8 @@ interface Renewal {
 }
 
 /** Some runtimes for the web have no WeakRef. */
-const weakly = (verdict: Verdict) => (typeof WeakRef === "function" ? new WeakRef(verdict) : { deref: () => verdict });
+export const weakly = <T extends object>(value: T): { deref(): T | undefined } =>
+  (typeof WeakRef === "function" ? new WeakRef(value) : { deref: () => value });
 
 /** Renews each permit after a third of its ttl. Times are those of performance.now. */
 export class Renewer {

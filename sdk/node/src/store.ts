@@ -1,8 +1,13 @@
+import { NOTHING } from "./account.js";
 import type { BaseClient } from "./client.js";
 import { CUT_OFF } from "./cluster.js";
-import { messageOf, Unavailable, WeirError } from "./errors.js";
+import { Unavailable } from "./errors.js";
+import { admitted } from "./local.js";
 import { Limit, MAX_HITS } from "./request.js";
 import type { Verdict } from "./verdict.js";
+
+const MAX_LOCAL_KEYS = 10_000;
+const MAX_LOCAL_HITS = 16; // of one key
 
 export interface Count {
   totalHits: number;
@@ -17,6 +22,8 @@ export class RateLimitStore {
   readonly localKeys = false;
   readonly prefix: string;
   private windowMs = 60_000;
+  /** The last hits that the client has counted without a node, by their keys. */
+  private readonly localHits = new Map<string, Verdict[]>();
 
   /** Give each limiter its own prefix. */
   constructor(private readonly client: BaseClient, { prefix = "rl:" }: { prefix?: string } = {}) {
@@ -28,7 +35,12 @@ export class RateLimitStore {
   }
 
   async increment(key: string): Promise<Count> {
-    const count = this.count(await this.client.check(this.limit(key)));
+    const verdict = await this.client.check(this.limit(key));
+    const earlier = this.localHits.get(key) ?? [];
+    this.localHits.delete(key);
+    if (verdict.local) this.localHits.set(key, [...earlier.slice(1 - MAX_LOCAL_HITS), verdict]);
+    if (this.localHits.size > MAX_LOCAL_KEYS) this.localHits.delete(this.localHits.keys().next().value as string);
+    const count = this.count(verdict);
     return { ...count, totalHits: Math.max(count.totalHits, 1) };
   }
 
@@ -39,8 +51,11 @@ export class RateLimitStore {
 
   /** It does not throw, since express-rate-limit calls it from an event listener. */
   async decrement(key: string): Promise<void> {
-    await this.client.refund(this.limit(key))
-      .catch((error) => this.client.onError(new WeirError(`a hit was not given back: ${messageOf(error)}`)));
+    const local = this.localHits.get(key)?.pop();
+    if (local) return admitted.get(local)?.settle(NOTHING);
+    const refunded = this.client.refund(this.limit(key))
+      .then(() => this.client.local && this.client.peek(this.limit(key))); // the client then remembers the lower count
+    await this.client.detach(refunded, "a hit was not given back", { degradedReason: "" });
   }
 
   async resetKey(key: string): Promise<void> {
@@ -51,7 +66,8 @@ export class RateLimitStore {
     return new Limit(this.prefix + key, `${MAX_HITS}/${this.windowMs}ms`, { algorithm: "fixed_window" });
   }
 
-  private count({ policy, limit, remaining, reset, degradedReason }: Verdict): Count {
+  private count({ policy, limit, remaining, reset, reason, degradedReason }: Verdict): Count {
+    if (reason === "exempt") return { totalHits: 0, resetTime: new Date(Date.now() + this.windowMs) };
     // Without the key's owner, remaining is a node's share of the limit and says nothing about the count.
     if (policy && !CUT_OFF.has(degradedReason) && degradedReason !== "memory") {
       return { totalHits: limit - remaining, resetTime: new Date(Date.now() + reset * 1000) };

@@ -1,7 +1,28 @@
-// A real node for the tests of an application.
+// For the tests of an application: a real node, and a client that needs none.
 
 import { spawn } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
+import { BaseClient } from "./client.js";
+import { Link, Message, Node, Reply } from "./node.js";
+
+class NoNode extends Node implements Link {
+  async connect(): Promise<Link> {
+    return this;
+  }
+
+  async exchange({ route, body }: Message): Promise<Reply> {
+    const exempt = { allowed: true, reason: "exempt", paused: 0 };
+    const answer = route.endsWith("/batch") ? { responses: JSON.parse(body).requests.map(() => exempt) } : exempt;
+    return { status: 200, body: JSON.stringify(answer) };
+  }
+}
+
+/** A client that allows everything without a node. Its verdicts have the reason "exempt". */
+export class UnlimitedClient extends BaseClient {
+  constructor() {
+    super({ nodes: "http://localhost", domain: "test" }, (url) => new NoNode(url, {}), false);
+  }
+}
 
 export interface ServeOptions {
   /** A file or folder of policies. */

@@ -4,14 +4,21 @@ import { BaseClient, BaseOptions } from "./client.js";
 import { messageOf, WeirError } from "./errors.js";
 import { after, LATE_TIME, Link, Message, Node, NotSent, Reply, TIMED_OUT } from "./node.js";
 
-export type { AdjustOptions, BatchRequest, CallOptions, HoldOptions, Reservation, WaitOptions } from "./client.js";
-export type { Admission } from "./admission.js";
+export type {
+  AdjustOptions, BatchRequest, CallOptions, HoldOptions, Reservation, SendOptions, WaitOptions,
+} from "./client.js";
+export { admissionOf } from "./admission.js";
+export type { Admission, Step } from "./admission.js";
 export { BadRequest, Denied, PermitLost, Refused, Unavailable, UnknownOutcome, WeirError } from "./errors.js";
 export { withLimit } from "./fetch.js";
 export type { FetchOptions } from "./fetch.js";
 export type { LimitOptions } from "./gate.js";
+export { honoLimit } from "./hono.js";
+export type { HonoOptions } from "./hono.js";
 export { Limit } from "./request.js";
 export type { Algorithm, Attributes, Cost, Subject } from "./request.js";
+export { limitStep } from "./step.js";
+export type { Incoming, StepOptions } from "./step.js";
 export type { LimitStatus, RecordChange, Usage, UsageRow, Verdict } from "./verdict.js";
 
 export type ClientOptions = BaseOptions;
@@ -74,5 +81,10 @@ export class Client extends BaseClient {
   constructor(options: ClientOptions) {
     super(options, (url) => new FetchNode(url, options), false);
     if ("tls" in options) this.onError(new WeirError("tls is ignored: fetch trusts the authorities of its runtime"));
+  }
+
+  /** Waits for settlements, and sends the late reports. Other requests go on, so each may call it at its end. */
+  override close(): Promise<void> {
+    return this.flush();
   }
 }

@@ -1,67 +1,43 @@
-// The shop of shops.py for Express, and as functions from Request to Response: shops.cjs KIND HOST:PORT
-// The kind "web" runs weir-client/web as a bundle, in a context that has web APIs and nothing of Node.js.
+// The shop of shops.py in the frameworks for Node.js: shops.cjs KIND HOST:PORT
 "use strict";
 
-const { execFileSync } = require("node:child_process");
 const { createHash } = require("node:crypto");
 const { appendFileSync } = require("node:fs");
 const http = require("node:http");
-const { pipeline } = require("node:stream");
-const { setTimeout: sleep } = require("node:timers/promises");
-const { runInNewContext } = require("node:vm");
+const { Readable } = require("node:stream");
+const { admissionOf, Client, fastifyLimit, honoLimit, middleware } = require("weir-client");
+const { bodyOf, failure, limits, logIn, tab } = require("./shop-parts.cjs");
 
-const CLIENT = { nodes: process.env.NODES, domain: "shop", timeout: 2000 };
 const HANDSHAKE_SUFFIX = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"; // RFC 6455
+const weir = new Client({ nodes: process.env.NODES, domain: "shop", timeout: 2000 });
+const record = (line) => appendFileSync(process.env.BOOKS, `${line}\n`);
 
-/** Returns the work of the routes below /api. Its sums are made of whole microdollars. */
-function tab(admission, customer, usd) {
-  let total = 0;
-  const spend = () => {
-    total += Math.round(usd * 1e6);
-    admission.setCost({ usd: total / 1e6 });
-    appendFileSync(process.env.BOOKS, `${customer} ${usd}\n`);
-    return "served";
-  };
-  return {
-    chat: spend,
-    rare: spend,
-    later: () => setTimeout(spend, 100) && spend(),
-    fail() {
-      throw Object.assign(new Error(spend()), { status: 502 });
-    },
-    async stream(write) { // the model is read to its end, even if the client has left
-      for (let part = 0; part < 5; part++) await sleep(30, write(spend()));
-    },
-  };
+function tabOf(request, customer, usd) {
+  if (!usd) throw failure(400);
+  return tab({ weir, admission: admissionOf(request), customer, usd, record });
 }
 
-function limits(header, query) {
-  const key = (req) => header(req, "x-customer") || header(req, "x-visitor");
-  return {
-    budget: { attributes: (req) => ({ customer: header(req, "x-customer"), usd: 0.05 }), reserve: true },
-    busy: { rate: "1000/m", key, counts: (status) => status < 500 },
-    rare: { rate: "1/h", key },
-    two: { rate: "2/h", key },
-    failures: { rate: "2/h", key, counts: (status) => status === 401 },
-    plans: { rate: (req) => query(req, "rates").split(","), key, hits: (req) => Number(query(req, "hits") ?? 1) },
-  };
-}
+/** Returns a limiter for each set of options. */
+const limiters = (make, options) =>
+  Object.fromEntries(Object.entries(options).map(([name, own]) => [name, make(weir, own)]));
 
-function express() {
-  const express = require("express");
-  const { Client, middleware } = require("weir-client");
-  const weir = new Client(CLIENT);
-  const options = limits((req, name) => req.headers[name], (req, name) => req.query[name]);
-  const [budget, busy, rare, two, failures, plans] = Object.values(options).map((own) => middleware(weir, own));
+const nodeLimits = () => limits((req, name) => req.headers[name], (req, name) => req.query[name], (req) => req.user);
+
+function express(express) {
+  const { budget, busy, rare, two, mine, failures, plans } = limiters(middleware, nodeLimits());
   const [app, api, served] = [express(), express.Router(), (req, res) => res.send("served")];
-  const work = (req) => tab(req.weir, req.get("x-customer"), req.query.usd);
-  api.use((req, res, next) => next(req.query.usd ? undefined : { status: 400 }));
+  const work = (req) => tabOf(req, req.get("x-customer"), req.query.usd);
+  const authenticate = (req, res, next) => {
+    req.user = req.get("x-visitor");
+    next();
+  };
   api.use("/rare", rare);
-  api.get("/stream", busy, (req, res) => work(req).stream((part) => res.write(part)).then(() => res.end()));
+  for (const name of ["stream", "shutdown"]) {
+    api.get(`/${name}`, busy, (req, res) => work(req)[name]((part) => res.write(part)).then(() => res.end()));
+  }
   api.get("/:work", busy, (req, res) => res.send(work(req)[req.params.work]()));
-  app.use(budget).use("/api", api).get("/plans", plans, served);
-  app.get("/login", failures, (req, res, next) => next(req.query.password === "right" ? undefined : { status: 401 }),
-    served);
+  app.use(budget).use("/api", api).get("/plans", plans, served).get("/mine", authenticate, mine, served);
+  app.get("/login", failures, (req, res) => res.sendStatus(logIn(req.query.password)));
   app.use("/orders", express.Router().get("/", two, served));
   app.use("/invoices", express().get("/", two, served));
   app.use("/users/:user", express.Router().use("/posts", express.Router().get("/", two, served)));
@@ -76,48 +52,70 @@ function express() {
   });
 }
 
-function web() {
-  const bundle = execFileSync(`${process.env.TOOLS}/node_modules/.bin/esbuild`,
-    ["--bundle", "--platform=browser", "--global-name=weir"],
-    { input: 'export * from "weir-client/web";', encoding: "utf8" });
-  const apis = ["fetch", "Request", "Response", "Headers", "ReadableStream", "AbortController", "URL",
-    "URLSearchParams", "TextEncoder", "TextDecoder", "performance", "console", "clearTimeout"];
-  const context = Object.fromEntries(apis.map((name) => [name, global[name]]));
-  context.setTimeout = (run, time) => Number(setTimeout(run, time));
-  const { Client, withLimit } = runInNewContext(`${bundle}; weir`, context);
-
-  const weir = new Client(CLIENT);
-  const query = (request, name) => new URL(request.url).searchParams.get(name);
-  const { budget, busy, rare, two, failures, plans } = limits((request, name) => request.headers.get(name), query);
-  const answer = (status) => new Response("served", { status });
-  const api = withLimit(weir, busy, (request, admission, name) => {
-    const work = tab(admission, request.headers.get("x-customer"), query(request, "usd"));
-    if (!query(request, "usd")) return answer(400);
-    if (name !== "stream") return new Response(work[name]());
-    let open = true;
-    return new Response(new ReadableStream({
-      start: (body) => void work.stream((part) => open && body.enqueue(part)).then(() => open && body.close()),
-      cancel: () => (open = false),
-    }));
-  });
-  const routes = {
-    api: (request, name) => api(request, name),
-    rare: withLimit(weir, rare, (request) => api(request, "rare")),
-    login: withLimit(weir, failures, (request) => answer(query(request, "password") === "right" ? 200 : 401)),
-    plans: withLimit(weir, plans, () => answer(200)),
+async function fastify() {
+  const { budget, busy, rare, two, mine, failures, plans } = limiters(fastifyLimit, nodeLimits());
+  const [app, served] = [require("fastify")().addHook("onRequest", budget), async () => "served"];
+  const work = async (request) => {
+    const name = request.params.work ?? "rare";
+    return bodyOf(tabOf(request, request.headers["x-customer"], request.query.usd), name);
   };
-  for (const name of ["orders", "invoices", "users"]) routes[name] = withLimit(weir, two, () => answer(200));
-  const app = withLimit(weir, { ...budget, clientIp: () => "127.0.0.1" }, async (request) => {
-    const [, first, second] = new URL(request.url).pathname.split("/");
-    const route = routes[second] ?? routes[first] ?? (async () => answer(404));
-    return route(request, second).catch((error) => answer(error.status ?? 500));
-  });
-  return http.createServer(async (req, res) => {
-    const left = new AbortController();
-    res.on("close", () => left.abort());
-    const response = await app(new Request(`http://shop${req.url}`, { headers: req.headers, signal: left.signal }));
-    pipeline(response.body, res.writeHead(response.status, Object.fromEntries(response.headers)), () => {});
-  });
+  const authenticate = async (request) => void (request.user = request.headers["x-visitor"]);
+  app.get("/api/rare", { onRequest: [rare, busy] }, work).get("/api/:work", { onRequest: busy }, work);
+  app.get("/plans", { onRequest: plans }, served).get("/mine", { onRequest: authenticate, preHandler: mine }, served);
+  app.get("/login", { onRequest: failures }, async ({ query }, reply) => reply.code(logIn(query.password)).send());
+  for (const prefix of ["/orders", "/invoices", "/users/:user/posts"]) {
+    app.register(async (plugin) => void plugin.addHook("onRequest", two).get("/", served), { prefix });
+  }
+  await app.ready();
+  return app.server;
 }
 
-({ express, web })[process.argv[2]]().listen(Number(process.argv[3].split(":")[1]), "127.0.0.1");
+function hono() {
+  const [{ Hono }, { HTTPException }] = [require("hono"), require("hono/http-exception")];
+  const options = limits((c, name) => c.req.header(name), (c, name) => c.req.query(name), (c) => c.get("user"));
+  const { budget, busy, rare, mine, failures, plans } = limiters(honoLimit, options);
+  const [app, served] = [new Hono().use(budget), (c) => c.text("served")];
+  const authenticate = (c, next) => {
+    c.set("user", c.req.header("x-visitor"));
+    return next();
+  };
+  app.use("/api/rare", rare).get("/api/:work", busy, (c) =>
+    c.body(bodyOf(tabOf(c, c.req.header("x-customer"), c.req.query("usd")), c.req.param("work"))));
+  app.get("/plans", plans, served).get("/mine", authenticate, mine, served);
+  app.get("/login", failures, (c) => c.text("", logIn(c.req.query("password"), (status) => new HTTPException(status))));
+  for (const path of ["/orders/", "/invoices/", "/users/:user/posts/"]) {
+    app.get(path, honoLimit(weir, options.two), served);
+  }
+  app.onError((error, c) => c.text("failed", error.status ?? 500));
+  return require("@hono/node-server").createAdaptorServer(app);
+}
+
+function koa() {
+  const [Koa, koaLimit, options] = [require("koa"), require("./koa-limit.cjs"), nodeLimits()];
+  const { budget, busy, rare, mine, failures, plans } = limiters(koaLimit, options);
+  const app = new Koa().use((ctx, next) => next().catch((error) => (ctx.status = error.status ?? 500))).use(budget);
+  const at = (prefix, ...layers) =>
+    layers.forEach((layer) => app.use((ctx, next) => (ctx.path.startsWith(prefix) ? layer(ctx, next) : next())));
+  const served = async (ctx) => (ctx.body = "served");
+  const authenticate = (ctx, next) => {
+    ctx.user = ctx.get("x-visitor");
+    return next();
+  };
+  at("/api/rare", rare);
+  at("/api/", busy, async (ctx) => {
+    const body = bodyOf(tabOf(ctx, ctx.get("x-customer"), ctx.query.usd), ctx.path.split("/")[2]);
+    ctx.body = typeof body === "string" ? body : Readable.fromWeb(body);
+  });
+  at("/plans", plans, served);
+  at("/mine", authenticate, mine, served);
+  at("/login", failures, async (ctx) => (ctx.status = logIn(ctx.query.password)));
+  for (const prefix of ["/orders/", "/invoices/", "/users/"]) at(prefix, koaLimit(weir, options.two), served);
+  return http.createServer(app.callback());
+}
+
+const shops = {
+  "express": () => express(require("express")), "express-oldest": () => express(require("express4")),
+  fastify, hono, koa,
+};
+Promise.resolve(shops[process.argv[2]]())
+  .then((server) => server.listen(Number(process.argv[3].split(":")[1]), "127.0.0.1"));

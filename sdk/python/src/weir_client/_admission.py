@@ -3,7 +3,7 @@
 import dataclasses
 import math
 import time
-from collections.abc import Iterable, Sequence
+from collections.abc import Hashable, Iterable, Sequence
 from typing import TYPE_CHECKING, Any
 
 from . import _fields
@@ -49,6 +49,9 @@ class Admission:
         self._accounts = [Account(gate.core, *part, hits) for part in zip(verdicts, subjects)] if settles else []
         visit.admissions.append(self)
         visit.everyone.append(self)
+        self._holds = bool(self._accounts or self.verdict.permits)
+        if self._holds:
+            gate.core.io.admissions[id(self)] = self
 
     def set_cost(self, hits: Cost | None = None, *, costs: Costs | None = None) -> None:
         """Sets what the request has cost so far. The last value counts, also if it comes after the response.
@@ -113,7 +116,7 @@ class Admission:
         """Returns what the request costs as far as is known now. An empty result leaves the estimate."""
         gate, visit = self._gate, self._visit
         # A request without a status stays counted, or a client could avoid the limit by disconnecting.
-        if visit.status and not gate.counted(visit.status):
+        if visit.status and not gate.counted(visit.status, visit.raised):
             return NOTHING
         if self._cost or self._bad_cost or self._unanswered or not gate.estimates:
             return self._cost
@@ -126,6 +129,14 @@ class Admission:
     def _due(self) -> list[Account]:
         cost = self._final_cost() if self._accounts else {}
         return [account for account in self._accounts if account.want(cost)]
+
+    async def _end_at_close(self) -> None:
+        """Starts the jobs that end the admission, and waits for none of them."""
+        first, self._ended = not self._ended, True
+        for account in self._due():
+            account.io.start(account.settle(time.monotonic()))
+        if first:
+            await self._gate.core.finish(self.verdict, waits=False)
 
     async def _end(self) -> None:
         core, first, self._ended = self._gate.core, not self._ended, True
@@ -148,13 +159,16 @@ class Visit:
         self.admissions: list[Admission] = []
         # everyone also has the admissions of the frameworks around and within this one.
         self.everyone: list[Admission] = outer.everyone if outer else []
+        # counts has the number of those limiters for each route and rate.
+        self.counts: dict[tuple[str, Hashable], int] = outer.counts if outer else {}
         self.status = 0  # it is 0 while it is not known
+        self.raised = False  # the handler has raised an exception
         self.invalid = False  # the framework has rejected the request in place of the handler
 
     @property
     def open(self) -> bool:
         """Whether anything may have to be done when the response ends."""
-        return any(a._accounts or a.verdict.permits for a in self.admissions)
+        return any(a._holds for a in self.admissions)
 
     def handler_skipped(self) -> bool:
         return self.invalid or not all(a.verdict for a in self.everyone)
@@ -180,7 +194,8 @@ class Visit:
 
     async def end(self, failed: bool = False) -> None:
         """Releases permits and settles costs. It may be called again when more is known."""
-        self.status = self.status or (500 if failed else 0)
+        if failed and not self.status:
+            self.status, self.raised = 500, True
         rest = self.admissions[::-1]
         try:
             while rest:

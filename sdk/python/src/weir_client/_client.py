@@ -19,6 +19,7 @@ from ._io import run
 from ._key import KeyFile, KeyFunction, checked
 from ._request import Attributes, Limit, Request, Subject, Value
 from ._verdict import LimitStatus, RecordChange, Usage, Verdict
+from ._wait import FoundCost
 
 T = TypeVar("T")
 
@@ -141,17 +142,18 @@ class Client(BaseClient):
         return run(_wait.pause(self._core, attributes, policy, seconds))
 
     def send(self, attributes: Attributes, call: Callable[[], T], *, policy: str, hits: int = 1,
-             timeout: float = math.inf) -> T:
+             timeout: float = math.inf, cost: Callable[[T], FoundCost] | None = None) -> T:
         """Waits as wait does, and returns what call returns: an HTTP response of someone else's API.
 
         After a status 429, or any error status with Retry-After, it pauses the key in policy. It does not repeat the
-        call. Permits are held until call returns, so read a streamed body inside it.
+        call. Permits are held until call returns, so read a streamed body inside it. With cost, hits is an estimate:
+        that function reads the real hits or named costs from the response, or returns None to leave the estimate.
         """
 
         async def blocking_call() -> T:
             return call()
 
-        return run(_wait.send(self._core, attributes, blocking_call, policy, hits, timeout))
+        return run(_wait.send(self._core, attributes, blocking_call, policy, hits, timeout, cost))
 
     def reserve(self, subject: Subject, hits: int = 1, *, wait: float = 0) -> Reservation:
         """Takes an estimated cost, or raises Denied. With wait, it waits for up to so many seconds as wait does."""
@@ -200,7 +202,7 @@ class Client(BaseClient):
         return run(self._core.grant(client, limit, amount, id, until))
 
     def close(self) -> None:
-        """Waits for settlements in the background, sends the late reports, and closes the connections."""
+        """Ends open admissions, waits for their settlements, sends the late reports, and closes the connections."""
         run(self._core.close())
 
     def __enter__(self) -> Self:
@@ -243,13 +245,15 @@ class AsyncClient(BaseClient):
         return await _wait.pause(self._core, attributes, policy, seconds)
 
     async def send(self, attributes: Attributes, call: Callable[[], Awaitable[T]], *, policy: str, hits: int = 1,
-                   timeout: float = math.inf) -> T:
+                   timeout: float = math.inf,
+                   cost: Callable[[T], FoundCost | Awaitable[FoundCost]] | None = None) -> T:
         """Waits as wait does, and returns what call returns: an HTTP response of someone else's API.
 
         After a status 429, or any error status with Retry-After, it pauses the key in policy. It does not repeat the
-        call. Permits are held until call returns, so read a streamed body inside it.
+        call. Permits are held until call returns, so read a streamed body inside it. With cost, hits is an estimate:
+        that function reads the real hits or named costs from the response, or returns None to leave the estimate.
         """
-        return await _wait.send(self._core, attributes, call, policy, hits, timeout)
+        return await _wait.send(self._core, attributes, call, policy, hits, timeout, cost)
 
     async def reserve(self, subject: Subject, hits: int = 1, *, wait: float = 0) -> AsyncReservation:
         """Takes an estimated cost, or raises Denied. With wait, it waits for up to so many seconds as wait does."""
@@ -300,7 +304,7 @@ class AsyncClient(BaseClient):
         return await self._core.grant(client, limit, amount, id, until)
 
     async def close(self) -> None:
-        """Waits for settlements in the background, sends the late reports, and closes the connections."""
+        """Ends open admissions, waits for their settlements, sends the late reports, and closes the connections."""
         await self._core.close()
 
     async def __aenter__(self) -> Self:

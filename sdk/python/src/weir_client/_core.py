@@ -23,6 +23,7 @@ from ._reason import needs_upgrade
 from ._renewal import Renewer
 from ._request import COST, MAX_HITS, Limit, Request, Subject, encode, to_json
 from ._verdict import Json, LimitStatus, RecordChange, Usage, UsageRow, Verdict, read_verdict
+from ._watch import CountWatch
 
 FIRST_CHECKS = 20  # if no policy applies to any of them, that is reported
 MAX_JOBS = 10_000  # in the background; further ones are not retried
@@ -66,10 +67,14 @@ class Core:
         self.unmatched, self.unnamed_until = 0, 0.0
         self.places: dict[str, int] = {}  # how many limiters were made at each place in the code
         self.serving = False  # whether one of them has had a request
+        self.counts = CountWatch(report)
 
     def batcher(self) -> Batcher:
         """Returns the state of this process and event loop. A forked child must not use its parent's."""
-        loop = None if self.blocking else asyncio.get_running_loop()
+        try:
+            loop = None if self.blocking else asyncio.get_running_loop()
+        except RuntimeError:
+            raise RuntimeError("weir: AsyncClient needs an event loop of asyncio, and does not run on trio") from None
         batcher = self.batchers.get(loop)
         if batcher is None or batcher.io.pid != os.getpid():
             batcher = Batcher(self.cluster, Looping() if loop else Blocking(), self.abandon)
@@ -123,11 +128,15 @@ class Core:
 
     async def book(self, subject: Subject, hits: int, flags: Json) -> Verdict:
         """Has a node decide a request that waits. The mode "local" remembers the verdict, but never gives one."""
-        if not self.local:
-            return (await self.ask([subject], hits, flags))[0]
-        asks = [ask_of(self.domain, subject, hits, flags)]
-        [result] = await self.local.remembered(asks, lambda more: self.ask([subject], hits, flags | more))
-        return verdict_of(result)
+        if self.local:
+            asks = [ask_of(self.domain, subject, hits, flags)]
+            [result] = await self.local.remembered(asks, lambda more: self.ask([subject], hits, flags | more))
+        else:
+            [result] = await self.ask([subject], hits, flags)
+        verdict = verdict_of(result)
+        if self.unmatched < FIRST_CHECKS and verdict.policy != "_inline":
+            self.watch(verdict)
+        return verdict
 
     async def cancel(self, body: str) -> None:
         try:
@@ -248,8 +257,8 @@ class Core:
         data = await self.cluster.persist(self.io, Call("POST /v1/check", body, body, "allowed"), since)
         return read_verdict(data).reservation
 
-    async def finish(self, verdict: Verdict, cost: Json | None = None) -> None:
-        """Releases permits and settles a cost. It waits for one attempt, and retries go on in the background."""
+    async def finish(self, verdict: Verdict, cost: Json | None = None, waits: bool = True) -> None:
+        """Releases permits and settles a cost. It may wait for one attempt, and retries go on in the background."""
         self.renewer.stop(verdict)
         if self.local:
             self.local.release(verdict.permits)
@@ -270,7 +279,7 @@ class Core:
                 self.report(type(error)(f"a permit was not released, or a cost not settled: {error}"))
 
         if verdict.permits or cost and verdict.reservation:
-            await self.detach(job(), verdict)
+            await (self.detach(job(), verdict) if waits else self.io.detach(job(), 0))
 
     def retries_since(self) -> float:
         """Returns the time from which the retries of a new job count. While there are too many jobs, it gets none."""
@@ -314,6 +323,10 @@ class Core:
         return await self.set_client(client, {"grants": {id: {"limit": limit, "amount": amount, "until": until}}})
 
     async def close(self) -> None:
+        for reference in self.io.admissions.valuerefs():
+            admission = reference()
+            if admission:
+                await admission._end_at_close()
         self.renewer.close(self.io)
         while self.io.jobs:
             await self.io.sleep(0.01)

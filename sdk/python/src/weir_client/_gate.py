@@ -6,7 +6,7 @@ import ipaddress
 import re
 import sys
 import time
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Hashable, Iterable, Mapping, Sequence
 from typing import Any, Generic, NamedTuple, TypeVar
 
 from ._admission import Admission, Visit
@@ -17,6 +17,7 @@ from ._key import resolved
 from ._reason import needs_upgrade
 from ._request import Attributes, Limit, Subject, Value, encode, parse_rate, to_bytes
 from ._verdict import Verdict
+from ._watch import KeyWatch
 
 R = TypeVar("R")  # a framework's request
 Address = ipaddress.IPv4Address | ipaddress.IPv6Address
@@ -38,6 +39,7 @@ class Seen(NamedTuple):
     forwarded_for: str
     root: str = ""  # the prefix of the path that the application's routes do not have
     doubt: str = ""  # why the path cannot be believed
+    own_preflight: bool = False  # the request is a preflight that the framework answers without a handler
 
 
 def without_port(text: str) -> str:
@@ -69,6 +71,14 @@ def read_rates(rates: Rates) -> dict[int, str]:
     return by_period
 
 
+def read_methods(methods: str | Iterable[str]) -> frozenset[str]:
+    """Returns the methods in upper case. GET includes HEAD, since frameworks serve both by one handler."""
+    listed = frozenset(method.upper() for method in ([methods] if isinstance(methods, str) else methods))
+    if not listed or not all(re.fullmatch("[A-Z-]+", method) for method in listed):
+        raise ValueError('weir: give methods as a list such as ["POST", "PUT"]')
+    return listed | {"HEAD"} if "GET" in listed else listed
+
+
 def policies_of(verdict: Verdict) -> set[str]:
     return {status.policy for status in (verdict, *verdict.others) if status.policy}
 
@@ -85,13 +95,14 @@ class Gate(Generic[R]):
                  skip: Callable[[R], bool | Awaitable[bool]] | None = None,
                  denied: Callable[[R, Verdict], Any] | None = None,
                  counts: Callable[[int], bool] | None = None, cost_fields: Mapping[str, str] | None = None,
-                 reserve: bool = False) -> None:
+                 reserve: bool = False, methods: Iterable[str] | None = None) -> None:
         """Limits requests by the policies of the client's domain, or by a rate such as "10/m".
 
         rate         may also be a list of rates, or a function that returns either
         key, name    with a rate: whom to count, by default the address; routes with the same name share a count
         attributes   with policies: adds to client_ip, method, path and host, or replaces them
         hits         what a request costs, or an estimate of it
+        methods      the HTTP methods that are limited, by default all
         skip         exempts a request
         denied       returns the framework's response to a denied request
         counts       says by the status whether a request counts; the others are given back
@@ -102,10 +113,17 @@ class Gate(Generic[R]):
             raise TypeError(f"weir: this middleware needs {'a Client' if self.blocking else 'an AsyncClient'}")
         if (key or name) if rate is None else attributes:
             raise ValueError("weir: give key and name only with a rate, and attributes only without one")
+        hooks = {"hits": hits, "skip": skip, "denied": denied, "counts": counts}
+        for option, hook in hooks.items():
+            if hook and not callable(hook):
+                raise TypeError(f"weir: give {option} as a function")
         if inspect.iscoroutinefunction(counts):
             raise TypeError("weir: counts cannot be async")
+        # Limiters of one route would share a count for each of these that they have in common.
+        self.rate_ids: Sequence[Hashable] = ["function"]
         if rate is not None and not callable(rate):
-            read_rates(rate)
+            self.rate_ids = [parse_rate(one) for one in read_rates(rate).values()]
+        self.methods = None if methods is None else read_methods(methods)
         self.core, self.rate, self.name, self.key, self.attributes = client._core, rate, name, key, attributes
         self.hits, self.skip, self.denied, self.counts = hits, skip, denied, counts
         self.cost_fields = cost_fields or {}
@@ -115,6 +133,7 @@ class Gate(Generic[R]):
         self.compared: set[tuple[str, str]] = set()  # methods and paths
         self.missed: set[str] = set()  # the policies that were reported; the log has room for few messages
         self.compared_until = 0.0
+        self.keys = KeyWatch(self.core.report)
         self.prepare()
 
     def prepare(self) -> None:
@@ -143,7 +162,12 @@ class Gate(Generic[R]):
         if seen.doubt and not self.rate:
             self.core.report(WeirError(seen.doubt))
             return Admission(self, visit, malformed)
-        skip: bool = await resolved(self.skip(request)) if self.skip else False
+        if self.rate and not self.name:
+            route = self.count_name(visit, route or self.place)
+        skip = (self.methods is not None and seen.method.upper() not in self.methods) or \
+            (seen.own_preflight and bool(self.rate))
+        if self.skip and not skip:
+            skip = await resolved(self.skip(request))
         if skip:
             return Admission(self, visit, [Verdict(reason="exempt")])
         subjects = await self.subjects(request, seen, route)
@@ -160,6 +184,15 @@ class Gate(Generic[R]):
             await self.core.await_turn(verdicts[0])
         return Admission(self, visit, verdicts, subjects, hits)
 
+    def count_name(self, visit: Visit, route: str) -> str:
+        """Returns the route, with a number if earlier limiters of the request have the same route and rate."""
+        earlier = max(visit.counts.get((route, rate), 0) for rate in self.rate_ids)
+        name = f"{route}+{earlier}" if earlier else route
+        for rate in self.rate_ids:
+            visit.counts[route, rate] = earlier + 1
+            self.core.counts.claim(name, rate, self)
+        return name
+
     async def decide(self, subjects: Sequence[Subject], hits: int) -> list[Verdict]:
         if hits == 0:
             try:
@@ -170,9 +203,10 @@ class Gate(Generic[R]):
                 self.core.report(WeirError("a cost of 0 counts as 1 at nodes of v0.4.0 and earlier: upgrade them"))
         return await self.core.together(subjects, hits or 1, reserve=self.reserve)
 
-    def counted(self, status: int) -> bool:
+    def counted(self, status: int, raised: bool) -> bool:
+        """A limiter that counts only failures, as of logins, also counts an exception that ends in status 500."""
         try:
-            return not self.counts or bool(self.counts(status))
+            return not self.counts or bool(self.counts(status)) or (raised and status == 500 and not self.counts(200))
         except Exception as error:
             self.core.report(WeirError(f"counts has failed, so the request stays counted: {error!r:.200}"))
             return True
@@ -215,18 +249,22 @@ class Gate(Generic[R]):
         if self.rate:
             rates = read_rates(await resolved(self.rate(request)) if callable(self.rate) else self.rate)
             key = to_bytes("the key", await resolved(self.key(request)) if self.key else None)
+            if self.key:
+                self.keys.see({"key": key}, "they were counted by address")
             if not key:
                 address = self.address(seen)
                 network = address if address.version == 4 else address.exploded[:19]  # one IPv6 client has a /64
                 key = f"\0{network}".encode()  # no header can spell this key
             if not self.name:
-                key = (route or self.place).encode() + b" " + key
+                key = route.encode() + b" " + key
             # The default name has the count. That of a function must not, or each new rate would begin a new count.
             name = self.name or ("sliding_window" if callable(self.rate) else "")
             by_period = name and (len(rates) > 1 or not self.name)
             return [Limit(key, rate, name=f"{name}:{period}ms" if by_period else name)
                     for period, rate in rates.items()]
         given: Attributes = await resolved(self.attributes(request)) if self.attributes else {}
+        if self.attributes:
+            self.keys.see(given, "the policies that need it did not apply")
         own = {name: value for name, value in given.items() if value not in (None, "", b"")}
         if "client_ip" in own:
             seen = seen._replace(address=to_bytes("client_ip", own["client_ip"]).decode("latin-1"), forwarded_for="")

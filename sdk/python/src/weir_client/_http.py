@@ -9,6 +9,8 @@ STATUS = re.compile(rb"http/1\.[01] (\d{3})")
 LENGTH = re.compile(rb"\r\ncontent-length:[ \t]*(\d{1,10})")
 USUAL_HEAD = re.compile(rb"HTTP/1\.1 200 OK\r\nContent-Type: application/json\r\nDate: [^\r]*\r\n"
                         rb"Content-Length: (\d{1,4})\r\n\r\n")
+CHUNKED = re.compile(rb"\r\ntransfer-encoding:[ \t]*chunked")
+NOT_A_NODE = "the answer is not a node's: check the port, and whether it needs https://"
 CHUNK = re.compile(rb"([0-9a-fA-F]{1,8})[^\r]*\r\n")
 
 
@@ -44,27 +46,37 @@ class Answer:
         self.status = 0
         self.body = bytearray()
         self.reusable = False  # whether the connection can take another request
-        self.length: int | None = None  # None if the body comes in chunks
+        self.length: int | None = None  # None if the body comes in chunks, or ends with the connection
+        self.chunked = False
         self.unread = bytearray()
 
     def feed(self, data: bytes) -> bool:
-        """Takes the next bytes, and reports whether the answer is complete."""
+        """Takes the next bytes, or none at the end of the connection, and reports whether the answer is complete."""
         usual = None if self.status or self.unread else USUAL_HEAD.match(data)
         if usual and usual.end() + int(usual[1]) == len(data):  # nearly every verdict arrives whole
             self.status, self.body, self.reusable = 200, bytearray(data[usual.end():]), True
             return True
         if not data:
-            raise ConnectionError("the connection was closed")
+            return self.end()
         if len(self.unread) + len(self.body) + len(data) > MAX_ANSWER:
             raise ConnectionError("the answer is too long")
         self.unread += data
-        if not self.status and not self.read_head():
-            return False
-        if self.length is None:
+        while self.status < 200:  # interim answers are skipped
+            if not self.read_head():
+                return False
+        if self.chunked:
             return self.read_chunks()
-        if len(self.unread) < self.length:
+        if self.length is None or len(self.unread) < self.length:
             return False
         self.body = self.unread
+        return True
+
+    def end(self) -> bool:
+        if self.status < 200 or self.chunked or self.length is not None:
+            raise ConnectionError("the connection was closed")
+        if not self.unread.startswith(b"{"):
+            raise ConnectionError(NOT_A_NODE)
+        self.body, self.reusable = self.unread, False
         return True
 
     def read_head(self) -> bool:
@@ -76,8 +88,9 @@ class Answer:
         head = self.unread[:end].lower()
         del self.unread[:end + 4]
         status, length = STATUS.match(head), LENGTH.search(head)
-        if not status or not (length or b"\r\ntransfer-encoding: chunked" in head):
-            raise ConnectionError("the answer is not a node's: check the port, and whether it needs https://")
+        if not status:
+            raise ConnectionError(NOT_A_NODE)
+        self.chunked = bool(CHUNKED.search(head))
         self.status, self.length = int(status[1]), int(length[1]) if length else None
         self.reusable = head.startswith(b"http/1.1") and b"\r\nconnection: close" not in head
         return True

@@ -12,12 +12,16 @@ import select
 import socket
 import threading
 import time
+import weakref
 from abc import ABC, abstractmethod
 from collections import defaultdict, deque
-from collections.abc import Coroutine
-from typing import Any, TypeVar, cast
+from collections.abc import AsyncGenerator, Coroutine, Iterable
+from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from ._http import Answer, Node
+
+if TYPE_CHECKING:
+    from ._admission import Admission
 
 T = TypeVar("T")
 Job = Coroutine[Any, Any, None]
@@ -71,6 +75,7 @@ class IO(ABC):
         self.idle: defaultdict[Node, deque[Connection]] = defaultdict(deque)
         self.jobs: set[Any] = set()
         self.watches: set[Any] = set()
+        self.admissions: weakref.WeakValueDictionary[int, Admission] = weakref.WeakValueDictionary()  # close ends them
 
     def take(self, node: Node) -> Connection | None:
         while True:
@@ -222,6 +227,9 @@ class Stream(Connection, asyncio.BufferedProtocol):
         except OSError as error:
             self.connection_lost(error)
 
+    def eof_received(self) -> None:
+        self.buffer_updated(0)
+
     def connection_lost(self, exc: Exception | None) -> None:
         if isinstance(exc, TimeoutError):  # from receive, that would mean that the answer may still come
             exc = ConnectionError("the connection has timed out")
@@ -257,10 +265,22 @@ class Stream(Connection, asyncio.BufferedProtocol):
             self.transport.abort()
 
 
+async def close_at_exit(idle: Iterable[deque[Connection]], pid: int) -> AsyncGenerator[None, None]:
+    """Closes connections when their event loop shuts down, which it tells only to its asynchronous generators."""
+    try:
+        yield
+    finally:
+        for connections in idle if pid == os.getpid() else ():
+            while connections:
+                connections.pop().close()
+
+
 class Looping(IO):
     def __init__(self) -> None:
         super().__init__()
         self.loop = asyncio.get_running_loop()
+        self.closer = close_at_exit(self.idle.values(), self.pid)
+        run(self.closer.asend(None))
 
     async def connect(self, node: Node, deadline: float) -> Connection:
         async with asyncio.timeout(time_left(deadline)):

@@ -4,19 +4,21 @@ import contextlib
 import math
 import random
 import time
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Mapping
 from email.utils import parsedate_to_datetime
 from typing import TypeVar
 
 from ._call import Call
 from ._cluster import REPEAT_TIME
-from ._core import Core
+from ._core import Core, Cost, Costs, settlement
 from ._errors import BadRequest, Denied, Unavailable, WeirError
+from ._key import resolved
 from ._reason import needs_upgrade
 from ._request import Attributes, Limit, Subject, encode_attributes, to_json
-from ._verdict import Verdict
+from ._verdict import Json, Verdict
 
 T = TypeVar("T")
+FoundCost = Cost | Costs | None
 
 # All times are in seconds.
 LEAST_SLEEP = 0.01
@@ -145,8 +147,20 @@ def pause_after(response: object) -> float:
     return DEFAULT_PAUSE if status == 429 else 0
 
 
+async def read_cost(core: Core, cost: Callable[[T], FoundCost | Awaitable[FoundCost]], response: T) -> Json | None:
+    """Returns the settlement of a response, or None if the estimate stays. The caller gets its response in any case."""
+    try:
+        found: FoundCost = await resolved(cost(response))
+        if found is None:
+            return None
+        return settlement(None, found) if isinstance(found, Mapping) else settlement(found, None)
+    except Exception as error:
+        core.report(WeirError(f"cost has failed, so the estimate stays counted: {error!r:.200}"))
+        return None
+
+
 async def send(core: Core, attributes: Attributes, call: Callable[[], Awaitable[T]], policy: str, hits: int,
-               timeout: float) -> T:
+               timeout: float, cost: Callable[[T], FoundCost | Awaitable[FoundCost]] | None) -> T:
     async def share_pause(response: object) -> None:
         seconds = pause_after(response)
         try:
@@ -155,7 +169,11 @@ async def send(core: Core, attributes: Attributes, call: Callable[[], Awaitable[
         except WeirError as error:
             core.report(type(error)(f"a pause was not shared: {error}"))
 
-    verdict = await wait(core, attributes, hits, False, timeout)
+    verdict = await wait(core, attributes, hits, cost is not None, timeout)
+    if verdict.reason == "no_policy" and not verdict.others:
+        core.report(WeirError(f"policy {policy} does not apply to a call of send, so it did not wait: "
+                              f"check the domain {core.domain} and the names of the attributes"))
+    settled = None
     try:
         response = await call()
     except Exception as error:  # many libraries raise the response, or an error that has it
@@ -164,6 +182,7 @@ async def send(core: Core, attributes: Attributes, call: Callable[[], Awaitable[
         raise
     else:
         await share_pause(response)
+        settled = await read_cost(core, cost, response) if cost else None
         return response
     finally:
-        await core.finish(verdict)
+        await core.finish(verdict, settled)

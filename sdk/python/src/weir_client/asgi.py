@@ -45,15 +45,25 @@ def _with_fields(headers: list[Any], fields: Iterable[tuple[str, str]]) -> list[
     return headers + [(name, value) for name, value in lacking if not (has_wait and name == b"retry-after")]
 
 
-def _with_cors(inner: Any, response: App) -> App:
-    """Wraps a denial in the application's CORSMiddleware, if that comes after this middleware."""
+def _cors_in(inner: Any) -> Any:
+    """Returns the application's CORSMiddleware if that comes after this middleware, or else None."""
     for _ in range(64):
-        if type(inner).__name__ == "CORSMiddleware":
-            cors = copy.copy(inner)
-            cors.app, response = response, cors
-            break
+        if inner is None or type(inner).__name__ == "CORSMiddleware":
+            return inner
         inner = getattr(inner, "app", None)
+    return None
+
+
+def _with_cors(inner: Any, response: App) -> App:
+    cors = copy.copy(_cors_in(inner))
+    if cors:
+        cors.app, response = response, cors
     return response
+
+
+def _is_preflight(scope: Scope) -> bool:
+    return scope.get("method") == "OPTIONS" and \
+        bool(header(scope, "origin") and header(scope, "access-control-request-method"))
 
 
 def _watched(send: Send, visit: Visit, ends: bool) -> Send:
@@ -65,6 +75,7 @@ def _watched(send: Send, visit: Visit, ends: bool) -> Send:
             headers = list(message.get("headers") or ())
             fields = visit.respond(message.get("status", visit.status),
                                    ((str(name, "latin-1"), str(value, "latin-1")) for name, value in headers))
+            visit.raised |= sys.exception() is not None  # Starlette sends its 500 while it handles the exception
             message = {**message, "headers": _with_fields(headers, fields)}
             if message.get("trailers"):
                 last = "http.response.trailers"
@@ -82,6 +93,8 @@ async def _follow(app: App, scope: Scope, receive: Receive, send: Send) -> None:
     if VISIT in scope:
         return await app(scope, receive, _watched(send, scope[VISIT], False))
     visit = scope[VISIT] = Visit(scope.get("method", "GET"))
+    if "state" in scope:  # Hypercorn 0.17 gives the same one to all requests of a connection
+        scope["state"] = copy.copy(scope["state"])
     left = failed = False
 
     async def listen() -> Message:
@@ -133,7 +146,10 @@ class Limiter(Gate[Scope]):
         return limited
 
     async def _serve(self, app: App, scope: Scope, receive: Receive, send: Send) -> None:
-        admission = scope.setdefault("state", {})["weir"] = await self.admit(scope, scope[VISIT], _seen(scope))
+        seen = _seen(scope)
+        if _is_preflight(scope) and _cors_in(app):
+            seen = seen._replace(own_preflight=True)
+        admission = scope.setdefault("state", {})["weir"] = await self.admit(scope, scope[VISIT], seen)
 
         async def deny(scope: Scope, receive: Receive, send: Send) -> None:
             status, content_type, body = admission._denial()

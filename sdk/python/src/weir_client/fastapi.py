@@ -1,10 +1,11 @@
 """A FastAPI dependency that limits each route by itself: Depends(Limiter(client, "10/m"))."""
 
+import inspect
 import json
 from collections.abc import AsyncIterator, Iterable
 from typing import Any
 
-from fastapi import HTTPException, Response
+from fastapi import HTTPException, Response, params, routing
 from fastapi.exceptions import RequestValidationError
 from starlette.exceptions import WebSocketException
 from starlette.requests import HTTPConnection
@@ -13,10 +14,13 @@ from ._admission import VISIT, Admission, Visit
 from ._gate import Gate, route_of
 from .asgi import Scope, _follow_starlette, _seen
 
+_RESOLVED = "weir.resolved"  # the key in the scope of what the dependency of key or attributes has returned
+
 
 def _mounts(routes: Iterable[Any], router: object) -> str | None:
     """Returns the patterns of the mounts that lead to an application, or None if it is not below these routes."""
-    for route in routes:
+    # In recent versions of FastAPI, only this function leads into included routers.
+    for route in getattr(routing, "iter_route_contexts", iter)(routes):
         inner = getattr(route, "routes", None)
         if inner is not None:
             below = "" if inner is getattr(router, "routes", None) else _mounts(inner, router)
@@ -37,6 +41,7 @@ def _route(scope: Scope) -> str:
 class Limiter(Gate[Any]):
     """Yields the request's Admission. Hooks get the Request or the WebSocket.
 
+    key or attributes may be a dependency, as in key=Depends(user_id). It then runs before the limiter.
     A denial is an HTTPException, or the exception that denied returns. A WebSocket is closed instead.
     """
 
@@ -45,8 +50,17 @@ class Limiter(Gate[Any]):
 
     def prepare(self) -> None:
         _follow_starlette()
+        signature = inspect.signature(self.__call__)
+        *parameters, _ = signature.parameters.values()
+        for option in ("key", "attributes"):
+            dependency = getattr(self, option)
+            if isinstance(dependency, params.Depends):
+                parameters.append(inspect.Parameter("value", inspect.Parameter.KEYWORD_ONLY, default=dependency))
+                setattr(self, option, lambda request: request.scope[_RESOLVED])
+        self.__signature__ = signature.replace(parameters=parameters)  # FastAPI reads it
 
-    async def __call__(self, request: HTTPConnection, response: Response) -> AsyncIterator[Admission]:
+    async def __call__(self, request: HTTPConnection, response: Response, **resolved: Any) -> AsyncIterator[Admission]:
+        request.scope[_RESOLVED] = resolved.get("value")
         followed = VISIT in request.scope  # it is not if this limiter was made during the first request
         visit = request.scope[VISIT] if followed else Visit(request.scope.get("method", "GET"))
         try:

@@ -6,15 +6,16 @@ The check runs inside Flask, so it sees the address from ProxyFix, and after_req
 import functools
 import threading
 from collections.abc import Callable
-from typing import Any
+from typing import Any, TypeVar, cast
 
-from flask import Flask, Request, Response, after_this_request, current_app, g, request
+from flask import Blueprint, Flask, Request, Response, after_this_request, current_app, g, request
 
 from ._admission import VISIT, Visit
 from ._gate import Gate, route_of
 from ._io import run
 from .wsgi import _seen
 
+_View = TypeVar("_View", bound=Callable[..., Any])
 _OWN_VISIT = "weir.flask"  # the key in the environ of the Visit that this module ends
 _following = threading.Lock()
 
@@ -40,6 +41,7 @@ def _follow(app: Flask) -> None:
         if _OWN_VISIT not in request.environ:
             return response
         visit: Visit = request.environ[_OWN_VISIT]
+        visit.raised |= bool(kwargs.get("from_error_handler"))
         _respond(visit, response)
         if visit.open and response.is_streamed and response.status_code < 400:
             response.direct_passthrough = False  # Werkzeug would skip call_on_close for a file
@@ -58,17 +60,17 @@ def _follow(app: Flask) -> None:
 class Limiter(Gate[Request]):
     """Hooks get Flask's request, and views find their Admission in g.weir."""
 
-    def init_app(self, app: Flask) -> None:
+    def init_app(self, app: Flask | Blueprint) -> None:
         """Limits all requests of an application, or of a blueprint."""
         app.before_request(self._before)
 
-    def __call__(self, view: Callable[..., Any]) -> Callable[..., Any]:
+    def __call__(self, view: _View) -> _View:
         @functools.wraps(view)
         def limited(*args: Any, **kwargs: Any) -> Any:
             refusal = self._before(f"{route_of(view)} {current_app.name} {request.endpoint}")
             return current_app.ensure_sync(view)(*args, **kwargs) if refusal is None else refusal
 
-        return limited
+        return cast(_View, limited)
 
     def _before(self, route: str = "") -> Any:
         environ = request.environ
@@ -77,7 +79,10 @@ class Limiter(Gate[Request]):
         if _OWN_VISIT not in environ:
             environ[_OWN_VISIT] = environ[VISIT] = Visit(request.method, environ.get(VISIT))
             after_this_request(functools.partial(_respond, environ[VISIT]))  # after_request may remove a cost's field
-        admission = g.weir = run(self.admit(request, environ[_OWN_VISIT], _seen(environ), route))
+        seen = _seen(environ)
+        if request.method == "OPTIONS" and getattr(request.url_rule, "provide_automatic_options", False):
+            seen = seen._replace(own_preflight=True)
+        admission = g.weir = run(self.admit(request, environ[_OWN_VISIT], seen, route))
         if admission.verdict:
             return None
         own = run(self.own_denial(request, admission.verdict))

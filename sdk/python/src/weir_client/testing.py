@@ -1,6 +1,7 @@
-"""A real node for the tests of an application."""
+"""For the tests of an application: a real node, and clients that need none."""
 
 import contextlib
+import json
 import os
 import re
 import subprocess
@@ -8,6 +9,35 @@ import tempfile
 import time
 from collections.abc import Iterator, Sequence
 from pathlib import Path
+
+from ._call import Call
+from ._client import AsyncClient, BaseClient, Client
+from ._cluster import Cluster
+from ._core import Core
+from ._errors import ErrorLog
+from ._io import IO
+from ._verdict import Json
+
+
+class _NoNodes(Cluster):
+    async def call(self, io: IO, call: Call, deadline: float = 0) -> Json:
+        exempt = {"allowed": True, "reason": "exempt"}
+        if call.expect == "responses":
+            return {"responses": [exempt] * len(json.loads(call.body)["requests"])}
+        return {"paused": 0} if call.expect == "paused" else exempt
+
+
+class _Unlimited(BaseClient):
+    def __init__(self) -> None:
+        self._core = Core(_NoNodes([], 1, ""), isinstance(self, Client), "test", True, ErrorLog())
+
+
+class UnlimitedClient(_Unlimited, Client):
+    """A Client that allows everything without a node. Its verdicts have the reason "exempt"."""
+
+
+class AsyncUnlimitedClient(_Unlimited, AsyncClient):
+    """An AsyncClient that allows everything without a node. Its verdicts have the reason "exempt"."""
 
 
 @contextlib.contextmanager

@@ -53,6 +53,7 @@ class Limiter(Gate[WSGIEnvironment]):
             admission = environ["weir"] = run(self.admit(environ, visit, _seen(environ)))
 
             def start(status: str, headers: Fields, exc_info: Any = None) -> Any:
+                visit.raised |= exc_info is not None
                 visit.respond(int(status[:3]), headers)
                 return start_response(status, [*headers, *admission.fields], exc_info)
 
@@ -65,7 +66,7 @@ class Limiter(Gate[WSGIEnvironment]):
             try:
                 body: Iterable[bytes] = answer(environ, start)
             except BaseException:
-                visit.status = 500
+                visit.status, visit.raised = 500, True
                 run(visit.end())
                 raise
             return _Body(body, visit) if visit.open else body

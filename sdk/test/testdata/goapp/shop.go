@@ -35,7 +35,9 @@ func spend(w http.ResponseWriter, r *http.Request) {
 			field = http.TrailerPrefix + field
 			time.Sleep(30 * time.Millisecond)
 		}
-		w.Header().Set(field, fmt.Sprint(float64(part+1)*usd))
+		if work != "never" {
+			w.Header().Set(field, fmt.Sprint(float64(part+1)*usd))
+		}
 		fmt.Fprintln(books, r.Header.Get("X-Customer"), r.FormValue("usd"))
 		if work == "fail" {
 			w.WriteHeader(http.StatusBadGateway)

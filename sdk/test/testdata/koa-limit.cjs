@@ -1,0 +1,23 @@
+// The README's middleware for Koa, for any options.
+"use strict";
+
+const { endWithResponse, limitStep } = require("weir-client");
+
+module.exports = (weir, options) => {
+  const admit = limitStep(weir, options);
+  return async (ctx, next) => {
+    const step = await admit(ctx, { method: ctx.method, url: ctx.originalUrl, headers: ctx.headers, address: ctx.ip });
+    endWithResponse(step, ctx.res);
+    for (const [name, value] of step.fields) {
+      ctx.set(name, [value, ctx.response.get(name)].filter(Boolean).join(", "));
+    }
+    if (!step.verdict.allowed) {
+      ({ status: ctx.status, contentType: ctx.type, body: ctx.body } = step.denial());
+      return;
+    }
+    await next().catch((error) => {
+      step.threw(error);
+      throw error;
+    });
+  };
+};
