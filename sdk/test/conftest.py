@@ -6,6 +6,7 @@ import json
 import subprocess
 import threading
 import time
+import uuid
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
@@ -17,6 +18,19 @@ from weir_client.testing import serve
 def node():
     with serve("policies.yaml", args=["--check-timeout=10s"]) as url:
         yield url
+
+
+@pytest.fixture
+def fresh(node):
+    """Returns a function that makes a client of a class, whose limits in code begin anew. It collects its errors."""
+
+    def connect(kind):
+        errors = []
+        client = kind(node, domain=uuid.uuid4().hex, timeout=10, on_error=errors.append)
+        client.errors = errors
+        return client
+
+    return connect
 
 
 @pytest.fixture(scope="session")

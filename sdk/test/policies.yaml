@@ -25,6 +25,7 @@ policies:
   - {name: trial, mode: shadow, match: {path: /several}, key: [], limits: [{algorithm: token_bucket, rate: 0/s}]}
   - {name: twin, match: {path: /twin}, key: [user], limits: [{algorithm: sliding_log, rate: 2/1h}]}
   - {name: slot, match: {path: /slot}, key: [user], limits: [{algorithm: concurrency, permits: 1, ttl: 1h}]}
+  - {name: brief, match: {path: /brief}, key: [user], limits: [{algorithm: concurrency, permits: 1, ttl: 3s}]}
   - {name: shaped, match: {path: /shaped}, key: [user], limits: [{algorithm: leaky_bucket, rate: 5/s, burst: 5}]}
   - name: budget
     match: {path: /budget}

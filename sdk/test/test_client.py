@@ -337,9 +337,10 @@ def test_the_fixture_says_why_a_node_does_not_start():
         pass
 
 
-def test_node_client(node, relay, secure):
+@pytest.mark.parametrize("file", ["client.test.cjs", "middleware.test.cjs"])
+def test_node_client(node, relay, secure, file):
     stage = {"node": node, "relay": relay.url, "secure": secure, "dead": "http://" + free_address()}
-    subprocess.run(["node", "client.test.cjs"], env={**os.environ, "STAGE": json.dumps(stage)}, check=True, timeout=120)
+    subprocess.run(["node", file], env={**os.environ, "STAGE": json.dumps(stage)}, check=True, timeout=120)
 
 
 def test_node_types_and_es_module():

@@ -6,10 +6,12 @@ import uuid
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from fastapi import Depends, FastAPI, HTTPException
+from fastapi import APIRouter, Depends, FastAPI, HTTPException, routing
+from fastapi.middleware.cors import CORSMiddleware
 from fastapi.responses import PlainTextResponse
 from flask import Flask, copy_current_request_context
-from weir_client import AsyncClient, Client, Limit, fastapi, flask, wsgi
+from weir_client import AsyncClient, Client, Limit, asgi, fastapi, flask, wsgi
+from weir_client.testing import AsyncUnlimitedClient, UnlimitedClient
 
 
 async def headers_of(app):
@@ -89,3 +91,121 @@ def test_a_copy_of_the_request_context_does_not_end_the_admission(node):
 def test_renewing_a_key_does_not_use_up_the_timeout(node):
     with Client(node, domain="site", timeout=1, key=lambda: time.sleep(1.1) or "") as weir:
         assert weir.limit(uuid.uuid4(), "1/h").reason == "ok"
+
+
+def call(app, path="/", method="GET", headers=()):
+    """Returns the status of an ASGI application's response."""
+    sent = []
+
+    async def send(message):
+        sent.append(message)
+
+    asyncio.run(app({"type": "http", "method": method, "path": path, "query_string": b"", "client": ("192.0.2.1", 1),
+                     "headers": [(name.lower().encode(), value.encode()) for name, value in dict(headers).items()]},
+                    None, send))
+    return sent[0]["status"]
+
+
+PREFLIGHT = {"Origin": "https://shop.example", "Access-Control-Request-Method": "POST"}
+
+
+@pytest.mark.parametrize("options, message", [
+    ({"rate": "99/h", "key": lambda request: getattr(request.state, "user", None)}, "key had no value"),
+    ({"attributes": lambda request: {"user": None, "plan": "free"}}, "user had no value"),
+])
+def test_a_key_that_is_never_there_is_reported(fresh, options, message):
+    app, weir = FastAPI(), fresh(AsyncClient)
+    app.get("/", dependencies=[Depends(fastapi.Limiter(weir, **options))])(lambda: "served")
+    for _ in range(25):
+        call(app)
+    assert str(weir.errors).count(message) == 1
+
+
+def test_attributes_from_a_dependency(node):
+    app, weir, user = FastAPI(), AsyncClient(node, domain="site", timeout=10), uuid.uuid4()
+    limiter = fastapi.Limiter(weir, attributes=Depends(lambda: {"user": user}))
+    app.get("/two", dependencies=[Depends(limiter)])(home)
+    assert [call(app, "/two") for _ in range(3)] == [200, 200, 429]
+    assert "parameters" not in app.openapi()["paths"]["/two"]["get"]
+
+
+def test_equal_rates_on_a_router_and_its_route_count_apart(fresh):
+    app, weir = FastAPI(), fresh(AsyncClient)
+    router = APIRouter(dependencies=[Depends(fastapi.Limiter(weir, "6/h"))])
+    router.get("/", dependencies=[Depends(fastapi.Limiter(weir, ["6/hour", "99/d"]))])(lambda: "served")
+    app.include_router(router)
+    assert [call(app) for _ in range(7)] == [200] * 6 + [429]
+    assert not weir.errors
+
+
+def test_a_count_keeps_the_name_that_releases_gave_it(fresh):
+    app, weir = Flask("shop"), fresh(Client)
+    app.add_url_rule("/", "home", flask.Limiter(weir, "6/h", key=lambda request: "ann")(home))
+    app.test_client().get("/")
+    assert weir.peek(Limit("test_layouts.home shop home ann", "6/h")).remaining == 5
+
+
+def home():
+    return "served"
+
+
+@pytest.mark.skipif(not hasattr(routing, "iter_route_contexts"), reason="older routers do not pass mounts on")
+def test_mounts_in_an_included_router_count_apart(fresh):
+    app, router, limiter = FastAPI(), APIRouter(), fastapi.Limiter(fresh(AsyncClient), "1/h")
+    for prefix in ("/a", "/b"):
+        mounted = FastAPI(dependencies=[Depends(limiter)])
+        mounted.get("/")(home)
+        router.mount(prefix, mounted)
+    app.include_router(router, prefix="/v1")
+    assert [call(app, path) for path in ("/v1/a/", "/v1/b/", "/v1/a/", "/v1/b/")] == [200, 200, 429, 429]
+
+
+def test_limiters_that_are_made_while_serving_share_a_count_and_warn(fresh):
+    weir, statuses = fresh(Client), []
+    for _ in range(3):
+        app = wsgi.Limiter(weir, "1/h")(lambda environ, start: start("200 OK", []))
+        app({"REQUEST_METHOD": "GET", "REMOTE_ADDR": "192.0.2.1"}, lambda status, *rest: statuses.append(status[:3]))
+    assert statuses == ["200", "429", "429"] and "several limiters share the count" in str(weir.errors)
+
+
+def test_preflights_use_up_no_rate_in_flask(fresh):
+    app = Flask(__name__)
+    flask.Limiter(fresh(Client), "4/h").init_app(app)
+    app.post("/")(home)
+    app.add_url_rule("/own", "own", home, methods=["OPTIONS"])
+    statuses = [app.test_client().open("/", method=method, headers=PREFLIGHT).status_code
+                for method in ["OPTIONS", "POST"] * 5]
+    assert statuses == [200] * 9 + [429]
+    assert app.test_client().options("/own", headers=PREFLIGHT).status_code == 429
+
+
+@pytest.mark.parametrize("cors, want", [(True, [200] * 9 + [429]), (False, [405, 200] * 2 + [429] * 6)])
+def test_preflights_use_up_no_rate_in_asgi(fresh, cors, want):
+    app = FastAPI()
+    app.post("/")(home)
+    if cors:
+        app.add_middleware(CORSMiddleware, allow_origins=["*"], allow_methods=["*"])
+    app.add_middleware(asgi.Limiter(fresh(AsyncClient), "4/h"))
+    assert [call(app, "/", method, PREFLIGHT) for method in ["OPTIONS", "POST"] * 5] == want
+
+
+def test_methods(fresh):
+    app, weir = Flask(__name__), fresh(Client)
+    view = flask.Limiter(weir, "1/h", methods=["get"])(flask.Limiter(weir, "1/h", methods=["POST"])(home))
+    app.add_url_rule("/", "home", view, methods=["GET", "POST", "PUT"])
+    methods = ["PUT", "PUT", "GET", "POST", "HEAD", "POST"]
+    assert [app.test_client().open("/", method=method).status_code for method in methods] == [200] * 4 + [429] * 2
+    with pytest.raises(ValueError, match="give methods"):
+        flask.Limiter(weir, "1/h", methods=["GET, POST"])
+
+
+def test_unlimited_clients_need_no_node(caplog):
+    weir, subject, app = UnlimitedClient(), {"user": "ann"}, FastAPI()
+    limiter = fastapi.Limiter(AsyncUnlimitedClient(), ["1/h", "1/d"], counts=lambda status: False, reserve=True)
+    app.get("/")(lambda admission=Depends(limiter): admission.set_cost(5))
+    assert {call(app) for _ in range(25)} == {200}
+    assert all(weir.limit("ann", "1/h") and weir.check(subject) for _ in range(25))
+    assert weir.send(subject, home, policy="any", cost=len) == "served"
+    assert weir.reserve(subject).settle(1) == weir.usage("ann").rows == [] and weir.pause(subject, "any", 1) == 0
+    weir.close()
+    assert not caplog.text

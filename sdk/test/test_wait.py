@@ -13,8 +13,8 @@ import uuid
 from concurrent.futures import ThreadPoolExecutor
 from datetime import datetime, timedelta, timezone
 from email.utils import format_datetime
-from types import SimpleNamespace
 
+import httpx2
 import pytest
 from outgoing import provider, recipe
 from stage import eventually, free_address
@@ -110,7 +110,8 @@ def test_send_reads_responses(weir):
     for status, field, least, most in [(200, "60", 0, 0), (503, None, 0, 0), (429, "nan", 0, 1), (429, "60", 30, 60),
                                        (503, "1e99", 3500, 3600), (429, date, 500, 600), (403, "60", 30, 60),
                                        (529, "60", 30, 60), (403, None, 0, 0)]:
-        subject, response = {"slow": uuid.uuid4()}, SimpleNamespace(status=status, headers={"retry-AFTER": field})
+        subject = {"slow": uuid.uuid4()}
+        response = httpx2.Response(status, headers={"retry-AFTER": field} if field else {})
         assert weir.send(subject, lambda sent=response: sent, policy="slow") is response
         assert least <= weir.pause(subject, "", 0) <= most + 0.001, (status, field)
     subject = {"slow": uuid.uuid4()}
@@ -122,6 +123,21 @@ def test_send_reads_responses(weir):
 def test_send_holds_its_permit_until_the_function_returns(weir, key):
     assert not weir.send({"job": key}, lambda: weir.peek({"job": key}), policy="jobs")
     assert weir.peek({"job": key})
+
+
+def test_send_settles_the_cost_of_its_result(weir, key):
+    for cost, left in [(len, 94), (lambda text: None, 44), (int, 0)]:  # int fails, so the estimate stays
+        hits = min(50, weir.peek({"payer": key}).remaining)
+        assert weir.send({"payer": key}, lambda: "served", policy="budget", hits=hits, cost=cost) == "served"
+        assert weir.peek({"payer": key}).remaining == left
+    assert len(weir.errors) == 1 and "cost has failed" in str(weir.errors[0])
+
+
+def test_calls_that_no_policy_matches_are_reported(weir):
+    for _ in range(20):
+        weir.wait({"typo": "a"})
+    weir.send({"typo": "a"}, str, policy="slow")
+    assert [str(error)[:26] for error in weir.errors] == ["no policy applied to the f", "policy slow does not apply"]
 
 
 def test_a_permit_lasts_as_long_as_the_work(node, weir, key):

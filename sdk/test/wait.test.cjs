@@ -81,6 +81,22 @@ test("send holds its permit until the function returns", async () => {
   assert((await weir.peek(subject)).allowed);
 });
 
+test("send settles the cost of its result", async () => {
+  const [weir, payer] = [connect(), randomUUID()];
+  for (const [cost, left] of [[(text) => text.length, 94], [() => undefined, 64], [JSON.parse, 34]]) {
+    assert.equal(await weir.send({ payer }, async () => "served", { policy: "budget", hits: 30, cost }), "served");
+    assert.equal((await weir.peek({ payer })).remaining, left);
+  }
+  assert.deepEqual(weir.errors.map(({ message }) => message.slice(0, 15)), ["cost has failed"]);
+});
+
+test("calls that no policy matches are reported", async () => {
+  const weir = connect();
+  for (let i = 0; i < 20; i++) await weir.wait({ typo: "a" });
+  await weir.send({ typo: "a" }, async () => {}, { policy: "slow" });
+  assert.match(weir.errors.join(), /no policy applied to the first 20.*policy slow does not apply/);
+});
+
 test("a permit lasts as long as the work", async () => {
   const [weir, subject] = [connect(), { job: randomUUID() }];
   let next;

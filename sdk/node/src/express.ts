@@ -76,6 +76,21 @@ function routeOf(req: ExpressRequest, next: unknown, place: string, own: object)
   return `${Object.keys(route.methods ?? {})} ${mount}${route.path}${methodApart(route, own)}`;
 }
 
+const watchedLayers = new WeakSet<object>();
+
+/** Tells the limiters of each error that Express passes to a handler. It offers no hook, so its Layer is wrapped. */
+function noticeErrors({ app }: ExpressRequest): void {
+  const layer = Object.getPrototypeOf((app?._router ?? app?.router)?.stack?.[0] ?? {});
+  const method = ["handleError", "handle_error"].find((name) => name in layer);
+  if (!method || watchedLayers.has(layer)) return;
+  watchedLayers.add(layer);
+  const handle = layer[method];
+  layer[method] = function (error: unknown, req: IncomingMessage, ...rest: unknown[]) {
+    if (req.weir) for (const ticket of Visit.of(req).tickets) ticket.threw(error);
+    return handle.call(this, error, req, ...rest);
+  };
+}
+
 const seen = (req: ExpressRequest, route: () => string): Seen => ({
   address: req.ip ?? req.socket.remoteAddress ?? "",
   method: req.method ?? "",
@@ -105,6 +120,7 @@ export function middleware<Req extends IncomingMessage = IncomingMessage, Res ex
     }
     req.weir = ticket;
     endWithResponse(ticket, res);
+    if (options.counts) noticeErrors(req);
     for (const [name, value] of ticket.fields) {
       const stacked = name.startsWith("RateLimit") && res.hasHeader(name);
       res.setHeader(name, stacked ? `${value}, ${res.getHeader(name)}` : value);

@@ -37,7 +37,7 @@ export function stepOf<Context extends object>(gate: Gate<[Context]>, place: str
     const absolute = /^https?:\/\//.test(url) ? new URL(url) : undefined;
     return gate.admit([context], Visit.of(context, method), {
       address, method, target: absolute?.pathname ?? url, root: "", route: () => route || place,
-      host: host || header("host") || header(":authority") || absolute?.host || "",
+      host: host || header("host") || Reflect.get(headers, ":authority") || absolute?.host || "",
       forwardedFor: header("x-forwarded-for"),
     }, signal);
   };

@@ -1,5 +1,7 @@
 // This compiles against the installed package's types, and runs as an ES module.
 import type { RequestListener } from "node:http";
+import type { Store } from "express-rate-limit";
+import type { Context } from "hono";
 import { Client, middleware, RateLimitStore, withLimit } from "weir-client";
 import { serve } from "weir-client/testing";
 
@@ -16,10 +18,11 @@ export const listener: RequestListener = (req, res) => limit(req, res, () => res
 export const GET: (request: Request, context: { params: { id: string } }) => Promise<Response> =
   withLimit(weir, { rate: "1/s" }, (_request, { verdict }, { params }) => new Response(params.id + verdict.limit));
 
-// What express-rate-limit calls on a store.
-export const store: {
-  init?: (options: { windowMs: number; limit: number }) => void;
-  increment: (key: string) => Promise<{ totalHits: number; resetTime: Date | undefined }>;
-  decrement: (key: string) => Promise<void> | void;
-  resetKey: (key: string) => Promise<void> | void;
-} = new RateLimitStore(weir);
+export const store: Store = new RateLimitStore(weir);
+
+// The handler alone says what the further arguments are, or else a hook does.
+const inHono = withLimit(weir, { rate: "1/s", clientIp: (request) => request.headers.get("X-Real-IP") },
+  (_request, _admission, c: Context) => c.text("served"));
+export const route = (c: Context) => inHono(c.req.raw, c);
+const byHook = withLimit(weir, { clientIp: (_request, address: string) => address }, () => new Response());
+export const serveFrom = (request: Request) => byHook(request, "192.0.2.1");

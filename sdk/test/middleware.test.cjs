@@ -1,0 +1,203 @@
+// Middleware in Node.js, in layouts of its own. test_client.py starts the nodes, and names them in STAGE.
+"use strict";
+
+const assert = require("node:assert/strict");
+const { randomUUID } = require("node:crypto");
+const { once } = require("node:events");
+const http = require("node:http");
+const { test } = require("node:test");
+const { setTimeout: sleep } = require("node:timers/promises");
+const express = require("express");
+const { rateLimit } = require("express-rate-limit");
+const fastify = require("fastify");
+const { Hono } = require("hono");
+const { cors } = require("hono/cors");
+const { HTTPException } = require("hono/http-exception");
+const { timeout } = require("hono/timeout");
+const {
+  admissionOf, Client, fastifyLimit, honoLimit, Limit, limitStep, middleware, RateLimitStore, withLimit,
+} = require("weir-client");
+const { UnlimitedClient } = require("weir-client/testing");
+
+const { node, relay } = JSON.parse(process.env.STAGE);
+const PREFLIGHT = { "Origin": "https://shop.example", "Access-Control-Request-Method": "POST" };
+const clientIp = () => "192.0.2.1";
+const served = (req, res) => res.send("served");
+const setFaults = (faults) => fetch(relay, { method: "PUT", body: JSON.stringify(faults) }).then((r) => r.text());
+
+/** Returns a client whose limits in code begin anew, unless the options name a domain. */
+function connect(options) {
+  const errors = [];
+  const onError = (error) => errors.push(error.message);
+  const client = new Client({ nodes: node, domain: randomUUID(), timeout: 10000, onError, ...options });
+  return Object.assign(client, { errors });
+}
+
+async function eventually(read, want) {
+  for (const deadline = Date.now() + 10000; await read() !== want && Date.now() < deadline;) await sleep(20);
+  assert.equal(await read(), want);
+}
+
+/** Sends requests such as "POST /a" one after the other, and returns their statuses. */
+async function statuses(send, requests) {
+  const got = [];
+  for (const request of requests) {
+    const [method, path] = request.split(" ");
+    const response = await send(path, { method, headers: PREFLIGHT });
+    await response.text();
+    await sleep(30); // some frameworks settle after the response
+    got.push(response.status);
+  }
+  return got;
+}
+
+async function listen(t, handler) {
+  const server = http.createServer(handler).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  t.after(() => server.close().closeAllConnections());
+  return (path, init) => fetch(`http://127.0.0.1:${server.address().port}${path}`, init);
+}
+
+const times = (count, ...items) => Array(count).fill(items).flat();
+
+test("a thrown value has its status, and one without a status keeps the hit of a login", async () => {
+  for (const [thrown, counts, left] of [
+    [new HTTPException(401), (s) => s === 401, 2], [new Response("", { status: 403 }), (s) => s === 401, 3],
+    [{ statusCode: 422 }, (s) => s < 400, 3], [new Error(), (s) => s === 401, 2], [null, (s) => s < 500, 3],
+  ]) {
+    const weir = connect();
+    const handler = withLimit(weir, { rate: "3/h", name: "a", key: () => "ann", counts }, () => Promise.reject(thrown));
+    await handler(new Request("http://shop/")).then(assert.fail, (error) => assert.equal(error, thrown));
+    assert.equal((await weir.peek(new Limit("ann", "3/h", { name: "a" }))).remaining, left, String(counts));
+  }
+});
+
+test("in Express, an exception keeps the hit of a login, and a status 500 that is returned does not", async (t) => {
+  const fails = () => assert.fail("the login fails");
+  const handled = (error, req, res, next) => (res.headersSent ? next(error) : res.sendStatus(500));
+  for (const make of [express, require("express4")]) {
+    for (const [second, ...handlers] of [[429, fails], [429, fails, handled], [500, (_, res) => res.sendStatus(500)]]) {
+      const limit = middleware(connect(), { rate: "1/h", counts: (status) => status === 401 });
+      const send = await listen(t, make().set("env", "test").use(limit, ...handlers));
+      assert.deepEqual(await statuses(send, times(2, "GET /")), [500, second]);
+    }
+  }
+});
+
+test("a response that Hono's timeout drops ends its admission", async () => {
+  const [weir, user] = [connect({ domain: "site" }), randomUUID()];
+  const limit = (path) => honoLimit(weir, { attributes: () => ({ user, path, tokens: 90 }), clientIp, reserve: true });
+  const app = new Hono().get("/", timeout(200), limit("/slot"), limit("/budget"), async (c) => {
+    admissionOf(c).setCost(7);
+    return c.text(await sleep(400, "served"));
+  });
+  assert.equal((await app.request("/")).status, 504);
+  await eventually(async () => (await weir.peek({ user, path: "/budget" })).remaining, 93);
+  await eventually(async () => (await weir.peek({ user, path: "/slot" })).remaining, 1);
+});
+
+test("a key that is never there is reported once", async () => {
+  for (const [options, message] of [
+    [{ rate: "99/h", key: (c) => c.get("user") }, "key had no value"],
+    [{ attributes: (c) => ({ user: c.get("user"), plan: "free" }) }, "user had no value"],
+  ]) {
+    const weir = connect();
+    const app = new Hono().use(honoLimit(weir, { ...options, clientIp }));
+    for (let i = 0; i < 25; i++) await app.request("/");
+    assert.equal(weir.errors.filter((error) => error.startsWith(message)).length, 1, message);
+  }
+});
+
+test("limiters of one route count apart, and the first keeps the name that releases gave it", async (t) => {
+  const weir = connect();
+  const limit = (options) => middleware(weir, { rate: "2/h", key: () => "ann", ...options });
+  const app = express().get("/stacked", limit(), limit(), served);
+  app.route("/methods").get(limit(), served).post(limit(), served);
+  app.all("/listed", limit({ methods: ["get"] }), limit({ methods: ["POST"] }), served);
+  const send = await listen(t, app);
+  assert.deepEqual(await statuses(send, times(3, "GET /stacked")), [200, 200, 429]);
+  assert.deepEqual(await statuses(send, times(3, "GET /methods", "POST /methods")), [...times(4, 200), 429, 429]);
+  assert.deepEqual(await statuses(send, times(3, "HEAD /listed", "POST /listed", "PUT /listed")),
+    [...times(6, 200), 429, 429, 200]);
+  assert(!(await weir.peek(new Limit("get /stacked ann", "2/h"))).allowed);
+  assert.deepEqual(weir.errors, []);
+});
+
+test("limiters that are made while serving share a count, and warn", async (t) => {
+  const weir = connect();
+  const send = await listen(t, express().use((...args) => middleware(weir, { rate: "1/h" })(...args), served));
+  assert.deepEqual(await statuses(send, times(2, "GET /")), [200, 429]);
+  assert.match(weir.errors.join(), /several limiters share the count/);
+});
+
+test("a preflight that the framework answers uses up no rate", async (t) => {
+  const options = { rate: "3/h", clientIp };
+  const withCors = fastify().addHook("onRequest", fastifyLimit(connect(), { ...options, name: "all" }));
+  await withCors.register(require("@fastify/cors")).post("/", async () => "served").ready();
+  for (const send of [
+    await listen(t, express().use(middleware(connect(), options)).post("/", served)),
+    await listen(t, withCors.routing),
+    new Hono().use(honoLimit(connect(), options), cors()).post("/", (c) => c.text("served")).request,
+  ]) {
+    const got = await statuses(send, [...times(3, "OPTIONS /", "POST /"), "POST /"]);
+    assert.deepEqual(got.map((status) => status === 429), [...times(6, false), true]);
+  }
+  const own = await listen(t, express().use(middleware(connect(), options), served));
+  assert.deepEqual(await statuses(own, times(4, "OPTIONS /")), [200, 200, 200, 429]);
+});
+
+test("Fastify's inject, its HEAD routes, and a router that ignores case", async () => {
+  const [weir, user] = [connect({ domain: "site" }), randomUUID()];
+  const app = fastify({ routerOptions: { caseSensitive: false } });
+  app.addHook("onRequest", fastifyLimit(weir, { attributes: () => ({ user }) }));
+  app.get("/slot", async () => "served").get("/own", async () => "served");
+  app.get("/once", { onRequest: fastifyLimit(weir, { rate: "1/h", key: () => user }) }, async () => "served");
+  for (const [method, url, status] of [["GET", "/OWN", 402], ["GET", "/once", 200], ["HEAD", "/once", 429]]) {
+    assert.equal((await app.inject({ method, url })).statusCode, status, url);
+  }
+  assert.equal((await app.inject("/slot")).statusCode, 200);
+  await eventually(async () => (await weir.peek({ user, path: "/slot" })).remaining, 1);
+});
+
+test("options that cannot work are refused", () => {
+  assert.throws(() => limitStep(connect(), { denied() {} }), /no option denied/);
+  assert.throws(() => honoLimit(connect(), { methods: ["GET, POST"] }), /give methods/);
+  assert.throws(() => admissionOf({}), /has passed a limiter/);
+});
+
+test("express-rate-limit gives correct logins back, also without a node", async (t) => {
+  const weir = connect({ nodes: relay, noAnswer: "local" });
+  const store = new RateLimitStore(weir);
+  const app = express().use(rateLimit({ limit: 2, windowMs: 2e9, skipSuccessfulRequests: true, store }));
+  const send = await listen(t, app.get("/right", served));
+  assert.deepEqual(await statuses(send, ["GET /right"]), [200]);
+  await weir.close();
+  await setFaults(times(1000, "overloaded"));
+  assert.deepEqual(await statuses(send, [...times(4, "GET /right"), "GET /wrong"]), [...times(4, 200), 404]);
+  await setFaults([]);
+  await sleep(200);
+  await weir.close();
+  assert.deepEqual(await statuses(send, ["GET /right", "GET /wrong", "GET /right"]), [200, 404, 429]);
+  await store.resetKey("127.0.0.1");
+  assert.equal(await store.get("127.0.0.1"), undefined);
+});
+
+test("checks overlap under fake timers", { timeout: 20000 }, async (t) => {
+  const weir = connect();
+  t.mock.timers.enable({ apis: ["setTimeout", "setImmediate"] });
+  const checks = [];
+  for (let i = 0; i < 6; i++) {
+    checks.push(weir.limit("ann", "9/h"));
+    await new Promise(process.nextTick);
+  }
+  assert((await Promise.all(checks)).every((verdict) => verdict.reason === "ok"));
+});
+
+test("the unlimited client needs no node", async (t) => {
+  const [weir, warn] = [new UnlimitedClient(), t.mock.method(console, "warn")];
+  const app = express().use(middleware(weir, { rate: ["1/h", "1/d"], reserve: true }), middleware(weir));
+  app.use(rateLimit({ limit: 1, store: new RateLimitStore(weir) }), (req, res) => res.send(req.weir.setCost(3)));
+  assert.deepEqual(await statuses(await listen(t, app), times(21, "GET /")), times(21, 200));
+  assert.equal(await weir.send({}, async () => "served", { policy: "any", cost: () => 1 }), "served");
+  assert.equal(warn.mock.callCount(), 0);
+});
