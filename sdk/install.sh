@@ -15,13 +15,15 @@ install() {
 	echo 'module tools' >"$tools/go.mod" # keeps the folder out of ./...
 	local create=(micromamba create --quiet --yes --override-channels --channel conda-forge --prefix)
 	"${create[@]}" "$tools/newest" python=3.15.1 nodejs=24.16.0 uv=0.12.21
-	"${create[@]}" "$tools/oldest" python=3.11.17 nodejs=18.20.5
 	export PATH=$tools/newest/bin:$PATH
+	cp "$pins"/package{,-lock}.json "$tools"
+	(cd "$tools" && npm ci --loglevel=error --ignore-scripts --no-audit --no-fund --no-update-notifier) &
+	trap wait EXIT
+	"${create[@]}" "$tools/oldest" python=3.11.17 nodejs=18.20.5
 	for age in newest oldest; do
 		uv pip install --quiet --no-deps --python "$tools/$age/bin/python" --requirement "$pins/$age.txt"
 	done
-	cp "$pins"/package{,-lock}.json "$tools"
-	(cd "$tools" && npm ci --loglevel=error --ignore-scripts --no-audit --no-fund --no-update-notifier)
+	wait $!
 }
 
 wanted=$(cat sdk/install.sh "$pins"/{newest.txt,oldest.txt,package-lock.json} | cksum)

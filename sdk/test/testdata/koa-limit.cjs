@@ -8,9 +8,7 @@ module.exports = (weir, options) => {
   return async (ctx, next) => {
     const step = await admit(ctx, { method: ctx.method, url: ctx.originalUrl, headers: ctx.headers, address: ctx.ip });
     endWithResponse(step, ctx.res);
-    for (const [name, value] of step.fields) {
-      ctx.set(name, [value, ctx.response.get(name)].filter(Boolean).join(", "));
-    }
+    for (const [name, value] of step.fields) ctx.append(name, value);
     if (!step.verdict.allowed) {
       ({ status: ctx.status, contentType: ctx.type, body: ctx.body } = step.denial());
       return;

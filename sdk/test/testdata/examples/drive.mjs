@@ -40,4 +40,5 @@ if (name === "paced") {
     statuses.push(response.status);
   }
   console.log(JSON.stringify(statuses));
+  process.exit(); // idle connections would keep it for some seconds
 }
