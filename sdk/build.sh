@@ -25,7 +25,8 @@ trap 'rm -rf "$work"' EXIT
 mkdir "$work/python" "$work/node"
 
 cp -R ../LICENSE python/{README.md,src} "$work/python"
-sed "s/^version = .*/version = \"$python_version\"/" python/pyproject.toml >"$work/python/pyproject.toml"
+sed -e "s/^version = .*/version = \"$python_version\"/" -e 's/"setuptools>=.*"/"setuptools==79.0.1"/' \
+	python/pyproject.toml >"$work/python/pyproject.toml"
 chmod -R u=rwX,go=rX "$work/python"
 "$python" -m pip wheel --quiet --no-deps --wheel-dir "$out" "$work/python"
 
