@@ -16,6 +16,8 @@ PORTS = itertools.count(random.randrange(12_000, 30_000))  # below the range of 
 def free_address():
     for port in PORTS:
         with socket.socket() as probe, contextlib.suppress(OSError):
+            # A process that another thread is starting has a copy of the socket, which must not keep the port.
+            probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             probe.bind(("127.0.0.1", port))
             return f"127.0.0.1:{port}"
 
