@@ -337,15 +337,16 @@ def test_the_fixture_says_why_a_node_does_not_start():
         pass
 
 
-def test_node_client(node, relay, secure):
+@pytest.mark.parametrize("file", ["client.test.cjs", "middleware.test.cjs"])
+def test_node_client(node, relay, secure, file):
     stage = {"node": node, "relay": relay.url, "secure": secure, "dead": "http://" + free_address()}
-    subprocess.run(["node", "client.test.cjs"], env={**os.environ, "STAGE": json.dumps(stage)}, check=True, timeout=120)
+    subprocess.run(["node", file], env={**os.environ, "STAGE": json.dumps(stage)}, check=True, timeout=120)
 
 
 def test_node_types_and_es_module():
     options = {"strict": True, "module": "node16", "target": "es2022", "skipLibCheck": True, "types": ["node"],
-               "typeRoots": [os.environ["NODE_TYPES"]]}
+               "rootDir": "."}
     with open("tsconfig.json", "w") as config:
         json.dump({"compilerOptions": options, "files": ["testdata/consumer.mts"]}, config)
-    subprocess.run(["tsc"], check=True)
+    subprocess.run(["node", os.environ["TOOLS"] + "/node_modules/typescript7/bin/tsc"], check=True)
     assert subprocess.check_output(["node", "testdata/consumer.mjs"], timeout=60) == b"9\n"

@@ -1,5 +1,4 @@
 // Turns, pauses and permits in Node.js. test_wait.py starts the node and the relay, and names them in STAGE.
-/* global Request, Response */
 "use strict";
 
 const assert = require("node:assert/strict");
@@ -80,6 +79,22 @@ test("send holds its permit until the function returns", async () => {
   const [weir, subject] = [connect(), { job: randomUUID() }];
   assert(!(await weir.send(subject, () => weir.peek(subject), { policy: "jobs" })).allowed);
   assert((await weir.peek(subject)).allowed);
+});
+
+test("send settles the cost of its result", async () => {
+  const [weir, payer] = [connect(), randomUUID()];
+  for (const [cost, left] of [[(text) => text.length, 94], [() => undefined, 64], [JSON.parse, 34]]) {
+    assert.equal(await weir.send({ payer }, async () => "served", { policy: "budget", hits: 30, cost }), "served");
+    assert.equal((await weir.peek({ payer })).remaining, left);
+  }
+  assert.deepEqual(weir.errors.map(({ message }) => message.slice(0, 15)), ["cost has failed"]);
+});
+
+test("calls that no policy matches are reported", async () => {
+  const weir = connect();
+  for (let i = 0; i < 20; i++) await weir.wait({ typo: "a" });
+  await weir.send({ typo: "a" }, async () => {}, { policy: "slow" });
+  assert.match(weir.errors.join(), /no policy applied to the first 20.*policy slow does not apply/);
 });
 
 test("a permit lasts as long as the work", async () => {
