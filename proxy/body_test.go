@@ -15,8 +15,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"google.golang.org/grpc/test/bufconn"
-
 	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/test/certstest"
 	"github.com/weir-io/weir/proxy"
@@ -34,9 +32,9 @@ func withLoginProxy(t *testing.T, stall time.Duration, test func(t *testing.T, p
 					Upstream: &url.URL{Scheme: "http", Host: "service.invalid"}, Checker: byPath{}, Domain: "site",
 					StallTimeout: stall, ReadBody: []string{"/none"}, Attributes: []proxy.Attribute{{Name: "user", Form: "user"}},
 				}))
-				pipes := bufconn.Listen(4096)
+				pipes := newPipeListener()
 				transport := &http.Transport{
-					DialContext:     func(ctx context.Context, _, _ string) (net.Conn, error) { return pipes.DialContext(ctx) },
+					DialContext:     pipes.dial,
 					TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, ForceAttemptHTTP2: true,
 				}
 				l, scheme := netstack.Layered{Listener: pipes, Secure: func(l net.Listener) net.Listener { return l }}, "http"
@@ -63,6 +61,43 @@ func withLoginProxy(t *testing.T, stall time.Duration, test func(t *testing.T, p
 		})
 	}
 }
+
+// A pipeListener accepts the connections of net.Pipe. Those of bufconn can time out after their deadline was lifted.
+type pipeListener struct {
+	conns  chan net.Conn
+	closed chan struct{}
+	once   sync.Once
+}
+
+func newPipeListener() *pipeListener {
+	return &pipeListener{conns: make(chan net.Conn), closed: make(chan struct{})}
+}
+
+func (l *pipeListener) dial(context.Context, string, string) (net.Conn, error) {
+	near, far := net.Pipe()
+	select {
+	case l.conns <- far:
+		return near, nil
+	case <-l.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+func (l *pipeListener) Accept() (net.Conn, error) {
+	select {
+	case conn := <-l.conns:
+		return conn, nil
+	case <-l.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+func (l *pipeListener) Close() error {
+	l.once.Do(func() { close(l.closed) })
+	return nil
+}
+
+func (l *pipeListener) Addr() net.Addr { return &net.TCPAddr{} }
 
 // A slowBody is a body that gives one byte a second, and never ends.
 type slowBody struct{}
