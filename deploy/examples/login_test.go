@@ -3,7 +3,6 @@
 package examples
 
 import (
-	"cmp"
 	"fmt"
 	"net/http"
 	"os"
@@ -46,27 +45,23 @@ func startLogin(t *testing.T, service string) (addr string) {
 }
 
 func TestLoginRecipeBeforeFrameworks(t *testing.T) {
-	python := cmp.Or(os.Getenv("PYTHON"), "/usr/bin/python3")
-	t.Setenv("NODE_PATH", "/usr/share/nodejs")
+	tools := process.Pinned(t, "../../dist/sdk-tools", "sdk/install.sh")
+	t.Setenv("NODE_PATH", tools+"/node_modules")
 	for _, framework := range []struct {
-		debian         string
-		probe, command []string
+		name    string
+		command []string
 		// spellings are targets and accounts that the framework takes for carol at /login.
 		spellings [][2]string
 	}{
-		{"python3-django", []string{python, "-c", "import django"}, []string{python, "-B", "testdata/login.py"}, [][2]string{
+		{"Django", []string{tools + "/newest/bin/python", "-B", "testdata/login.py"}, [][2]string{
 			{"/login", "carol%1F"}, {"/login", "carol%1F%1F"}, {"/login", "%EF%BD%83arol"}, {"/login", "c%EF%BD%81rol"},
 			{"/%6cogin", "+carol"}, {"/login?username=carol", "carol"},
 		}},
-		{"node-express", []string{"node", "-e", "require('express')"}, []string{"node", "testdata/login.cjs"}, [][2]string{
+		{"Express", []string{tools + "/newest/bin/node", "testdata/login.cjs"}, [][2]string{
 			{"/login/", "carol"}, {"/LOGIN", "carol"}, {"/login", "carol%EF%BB%BF"}, {"/Login/", "carol%C2%A0"},
 		}},
 	} {
-		t.Run(framework.debian, func(t *testing.T) {
-			err := exec.Command(framework.probe[0], framework.probe[1:]...).Run()
-			if err != nil && os.Getenv("CI") != "true" {
-				t.Skipf("install Debian's %s: %v", framework.debian, err)
-			}
+		t.Run(framework.name, func(t *testing.T) {
 			direct := process.Addr(t)
 			_, port, _ := strings.Cut(direct, ":")
 			service := process.Launch(t, exec.Command(framework.command[0], append(framework.command[1:], port)...))
