@@ -12,7 +12,7 @@ const (
 	tolerance = 1e-6
 )
 
-// A count is what the client knows of one limit for one key. docs/no-answer.md has its rules, which the SDKs follow too.
+// A count is what the client knows of one limit for one key. docs/sdks.md has its rules, which the SDKs follow too.
 // Times are seconds on the clock of its [memory].
 type count struct {
 	algorithm     string

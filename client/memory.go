@@ -19,7 +19,7 @@ const (
 	evictionSample = 8
 )
 
-// A memory has what the last verdicts said, for [FailLocal] and [Async]. docs/no-answer.md has its rules.
+// A memory has what the last verdicts said, for [FailLocal] and [Async]. docs/sdks.md has its rules.
 type memory struct {
 	start time.Time
 	// startsClosed denies the requests of a domain until it has had a verdict.

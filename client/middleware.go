@@ -41,7 +41,7 @@ const (
 	// FailClosed answers 503 with a Retry-After: nothing passes unlimited.
 	FailClosed
 	// FailLocal goes on limiting by what the client's last verdicts said, and reports later what it has admitted. Each
-	// process may then admit the whole limit. docs/no-answer.md has the rules. In the options of a middleware or an
+	// process may then admit the whole limit. docs/sdks.md has the rules. In the options of a middleware or an
 	// interceptor it needs a Checker that passes its Request to a [Client]; with any other it is FailOpen.
 	FailLocal
 )

@@ -27,7 +27,7 @@ var (
 // byResponse reports whether requests are reserved first and settled when their response ends.
 func (o *MiddlewareOptions) byResponse() bool { return o.Counts != nil || len(o.CostFields) > 0 }
 
-// An admission is a request that counts by its response. docs/middleware.md has the rules, which the packages for
+// An admission is a request that counts by its response. docs/sdks.md has the rules, which the packages for
 // Python and Node.js follow too.
 type admission struct {
 	request Request

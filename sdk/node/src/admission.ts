@@ -1,4 +1,4 @@
-// The life of an admission, which all middlewares share. docs/middleware.md has its rules as a table.
+// The life of an admission, which all middlewares share. docs/sdks.md has its rules as a table.
 
 import { Account, Costs, NOTHING } from "./account.js";
 import type { BaseClient } from "./client.js";

@@ -1,4 +1,4 @@
-// What a client knows of one limit for one key. docs/no-answer.md has the rules. Times are in seconds.
+// What a client knows of one limit for one key. docs/sdks.md has the rules. Times are in seconds.
 
 import type { LimitStatus } from "./verdict.js";
 

@@ -1,4 +1,4 @@
-// noAnswer: "local" decides by the last verdicts. docs/no-answer.md has the rules.
+// noAnswer: "local" decides by the last verdicts. docs/sdks.md has the rules.
 
 import type { Costs } from "./account.js";
 import { Backlog, Report, seconds } from "./backlog.js";

@@ -1,4 +1,4 @@
-// What the last verdicts said, for noAnswer: "local". docs/no-answer.md has the rules. Times are in seconds.
+// What the last verdicts said, for noAnswer: "local". docs/sdks.md has the rules. Times are in seconds.
 
 import { Count, Permit } from "./count.js";
 import { Ask, describeByItself, KnownLimit, KnownPolicy, policyOfLimit, statusAt } from "./known.js";

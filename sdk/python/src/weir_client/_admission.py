@@ -1,4 +1,4 @@
-"""The life of an admission, which all frameworks share. docs/middleware.md has its rules as a table."""
+"""The life of an admission, which all frameworks share. docs/sdks.md has its rules as a table."""
 
 import dataclasses
 import math

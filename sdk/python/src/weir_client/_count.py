@@ -1,4 +1,4 @@
-"""What a client knows of one limit for one key. docs/no-answer.md has the rules. Times are monotonic seconds."""
+"""What a client knows of one limit for one key. docs/sdks.md has the rules. Times are monotonic seconds."""
 
 import math
 from dataclasses import dataclass

@@ -1,4 +1,4 @@
-"""no_answer="local": deciding by the last verdicts. docs/no-answer.md has the rules."""
+"""no_answer="local": deciding by the last verdicts. docs/sdks.md has the rules."""
 
 import math
 import os

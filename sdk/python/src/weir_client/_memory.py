@@ -1,4 +1,4 @@
-"""What the last verdicts said, for no_answer="local". docs/no-answer.md has the rules."""
+"""What the last verdicts said, for no_answer="local". docs/sdks.md has the rules."""
 
 import itertools
 import os
