@@ -39,17 +39,24 @@ class FaultsTest {
     private static final int THREADS = 64;
     private static final int USERS = 16;
 
+    /** A slower call, in seconds, has waited for a node that does not answer. */
+    private static final double HEALTHY_CALL = 0.1;
+
     private final int[][] ports = Stream.generate(
                     () -> IntStream.generate(Nodes::freePort).limit(4).toArray())
             .limit(3)
             .toArray(int[][]::new);
     private final Process[] nodes = new Process[3];
     private final Map<String, LongAdder> served = new ConcurrentHashMap<>();
+    private final Map<String, LongAdder> atRisk = new ConcurrentHashMap<>();
     private final LongAdder deniedPassed = new LongAdder();
     private final LongAdder decidedLocally = new LongAdder();
 
     /** Each phase has customers of its own, so that a mark excuses only the bills of one fault. */
     private volatile String phase = "calm";
+
+    /** When the phase's signal killed or froze a node, which may lose the hits before it. It is infinite until then. */
+    private volatile double signalled;
 
     @TempDir
     Path folder;
@@ -114,7 +121,10 @@ class FaultsTest {
 
     private Void call(Weir weir, int user) throws InterruptedException {
         for (String now = phase; !now.isEmpty(); now = phase) {
+            double began = Time.now();
             Verdict verdict = weir.check(Map.of("path", "/billed", "user", now + user));
+            boolean metFault = began <= signalled || Time.now() - began > HEALTHY_CALL;
+            atRisk(now + user).add(metFault ? 1 : 0);
             served(now + user).add(verdict.allowed() ? 1 : 0);
             decidedLocally.add(verdict.isLocal() ? 1 : 0);
             deniedPassed.add(
@@ -137,10 +147,14 @@ class FaultsTest {
                 awaitSettled();
             }
         });
+        signalled = Double.POSITIVE_INFINITY;
         audit("all-frozen", () -> freeze(nodes));
+        signalled = Double.POSITIVE_INFINITY;
         audit("one-frozen", () -> freeze(nodes[0]));
+        signalled = Double.POSITIVE_INFINITY;
         audit("killed", () -> {
             nodes[1].destroyForcibly().waitFor();
+            signalled = Time.now();
             Thread.sleep(2000);
             start(1);
             awaitSettled();
@@ -160,10 +174,13 @@ class FaultsTest {
         eventually(List.of(), () -> wrongBills(name));
         List<Json> rows = ledger(name);
         System.out.printf(
-                "%s: served %d, billed %.0f, and %d of %d rows are marked%n",
+                "%s: served %d, at risk %d, billed %.0f, and %d of %d rows are marked%n",
                 name,
                 IntStream.range(0, USERS)
                         .mapToLong(user -> served(name + user).sum())
+                        .sum(),
+                IntStream.range(0, USERS)
+                        .mapToLong(user -> atRisk(name + user).sum())
                         .sum(),
                 rows.stream().mapToDouble(FaultsTest::used).sum(),
                 rows.stream().filter(FaultsTest::isMarked).count(),
@@ -174,14 +191,22 @@ class FaultsTest {
         return served.computeIfAbsent(user, name -> new LongAdder());
     }
 
+    private LongAdder atRisk(String user) {
+        return atRisk.computeIfAbsent(user, name -> new LongAdder());
+    }
+
     private void freeze(Process... frozen) throws Exception {
         String ids = Stream.of(frozen).map(node -> " " + node.pid()).collect(Collectors.joining());
-        assertEquals(
-                0,
-                new ProcessBuilder("sh", "-c", "kill -STOP" + ids + "; sleep 3; kill -CONT" + ids)
-                        .start()
-                        .waitFor());
+        signal("-STOP" + ids);
+        signalled = Time.now();
+        Thread.sleep(3000);
+        signal("-CONT" + ids);
         awaitSettled();
+    }
+
+    private static void signal(String arguments) throws Exception {
+        assertEquals(
+                0, new ProcessBuilder("sh", "-c", "kill " + arguments).start().waitFor());
     }
 
     private void start(int i) throws IOException {
@@ -225,6 +250,7 @@ class FaultsTest {
         return row.text("used").isEmpty() ? row.number("used") : Double.parseDouble(row.text("used"));
     }
 
+    /** A mark excuses one hit for each call that the fault has met. */
     private List<String> wrongBills(String phase) throws IOException {
         List<Json> rows = ledger(phase);
         List<String> wrong = new ArrayList<>();
@@ -234,8 +260,11 @@ class FaultsTest {
                     .filter(row -> row.object("key").text("user").equals(user))
                     .toList();
             double billed = own.stream().mapToDouble(FaultsTest::used).sum();
-            if (billed != served(user).sum() && own.stream().noneMatch(FaultsTest::isMarked)) {
-                wrong.add(user + " was served " + served(user) + " and billed " + billed);
+            long excused =
+                    own.stream().anyMatch(FaultsTest::isMarked) ? atRisk(user).sum() : 0;
+            if (Math.abs(billed - served(user).sum()) > excused) {
+                wrong.add(user + " was served " + served(user) + " and billed " + billed + ", of which " + excused
+                        + " are excused");
             }
         }
         return wrong;
