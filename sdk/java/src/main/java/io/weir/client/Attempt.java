@@ -21,8 +21,11 @@ final class Attempt {
 
     final Node node;
 
-    /** Whether the connection was idle before, so that the node may have closed it. */
-    final boolean reused;
+    /**
+     * Whether the connection may break although the node works. The node may have closed one that was idle before, and
+     * an interrupt closes that of a virtual thread. Only the caller's thread uses this field.
+     */
+    boolean mayBeClosed;
 
     final double began = Time.now();
 
@@ -37,12 +40,12 @@ final class Attempt {
     Attempt(Node node, Connection connection, boolean reused, double moveOnAt) {
         this.node = node;
         this.connection = connection;
-        this.reused = reused;
+        this.mayBeClosed = reused;
         this.moveOnAt = moveOnAt;
     }
 
     /** Reports whether the calling thread may use a socket. An interrupt closes that of a virtual thread. */
-    static boolean mayUseSocket(Call call) {
+    private static boolean mayUseSocket(Call call) {
         Thread thread = Thread.currentThread();
         boolean isVirtual = thread.getClass().getName().equals("java.lang.VirtualThread");
         return !isVirtual || (call.isRepeatable() && !thread.isInterrupted());
@@ -53,6 +56,7 @@ final class Attempt {
         boolean ownThread = onlyAttempt && request.length <= MAX_OWN_WRITE && mayUseSocket(call);
         if (ownThread) {
             exchange(request, Math.min(began + OWN_READ_TIME, moveOnAt));
+            mayBeClosed |= !mayUseSocket(call);
         }
         if (reply.isDone()) {
             return;

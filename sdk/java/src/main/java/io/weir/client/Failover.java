@@ -200,7 +200,7 @@ final class Failover {
         call.sent = true;
         call.unanswered = true;
         boolean timedOut = cause instanceof SocketTimeoutException || Time.now() >= deadline;
-        boolean mayBeStale = attempt.reused && !timedOut && !(cause instanceof ProtocolException);
+        boolean mayBeStale = attempt.mayBeClosed && !timedOut && !(cause instanceof ProtocolException);
         if (mayBeStale && call.isRepeatable() && deniedRepeat == null) {
             untried.addFirst(attempt.node);
         } else {

@@ -399,7 +399,10 @@ public final class Weir implements AutoCloseable {
 
         private Node node(String url) {
             Node node = new Node(url.strip(), this::tlsOrDefault);
-            if (key != null && !plaintextKey && !node.isConfidential()) {
+            if (tls != null && !node.url.startsWith("https://")) {
+                throw new IllegalArgumentException(
+                        "TLS is set up, but " + node.url + " would not use it: write https://");
+            } else if (key != null && !plaintextKey && !node.isConfidential()) {
                 throw new IllegalArgumentException(
                         "a key is not sent to " + node.url + " without TLS: use https://, or set plaintextKey");
             }

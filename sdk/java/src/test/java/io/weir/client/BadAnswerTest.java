@@ -14,11 +14,14 @@ import java.net.Socket;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.FutureTask;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.DynamicTest;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestFactory;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.condition.EnabledForJreRange;
+import org.junit.jupiter.api.condition.JRE;
 
 /** Servers that are no nodes. The tests run with a heap of 512 MiB, which an endless answer would fill. */
 @Timeout(120)
@@ -62,6 +65,31 @@ class BadAnswerTest {
                         .build()) {
             new Thread(() -> serve(server, overloaded)).start();
             assertEquals(4, weir.reserve(Check.limit("ann", "5/h")).verdict().remaining());
+        }
+    }
+
+    /** The interrupt closes the new connection while the thread reads. That is no failure of the node. */
+    @Test
+    @EnabledForJreRange(min = JRE.JAVA_21)
+    void anInterruptedVirtualThreadGetsItsVerdict() throws Exception {
+        Case denial = body("{\"allowed\":false,\"reason\":\"limited\"}", "");
+        for (int i = 0; i < 5; i++) {
+            try (ServerSocket server = new ServerSocket(0, 8, InetAddress.getLoopbackAddress());
+                    Weir weir = Nodes.client("http://127.0.0.1:" + server.getLocalPort(), "jvm")
+                            .build()) {
+                FutureTask<Verdict> check = new FutureTask<>(() -> weir.limit("ann", "1/s"));
+                Thread caller = (Thread) Thread.class
+                        .getMethod("startVirtualThread", Runnable.class)
+                        .invoke(null, check);
+                try (Socket first = server.accept()) {
+                    first.getInputStream().read();
+                    caller.interrupt();
+                    new Thread(() -> serve(server, denial)).start();
+                    Thread.sleep(20);
+                    first.getOutputStream().write(denial.start.getBytes(UTF_8)); // for a worker that reads by now
+                    assertEquals(Verdict.Reason.LIMITED, check.get().reason());
+                }
+            }
         }
     }
 

@@ -198,11 +198,12 @@ class WeirTest {
     }
 
     @Test
-    void badOptionsAreRefused() {
+    void badOptionsAreRefused() throws Exception {
         List.of(
                         Weir.builder("127.0.0.1:7072").domain("a"),
                         Weir.builder(node.url()),
                         client().timeout(Duration.ZERO),
+                        client().tls(SSLContext.getDefault()),
                         client().beforeFirstVerdict(Weir.NoAnswer.CLOSED),
                         Weir.builder("http://weir.example").domain("a").key("secret"))
                 .forEach(builder -> assertThrows(IllegalArgumentException.class, builder::build));

@@ -6,8 +6,13 @@ import java.util.regex.Pattern;
 /** A rate such as "10/m". */
 public record Rate(long count, long periodMillis) {
     private static final Pattern RATE = Pattern.compile(
-            "(\\d[\\d_]{0,14})/(?:(second|minute|hour|day|week|[smhdw])|((?:\\d{1,9}(?:ms|[smhdw])){1,6}))");
+            "(\\d[\\d_]{0,17})/(?:(second|minute|hour|day|week|[smhdw])|((?:\\d{1,9}(?:ms|[smhdw])){1,6}))");
     private static final Pattern PART = Pattern.compile("(\\d+)(\\D+)");
+
+    /** Nodes refuse more. */
+    private static final long MAX_COUNT = 1_000_000_000_000L;
+
+    private static final long MAX_PERIOD_MILLIS = 366 * 86_400_000L;
 
     /** Parses a rate, or throws {@link IllegalArgumentException}. */
     public static Rate parse(String text) {
@@ -24,7 +29,11 @@ public record Rate(long count, long periodMillis) {
             throw new IllegalArgumentException(
                     Json.quote(text) + " is not a rate: write 10/s, 100/15m or 1000/day, and use a policy for months");
         }
-        return new Rate(Long.parseLong(rate.group(1).replace("_", "")), period);
+        long count = Long.parseLong(rate.group(1).replace("_", ""));
+        if (count > MAX_COUNT || period > MAX_PERIOD_MILLIS) {
+            throw new IllegalArgumentException("the rate " + text + " is beyond " + MAX_COUNT + " hits or 366 days");
+        }
+        return new Rate(count, period);
     }
 
     private static long millisOf(String unit) {

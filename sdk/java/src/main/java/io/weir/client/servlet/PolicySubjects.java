@@ -59,7 +59,7 @@ final class PolicySubjects implements Subjects {
         attributes.putIfAbsent("method", request.getMethod());
         attributes.putIfAbsent("path", RequestAttributes.path(request));
         attributes.putIfAbsent("host", RequestAttributes.host(request));
-        attributes.putIfAbsent("user", RequestAttributes.user(request));
+        attributes.computeIfAbsent("user", name -> RequestAttributes.user(request, weir));
         attributes.computeIfAbsent("client_ip", name -> Addresses.format(RequestAttributes.address(request, weir)));
         return attributes;
     }

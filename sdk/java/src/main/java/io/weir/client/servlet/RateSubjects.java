@@ -45,7 +45,7 @@ final class RateSubjects implements Subjects {
 
     @Override
     public List<Check> checksOf(HttpServletRequest request) {
-        Object own = key == null ? RequestAttributes.user(request) : key.valueOf(request);
+        Object own = key == null ? RequestAttributes.user(request, weir) : key.valueOf(request);
         String who = own == null || own.equals("")
                 ? Addresses.key(RequestAttributes.address(request, weir))
                 : own.toString();

@@ -24,6 +24,9 @@ final class RequestAttributes {
             "(/|%2f)(\\.|%2e){1,2}([/;]|%2f|%3b|$)|[\\\\#]|%(?![\\da-f]{2})|^//|^(?!/|\\*$)|;[^/;]*%2f|/;[^/]*/",
             Pattern.CASE_INSENSITIVE);
 
+    /** Matches the result of Object.toString, which Spring Security uses for a principal of an unknown type. */
+    private static final Pattern OBJECT_IDENTITY = Pattern.compile("[a-z][\\w.]*\\.[A-Z][\\w$]*@[\\da-f]{1,8}");
+
     private static final Pattern PARAMETERS = Pattern.compile(";[^/]*");
     private static final Pattern SLASHES = Pattern.compile("/{2,}");
 
@@ -78,9 +81,16 @@ final class RequestAttributes {
         return address;
     }
 
-    static @Nullable String user(HttpServletRequest request) {
+    /** Returns the principal's name, unless that would give each request a count of its own. */
+    static @Nullable String user(HttpServletRequest request, Weir weir) {
         Principal principal = request.getUserPrincipal();
-        return principal == null ? null : principal.getName();
+        String name = principal == null ? null : principal.getName();
+        if (name != null && OBJECT_IDENTITY.matcher(name).matches()) {
+            weir.warn("the principal " + name.substring(0, name.indexOf('@')) + " has no name, so rates count by "
+                    + "address and policies see no user: let it implement java.security.Principal");
+            return null;
+        }
+        return name;
     }
 
     /** Returns the first value of a header. Containers read its bytes as Latin-1, and weir reads them as UTF-8. */

@@ -16,18 +16,19 @@ import org.springframework.beans.factory.config.BeanPostProcessor;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnProperty;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnWebApplication;
-import org.springframework.boot.web.servlet.FilterRegistrationBean;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
-import org.springframework.core.Ordered;
+import org.springframework.core.env.Environment;
 import org.springframework.security.authentication.AuthenticationManager;
 import org.springframework.security.authentication.ObservationAuthenticationManager;
 import org.springframework.security.authentication.ProviderManager;
 import org.springframework.security.web.SecurityFilterChain;
+import org.springframework.security.web.authentication.AbstractAuthenticationProcessingFilter;
 import org.springframework.security.web.authentication.UsernamePasswordAuthenticationFilter;
 import org.springframework.security.web.authentication.www.BasicAuthenticationFilter;
 import org.springframework.util.ReflectionUtils;
 import org.springframework.util.function.SingletonSupplier;
+import org.springframework.web.servlet.HandlerExceptionResolver;
 
 /** Guards the logins of Spring Security if "weir.login.rate" is set, and warns of logins that nothing limits. */
 @Configuration(proxyBeanMethods = false)
@@ -35,9 +36,6 @@ import org.springframework.util.function.SingletonSupplier;
 @ConditionalOnClass({ProviderManager.class, SecurityFilterChain.class})
 class LoginConfiguration {
     private static final String RATE = "weir.login.rate";
-
-    /** The default order of Spring Security's filter. */
-    private static final int SECURITY_ORDER = -100;
 
     @Bean
     @ConditionalOnProperty(RATE)
@@ -65,29 +63,25 @@ class LoginConfiguration {
 
     @Bean
     @ConditionalOnProperty(RATE)
-    FilterRegistrationBean<Filter> weirLoginDenials(Weir weir, ObjectProvider<WeirFilter.DenialWriter> denied) {
-        Filter filter =
-                new LoginDenialFilter(ServletConfiguration.builder(weir, denied).build());
-        FilterRegistrationBean<Filter> registration = new FilterRegistrationBean<>(filter);
-        registration.setOrder(Ordered.HIGHEST_PRECEDENCE + 10);
-        return registration;
+    LoginDenialFilter weirLoginDenials(Weir weir, ObjectProvider<WeirFilter.DenialWriter> denied) {
+        return new LoginDenialFilter(ServletConfiguration.builder(weir, denied).build());
     }
 
     @Bean
     SmartInitializingSingleton weirLoginAudit(
             Weir weir,
             WeirProperties properties,
+            Environment environment,
             ObjectProvider<SecurityFilterChain> chains,
             ObjectProvider<AuthenticationManager> beans) {
         return () -> {
             List<Object> managers = chains.stream()
                     .flatMap(chain -> chain.getFilters().stream())
-                    .filter(filter -> filter instanceof UsernamePasswordAuthenticationFilter
-                            || filter instanceof BasicAuthenticationFilter)
-                    .map(LoginConfiguration::managerOf)
+                    .filter(LoginConfiguration::mayComparePasswords)
+                    .flatMap(LoginConfiguration::managerOf)
                     .toList();
-            boolean policiesSeeLogins =
-                    properties.filter().enabled() && properties.filter().order() < SECURITY_ORDER;
+            boolean policiesSeeLogins = properties.filter().enabled()
+                    && properties.filter().orderIn(environment) < WeirProperties.securityOrder(environment);
             if (properties.login().rate() != null) {
                 Stream.concat(managers.stream(), beans.stream()).forEach(LoginConfiguration::requireGuarded);
             } else if (!managers.isEmpty() && !policiesSeeLogins) {
@@ -97,11 +91,19 @@ class LoginConfiguration {
         };
     }
 
-    /** Returns the manager of a filter, whose getter is protected. */
-    private static Object managerOf(Filter filter) {
+    /** An application's own filter for logins may do so, as one that reads JSON does. */
+    private static boolean mayComparePasswords(Filter filter) {
+        boolean isOwn = !filter.getClass().getName().startsWith("org.springframework.security.");
+        return filter instanceof UsernamePasswordAuthenticationFilter
+                || filter instanceof BasicAuthenticationFilter
+                || (isOwn && filter instanceof AbstractAuthenticationProcessingFilter);
+    }
+
+    /** Returns the manager of a filter, if it has one. The getter is protected. */
+    private static Stream<Object> managerOf(Filter filter) {
         Method getter = requireNonNull(ReflectionUtils.findMethod(filter.getClass(), "getAuthenticationManager"));
         ReflectionUtils.makeAccessible(getter);
-        return requireNonNull(ReflectionUtils.invokeMethod(getter, filter));
+        return Stream.ofNullable(ReflectionUtils.invokeMethod(getter, filter));
     }
 
     private static void requireGuarded(Object manager) {
@@ -116,5 +118,16 @@ class LoginConfiguration {
         return manager instanceof GuardedManager
                 || manager instanceof ObservationAuthenticationManager
                 || Proxy.isProxyClass(manager.getClass());
+    }
+
+    @Configuration(proxyBeanMethods = false)
+    @ConditionalOnWebApplication(type = ConditionalOnWebApplication.Type.SERVLET)
+    @ConditionalOnClass({SecurityFilterChain.class, HandlerExceptionResolver.class})
+    @ConditionalOnProperty(RATE)
+    static class Mvc {
+        @Bean
+        LoginDenialResolver weirLoginDenialResolver(LoginDenialFilter filter) {
+            return new LoginDenialResolver(filter);
+        }
     }
 }

@@ -9,14 +9,16 @@ import jakarta.servlet.ServletResponse;
 import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpServletResponse;
 import java.io.IOException;
-import java.util.Objects;
-import java.util.Optional;
-import java.util.stream.Stream;
+import org.springframework.core.Ordered;
+import org.springframework.web.filter.RequestContextFilter;
 
 /** Answers a login that the {@link LoginGuard} has denied. It stands before Spring Security. */
-final class LoginDenialFilter implements Filter {
-    /** Spring wraps an exception of a controller. */
+final class LoginDenialFilter implements Filter, Ordered {
+    /** The application may have wrapped the denial in so many exceptions. */
     private static final int MAX_CAUSES = 8;
+
+    /** Shows the guard the request. Spring Boot leaves its own such filter out with @EnableWebMvc. */
+    private final Filter context = new RequestContextFilter();
 
     private final WeirFilter denials;
 
@@ -25,20 +27,33 @@ final class LoginDenialFilter implements Filter {
     }
 
     @Override
+    public int getOrder() {
+        return HIGHEST_PRECEDENCE + 10;
+    }
+
+    @Override
     public void doFilter(ServletRequest request, ServletResponse response, FilterChain chain)
             throws IOException, ServletException {
         try {
-            chain.doFilter(request, response);
+            context.doFilter(request, response, chain);
         } catch (RuntimeException | ServletException e) {
-            Optional<LoginGuard.Denial> denial = Stream.<Throwable>iterate(e, Objects::nonNull, Throwable::getCause)
-                    .limit(MAX_CAUSES)
-                    .filter(LoginGuard.Denial.class::isInstance)
-                    .map(LoginGuard.Denial.class::cast)
-                    .findFirst();
-            if (denial.isEmpty() || response.isCommitted()) {
+            boolean answered = answer((HttpServletRequest) request, (HttpServletResponse) response, e);
+            if (!answered) {
                 throw e;
             }
-            denials.deny((HttpServletRequest) request, (HttpServletResponse) response, denial.get().verdict);
         }
+    }
+
+    /** Writes the response and returns true if a failure is the denial of a login. */
+    boolean answer(HttpServletRequest request, HttpServletResponse response, Throwable failure) throws IOException {
+        Throwable cause = failure;
+        for (int depth = 0; cause != null && depth < MAX_CAUSES && !response.isCommitted(); depth++) {
+            if (cause instanceof LoginGuard.Denial denial) {
+                denials.deny(request, response, denial.verdict);
+                return true;
+            }
+            cause = cause.getCause();
+        }
+        return false;
     }
 }

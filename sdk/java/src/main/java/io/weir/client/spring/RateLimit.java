@@ -26,7 +26,10 @@ public @interface RateLimit {
     /** The rates, such as "10/m" or {"5/s", "100/h"}. Each may be a placeholder, such as "${orders.rate}". */
     String[] value();
 
-    /** Handlers with the same name share a count. By default each has its own, which starts again if it is renamed. */
+    /**
+     * Handlers with the same name share a count, and need the same rates. By default each has its own count, which
+     * starts again if the handler is renamed.
+     */
     String name() default "";
 
     /** The statuses that count, such as 401. Other requests are given back. By default all count. */

@@ -1,12 +1,18 @@
 package io.weir.client.spring;
 
+import static java.util.Objects.requireNonNull;
+
 import java.lang.reflect.Method;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import org.springframework.beans.factory.ListableBeanFactory;
+import java.util.stream.Stream;
+import org.springframework.aop.framework.autoproxy.AutoProxyUtils;
+import org.springframework.aop.support.AopUtils;
+import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.core.annotation.AnnotatedElementUtils;
 import org.springframework.core.annotation.AnnotationUtils;
+import org.springframework.stereotype.Controller;
 import org.springframework.util.ClassUtils;
 import org.springframework.util.ReflectionUtils;
 
@@ -15,28 +21,40 @@ final class RateLimitAudit {
     private RateLimitAudit() {}
 
     /** Throws if a bean has the annotation on anything but the given handlers and their controllers. */
-    static void requireOnlyOn(Map<Class<?>, Set<Method>> handlers, ListableBeanFactory beans) {
-        for (String name : beans.getBeanDefinitionNames()) {
-            Class<?> declared = beans.getType(name, false);
-            Class<?> type = declared == null ? Object.class : ClassUtils.getUserClass(declared);
-            if (type.getName().startsWith("org.springframework.")
-                    || !AnnotationUtils.isCandidateClass(type, RateLimit.class)) {
-                continue;
-            }
-            Set<Method> own = handlers.getOrDefault(type, Set.of());
-            if (own.isEmpty() && AnnotatedElementUtils.hasAnnotation(type, RateLimit.class)) {
-                throw misplaced(type.getName());
-            }
-            for (Method method : methodsOf(type)) {
-                // A handler may override a method with other types of parameters, as that of a generic interface.
-                boolean isHandler = own.stream()
-                        .anyMatch(handler -> handler.getName().equals(method.getName())
-                                && handler.getParameterCount() == method.getParameterCount());
-                if (!isHandler && AnnotatedElementUtils.hasAnnotation(method, RateLimit.class)) {
-                    throw misplaced(type.getName() + "." + method.getName());
-                }
+    static void requireOnlyOn(Map<Class<?>, Set<Method>> handlers, ConfigurableListableBeanFactory beans) {
+        classesOf(beans).forEach(type -> requireOnlyOn(handlers.getOrDefault(type, Set.of()), type));
+    }
+
+    /** Throws if a bean that is no controller has it. A test or a job may load controllers that it never serves. */
+    static void requireOnlyOnControllers(ConfigurableListableBeanFactory beans) {
+        classesOf(beans)
+                .filter(type -> !AnnotatedElementUtils.hasAnnotation(type, Controller.class))
+                .forEach(type -> requireOnlyOn(Set.of(), type));
+    }
+
+    private static void requireOnlyOn(Set<Method> handlers, Class<?> type) {
+        if (handlers.isEmpty() && AnnotatedElementUtils.hasAnnotation(type, RateLimit.class)) {
+            throw misplaced(type.getName());
+        }
+        List<Method> served = handlers.stream()
+                .map(handler -> AopUtils.getMostSpecificMethod(handler, type))
+                .toList();
+        for (Method method : methodsOf(type)) {
+            if (AnnotatedElementUtils.hasAnnotation(method, RateLimit.class)
+                    && !served.contains(AopUtils.getMostSpecificMethod(method, type))) {
+                throw misplaced(type.getName() + "." + method.getName());
             }
         }
+    }
+
+    /** Returns the classes of the application's beans, also of those behind proxies. */
+    private static Stream<Class<?>> classesOf(ConfigurableListableBeanFactory beans) {
+        return Stream.of(beans.getBeanDefinitionNames())
+                .filter(name -> beans.getType(name, false) != null)
+                .map(name -> requireNonNull(AutoProxyUtils.determineTargetClass(beans, name)))
+                .<Class<?>>map(ClassUtils::getUserClass)
+                .filter(type -> !type.getName().startsWith("org.springframework.")
+                        && AnnotationUtils.isCandidateClass(type, RateLimit.class));
     }
 
     private static List<Method> methodsOf(Class<?> type) {

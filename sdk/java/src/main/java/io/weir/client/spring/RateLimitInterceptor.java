@@ -1,6 +1,7 @@
 package io.weir.client.spring;
 
 import io.weir.client.internal.Digest;
+import io.weir.client.internal.Rate;
 import io.weir.client.servlet.WeirFilter;
 import jakarta.servlet.DispatcherType;
 import jakarta.servlet.http.HttpServletRequest;
@@ -11,8 +12,10 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Supplier;
+import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -31,14 +34,20 @@ final class RateLimitInterceptor implements AsyncHandlerInterceptor {
     private final Supplier<WeirFilter.Builder> builders;
     private final ConfigurableBeanFactory beans;
     private final Map<Route, List<WeirFilter>> filters = new ConcurrentHashMap<>();
+    private final Map<String, Set<Rate>> ratesByName = new ConcurrentHashMap<>();
 
     RateLimitInterceptor(Supplier<WeirFilter.Builder> builders, ConfigurableBeanFactory beans) {
         this.builders = builders;
         this.beans = beans;
     }
 
-    /** Returns the limits of a handler: that of its controller, and its own. It throws if one is malformed. */
-    List<WeirFilter> filtersOf(HandlerMethod handler) {
+    /** Reports whether a handler has a limit. It throws if one is malformed. */
+    boolean isLimited(HandlerMethod handler) {
+        return !filtersOf(handler).isEmpty();
+    }
+
+    /** Returns the limits of a handler: that of its controller, and its own. */
+    private List<WeirFilter> filtersOf(HandlerMethod handler) {
         return filters.computeIfAbsent(new Route(handler.getBeanType(), handler.getMethod()), route -> {
             RateLimit inherited = AnnotatedElementUtils.findMergedAnnotation(route.controller, RateLimit.class);
             RateLimit own = handler.getMethodAnnotation(RateLimit.class);
@@ -91,8 +100,9 @@ final class RateLimitInterceptor implements AsyncHandlerInterceptor {
         try {
             String[] rates =
                     Stream.of(limit.value()).map(beans::resolveEmbeddedValue).toArray(String[]::new);
-            WeirFilter.Builder builder =
-                    builders.get().rate(limit.name().isEmpty() ? defaultName(route, level) : limit.name(), rates);
+            String name = limit.name().isEmpty() ? defaultName(route, level) : limit.name();
+            WeirFilter.Builder builder = builders.get().rate(name, rates);
+            requireSameRates(name, rates);
             int[] statuses = limit.countStatus();
             if (IntStream.of(statuses).anyMatch(status -> status < 100 || status > 599)) {
                 throw new IllegalArgumentException("countStatus is " + Arrays.toString(statuses) + ": give 100 to 599");
@@ -105,6 +115,16 @@ final class RateLimitInterceptor implements AsyncHandlerInterceptor {
                     "@RateLimit of " + route.controller.getName() + "." + route.method.getName() + ": "
                             + e.getMessage(),
                     e);
+        }
+    }
+
+    /** With different rates, handlers of one name would not share a count, or would change each other's limit. */
+    private void requireSameRates(String name, String[] rates) {
+        Set<Rate> own = Stream.of(rates).map(Rate::parse).collect(Collectors.toSet());
+        Set<Rate> earlier = ratesByName.putIfAbsent(name, own);
+        if (earlier != null && !earlier.equals(own)) {
+            throw new IllegalArgumentException(
+                    "the name " + name + " has other rates elsewhere: give the same rates, or another name");
         }
     }
 

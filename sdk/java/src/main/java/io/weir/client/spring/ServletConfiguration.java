@@ -1,11 +1,13 @@
 package io.weir.client.spring;
 
+import static java.util.stream.Collectors.groupingBy;
+import static java.util.stream.Collectors.mapping;
+import static java.util.stream.Collectors.toSet;
+
 import io.weir.client.Weir;
 import io.weir.client.servlet.AdmissionListener;
 import io.weir.client.servlet.WeirFilter;
 import java.lang.reflect.Method;
-import java.util.HashMap;
-import java.util.HashSet;
 import java.util.Map;
 import java.util.Set;
 import java.util.function.Consumer;
@@ -18,6 +20,8 @@ import org.springframework.boot.autoconfigure.condition.ConditionalOnWebApplicat
 import org.springframework.boot.web.servlet.FilterRegistrationBean;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
+import org.springframework.core.env.Environment;
+import org.springframework.web.method.HandlerMethod;
 import org.springframework.web.servlet.handler.MappedInterceptor;
 import org.springframework.web.servlet.mvc.method.RequestMappingInfoHandlerMapping;
 
@@ -47,6 +51,7 @@ class ServletConfiguration {
     FilterRegistrationBean<WeirFilter> weirPolicyFilter(
             Weir weir,
             WeirProperties properties,
+            Environment environment,
             ObjectProvider<WeirFilter.DenialWriter> denied,
             ObjectProvider<Consumer<WeirFilter.Builder>> customizers) {
         WeirFilter.Builder builder = builder(weir, denied);
@@ -54,7 +59,7 @@ class ServletConfiguration {
         customizers.orderedStream().forEach(customizer -> customizer.accept(builder));
         FilterRegistrationBean<WeirFilter> registration = new FilterRegistrationBean<>(builder.build());
         registration.setEnabled(properties.filter().enabled());
-        registration.setOrder(properties.filter().order());
+        registration.setOrder(properties.filter().orderIn(environment));
         return registration;
     }
 
@@ -82,15 +87,10 @@ class ServletConfiguration {
                 ObjectProvider<RequestMappingInfoHandlerMapping> mappings,
                 ConfigurableListableBeanFactory beans) {
             return () -> {
-                Map<Class<?>, Set<Method>> handlers = new HashMap<>();
-                mappings.stream()
+                Map<Class<?>, Set<Method>> handlers = mappings.stream()
                         .flatMap(mapping -> mapping.getHandlerMethods().values().stream())
-                        .forEach(handler -> {
-                            if (!interceptor.filtersOf(handler).isEmpty()) {
-                                handlers.computeIfAbsent(handler.getBeanType(), type -> new HashSet<>())
-                                        .add(handler.getMethod());
-                            }
-                        });
+                        .filter(interceptor::isLimited)
+                        .collect(groupingBy(HandlerMethod::getBeanType, mapping(HandlerMethod::getMethod, toSet())));
                 RateLimitAudit.requireOnlyOn(handlers, beans);
             };
         }

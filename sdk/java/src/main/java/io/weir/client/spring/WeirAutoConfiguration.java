@@ -6,9 +6,9 @@ import io.weir.client.servlet.WeirFilter;
 import java.nio.file.Path;
 import java.util.Map;
 import java.util.function.Consumer;
-import org.springframework.beans.factory.ListableBeanFactory;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.beans.factory.SmartInitializingSingleton;
+import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
@@ -66,11 +66,17 @@ public final class WeirAutoConfiguration {
 
     @Bean
     @ConditionalOnWebApplication(type = ConditionalOnWebApplication.Type.REACTIVE)
-    SmartInitializingSingleton weirReactiveAudit(WeirProperties properties, ListableBeanFactory beans) {
+    SmartInitializingSingleton weirReactiveAudit(WeirProperties properties, ConfigurableListableBeanFactory beans) {
         if (properties.login().rate() != null) {
             throw new IllegalStateException("weir.login.rate does not work with WebFlux");
         }
         return () -> RateLimitAudit.requireOnlyOn(Map.of(), beans);
+    }
+
+    @Bean
+    @ConditionalOnMissingBean(name = {"weirRateLimitAudit", "weirReactiveAudit"})
+    SmartInitializingSingleton weirAuditWithoutMvc(ConfigurableListableBeanFactory beans) {
+        return () -> RateLimitAudit.requireOnlyOnControllers(beans);
     }
 
     @Bean

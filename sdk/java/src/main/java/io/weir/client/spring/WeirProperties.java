@@ -8,6 +8,7 @@ import java.util.Map;
 import org.jspecify.annotations.Nullable;
 import org.springframework.boot.context.properties.ConfigurationProperties;
 import org.springframework.boot.context.properties.bind.DefaultValue;
+import org.springframework.core.env.Environment;
 
 /** The properties "weir.*". sdk/java/README.md describes them. An unknown one stops the start. */
 @ConfigurationProperties(prefix = "weir", ignoreUnknownFields = false)
@@ -25,7 +26,13 @@ record WeirProperties(
         @DefaultValue Login login) {
 
     /** The filter that applies policies. The headers are by the names of their attributes. */
-    record Filter(@DefaultValue("true") boolean enabled, int order, @DefaultValue Map<String, String> headers) {}
+    record Filter(
+            @DefaultValue("true") boolean enabled, @Nullable Integer order, @DefaultValue Map<String, String> headers) {
+        /** By default the filter follows Spring Security, so that it knows the user. */
+        int orderIn(Environment environment) {
+            return order == null ? Math.max(securityOrder(environment) + 1, 0) : order;
+        }
+    }
 
     /** The rates of failed logins. */
     record Login(@Nullable String rate, @Nullable String addressRate) {
@@ -44,6 +51,12 @@ record WeirProperties(
                 throw new IllegalArgumentException(property + ": " + e.getMessage(), e);
             }
         }
+    }
+
+    /** Returns the order of Spring Security's filter. It leaves room for one that follows. */
+    static int securityOrder(Environment environment) {
+        int order = environment.getProperty("spring.security.filter.order", Integer.class, -100);
+        return Math.min(order, Integer.MAX_VALUE - 1);
     }
 
     /** Leaves out the key. */

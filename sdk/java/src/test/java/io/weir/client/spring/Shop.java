@@ -4,7 +4,12 @@ import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.weir.client.Weir;
 import io.weir.client.servlet.Admission;
+import jakarta.servlet.FilterChain;
+import jakarta.servlet.ServletException;
+import jakarta.servlet.ServletRequest;
+import jakarta.servlet.ServletResponse;
 import jakarta.servlet.http.HttpServletRequest;
+import java.io.IOException;
 import java.util.List;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CopyOnWriteArrayList;
@@ -16,17 +21,21 @@ import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.security.access.AccessDeniedException;
+import org.springframework.security.authentication.UsernamePasswordAuthenticationToken;
 import org.springframework.security.config.Customizer;
 import org.springframework.security.config.annotation.web.builders.HttpSecurity;
+import org.springframework.security.core.context.SecurityContextHolder;
 import org.springframework.security.core.userdetails.User;
 import org.springframework.security.core.userdetails.UserDetailsService;
 import org.springframework.security.crypto.password.PasswordEncoder;
 import org.springframework.security.web.SecurityFilterChain;
+import org.springframework.security.web.authentication.www.BasicAuthenticationFilter;
 import org.springframework.web.bind.annotation.CrossOrigin;
 import org.springframework.web.bind.annotation.GetMapping;
 import org.springframework.web.bind.annotation.RequestParam;
 import org.springframework.web.bind.annotation.RestController;
 import org.springframework.web.servlet.ModelAndView;
+import org.springframework.web.servlet.view.InternalResourceView;
 
 /** An application that keeps books of what it has served. Each user has the password "right". */
 @EnableAutoConfiguration
@@ -59,7 +68,7 @@ class Shop {
 
     @GetMapping("/v1/forward")
     ModelAndView forward() {
-        return new ModelAndView("forward:/v1/orders");
+        return new ModelAndView(new InternalResourceView("/v1/orders"));
     }
 
     @GetMapping("/slot/fail")
@@ -84,7 +93,7 @@ class Shop {
 
     @GetMapping("/to-orders")
     ModelAndView toOrders() {
-        return new ModelAndView("forward:/orders");
+        return new ModelAndView(new InternalResourceView("/orders"));
     }
 
     @RateLimit(value = "3/h", countStatus = 403)
@@ -109,7 +118,19 @@ class Shop {
         return http.csrf(csrf -> csrf.disable())
                 .formLogin(Customizer.withDefaults())
                 .httpBasic(Customizer.withDefaults())
+                .addFilterBefore(Shop::logInByToken, BasicAuthenticationFilter.class)
                 .build();
+    }
+
+    /** Gives Spring Security an entity as the principal. Its name is then that of Object.toString. */
+    private static void logInByToken(ServletRequest request, ServletResponse response, FilterChain chain)
+            throws IOException, ServletException {
+        if (((HttpServletRequest) request).getHeader("X-Token") != null) {
+            SecurityContextHolder.getContext()
+                    .setAuthentication(
+                            UsernamePasswordAuthenticationToken.authenticated(new Object(), null, List.of()));
+        }
+        chain.doFilter(request, response);
     }
 
     @Bean

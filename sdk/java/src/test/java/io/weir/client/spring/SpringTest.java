@@ -33,6 +33,7 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.springframework.aop.framework.autoproxy.BeanNameAutoProxyCreator;
 import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.SpringBootVersion;
@@ -40,12 +41,23 @@ import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Lazy;
+import org.springframework.core.annotation.Order;
+import org.springframework.http.ResponseEntity;
 import org.springframework.security.authentication.AuthenticationManager;
+import org.springframework.security.authentication.ProviderManager;
 import org.springframework.security.authentication.UsernamePasswordAuthenticationToken;
+import org.springframework.security.authentication.dao.DaoAuthenticationProvider;
 import org.springframework.security.config.annotation.authentication.configuration.AuthenticationConfiguration;
+import org.springframework.security.config.annotation.web.builders.HttpSecurity;
+import org.springframework.security.core.userdetails.UserDetailsService;
+import org.springframework.security.web.SecurityFilterChain;
+import org.springframework.security.web.authentication.AbstractAuthenticationProcessingFilter;
+import org.springframework.security.web.authentication.www.BasicAuthenticationFilter;
+import org.springframework.web.bind.annotation.ExceptionHandler;
 import org.springframework.web.bind.annotation.GetMapping;
 import org.springframework.web.bind.annotation.RequestParam;
 import org.springframework.web.bind.annotation.RestController;
+import org.springframework.web.servlet.config.annotation.EnableWebMvc;
 
 /** Real applications of Spring Boot, judged by their own books. Most limits allow three of eight requests. */
 @Timeout(180)
@@ -74,10 +86,11 @@ class SpringTest {
                 List.of(TokenLogin.class),
                 "server.servlet.context-path=/shop",
                 "weir.login.rate=5/h",
+                "spring.security.filter.order=5",
                 "server.forward-headers-strategy=native",
                 "spring.threads.virtual.enabled=true");
         open = start(
-                List.of(),
+                List.of(Inheriting.class),
                 "spring.security.filter.dispatcher-types=include",
                 "server.forward-headers-strategy=framework");
     }
@@ -226,6 +239,13 @@ class SpringTest {
     }
 
     @Test
+    void aPrincipalWithoutANameCountsByAddress() throws IOException {
+        assertEquals(
+                3, servedOfEight(port(secured), List.of("/shop/orders"), "X-Token: a", "X-Forwarded-For: 192.0.2.4"));
+        assertTrue(Shop.WARNINGS.stream().anyMatch(warning -> warning.contains("principal java.lang.Object has no")));
+    }
+
+    @Test
     void aPreflightIsFreeAndADenialHasTheHeadersOfCors() throws IOException {
         String[] headers = {
             "X-Forwarded-For: 192.0.2.3", "Origin: https://a.example", "Access-Control-Request-Method: GET"
@@ -344,7 +364,8 @@ class SpringTest {
         assertTrue(Shop.WARNINGS.stream().anyMatch(warning -> warning.startsWith("policy prefixed was not applied")));
     }
 
-    /** Logs in by itself, as an application that gives out tokens does. */
+    /** Logs in by itself, as an application that gives out tokens does. It also configures Spring MVC by itself. */
+    @EnableWebMvc
     @RestController
     static class TokenLogin {
         @Autowired
@@ -360,6 +381,49 @@ class SpringTest {
         String token(@RequestParam("password") String password) {
             return manager.authenticate(UsernamePasswordAuthenticationToken.unauthenticated("cat", password))
                     .getName();
+        }
+
+        @ExceptionHandler
+        ResponseEntity<String> failed(Exception failure) {
+            return ResponseEntity.status(401).build();
+        }
+    }
+
+    interface Api<T> {
+        @RateLimit("3/h")
+        @GetMapping("/declared")
+        void declared(T query);
+    }
+
+    abstract static class Base<T> {
+        @RateLimit("3/h")
+        @GetMapping("/overridden")
+        public void overridden(T query) {}
+
+        @RateLimit("3/h")
+        @GetMapping("/inherited")
+        public void inherited() {
+            Shop.SERVED.incrementAndGet();
+        }
+    }
+
+    @RestController
+    static class Inheriting extends Base<String> implements Api<String> {
+        @Override
+        public void declared(String query) {
+            Shop.SERVED.incrementAndGet();
+        }
+
+        @Override
+        public void overridden(String query) {
+            Shop.SERVED.incrementAndGet();
+        }
+    }
+
+    @Test
+    void aHandlerInheritsItsLimit() throws IOException {
+        for (String target : List.of("/declared", "/overridden", "/inherited")) {
+            assertEquals(3, servedOfEight(port(open), List.of(target)), target);
         }
     }
 
@@ -420,6 +484,60 @@ class SpringTest {
         void work() {}
     }
 
+    @RestController
+    static class Overloaded {
+        @RateLimit("10/m")
+        @GetMapping("/overloaded")
+        void handle(String text) {}
+
+        @RateLimit("1/m")
+        void handle(int number) {}
+    }
+
+    @RestController
+    static class SameName {
+        @RateLimit(value = "3/h", name = "search")
+        @GetMapping("/search")
+        void search() {}
+
+        @RateLimit(
+                value = {"3/h", "10/d"},
+                name = "search")
+        @GetMapping("/suggest")
+        void suggest() {}
+    }
+
+    static class Proxied {
+        @Bean
+        static BeanNameAutoProxyCreator proxies() {
+            BeanNameAutoProxyCreator creator = new BeanNameAutoProxyCreator();
+            creator.setBeanNames("job");
+            return creator;
+        }
+
+        @Bean
+        Runnable job() {
+            return new Runnable() {
+                @Override
+                @RateLimit("10/m")
+                public void run() {}
+            };
+        }
+    }
+
+    static class OwnLoginFilter {
+        @Bean
+        @Order(1)
+        SecurityFilterChain api(HttpSecurity http, UserDetailsService users) throws Exception {
+            var manager = new ProviderManager(new DaoAuthenticationProvider(users));
+            return http.securityMatcher("/api/**")
+                    .addFilterBefore(
+                            new AbstractAuthenticationProcessingFilter("/api/login", manager) {},
+                            BasicAuthenticationFilter.class)
+                    .build();
+        }
+    }
+
     static class OwnManager {
         @Bean
         AuthenticationManager manager() {
@@ -437,6 +555,39 @@ class SpringTest {
         assertStops("weir.login.rate: \"5\" is not a rate", () -> start(List.of(), "weir.login.rate=5"));
         assertStops("weir.login.rat]", () -> start(List.of(), "weir.login.rat=5/h"));
         assertStops("set the properties weir.nodes and weir.domain", () -> Shop.start(List.of()));
+    }
+
+    @Test
+    void anOverloadThatIsNoHandlerStopsTheStart() {
+        assertStops("SpringTest$Overloaded.handle would limit nothing", () -> start(List.of(Overloaded.class)));
+    }
+
+    @Test
+    void aNameWithDifferentRatesStopsTheStart() {
+        assertStops("the name search has other rates", () -> start(List.of(SameName.class)));
+    }
+
+    @Test
+    void aServiceBehindAProxyStopsTheStart() {
+        assertStops("SpringTest$Proxied$1.run would limit nothing", () -> start(List.of(Proxied.class)));
+    }
+
+    @Test
+    void aLoginFilterThatIsNotGuardedStopsTheStart() {
+        assertStops(
+                "cannot guard the AuthenticationManager",
+                () -> start(List.of(OwnLoginFilter.class), "weir.login.rate=5/h"));
+    }
+
+    @Test
+    void withoutAWebServerOnlyControllersMayHaveLimits() {
+        String[] arguments = {
+            "--spring.main.web-application-type=none", "--weir.nodes=" + node.url(), "--weir.domain=jvm"
+        };
+        SpringApplication.run(Minimal.class, arguments).close();
+        assertStops(
+                "SpringTest$Service.work would limit nothing",
+                () -> SpringApplication.run(new Class<?>[] {Minimal.class, Service.class}, arguments));
     }
 
     private static void assertStops(String message, Supplier<ConfigurableApplicationContext> start) {
