@@ -7,6 +7,7 @@ import io.weir.client.internal.Digest;
 import io.weir.client.internal.Json;
 import java.util.LinkedHashMap;
 import java.util.Map;
+import java.util.StringJoiner;
 import java.util.UUID;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -45,16 +46,9 @@ final class Attributes {
     }
 
     static String json(Map<String, String> attributes) {
-        StringBuilder json = new StringBuilder("\"attributes\":{");
-        String separator = "";
-        for (Map.Entry<String, String> attribute : attributes.entrySet()) {
-            json.append(separator)
-                    .append(Json.quote(attribute.getKey()))
-                    .append(':')
-                    .append(Json.quote(attribute.getValue()));
-            separator = ",";
-        }
-        return json.append('}').toString();
+        StringJoiner json = new StringJoiner(",", "\"attributes\":{", "}");
+        attributes.forEach((name, value) -> json.add(Json.quote(name) + ":" + Json.quote(value)));
+        return json.toString();
     }
 
     static String shortKey(String key) {

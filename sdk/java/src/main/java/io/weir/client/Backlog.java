@@ -1,13 +1,13 @@
 package io.weir.client;
 
 import io.weir.client.internal.Json;
+import io.weir.client.internal.Mutex;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.concurrent.locks.ReentrantLock;
 import org.jspecify.annotations.Nullable;
 
 /** The late reports of what the client has admitted without a node. docs/no-answer.md has the bounds. */
@@ -71,7 +71,7 @@ final class Backlog {
     private final Thread exitHook = new Thread(() -> flush("exited"), "weir-client-exit");
 
     /** Guards the fields below. The callers of add and withdraw hold it. */
-    private final ReentrantLock lock;
+    private final Mutex lock;
 
     /** It has each report until a node has confirmed it, the oldest first. */
     private final Set<Report> reports = new LinkedHashSet<>();
@@ -82,7 +82,7 @@ final class Backlog {
     private boolean scheduled;
     private boolean closed;
 
-    Backlog(String domain, Cluster cluster, Returns returns, ReentrantLock lock) {
+    Backlog(String domain, Cluster cluster, Returns returns, Mutex lock) {
         this.domain = domain;
         this.cluster = cluster;
         this.returns = returns;
@@ -138,7 +138,7 @@ final class Backlog {
     }
 
     void close() {
-        locked(() -> closed = true);
+        lock.run(() -> closed = true);
         flush("closed");
         try {
             Runtime.getRuntime().removeShutdownHook(exitHook);
@@ -175,7 +175,7 @@ final class Backlog {
         if (scheduled) {
             var unused = cluster.background.after(RETRY_DELAY, () -> {
                 sendAll();
-                locked(this::schedule);
+                lock.run(this::schedule);
             });
         }
     }
@@ -183,7 +183,7 @@ final class Backlog {
     /** Sends what nodes take at once, and logs how many requests are left. */
     private void flush(String ending) {
         sendAll();
-        locked(() -> {
+        lock.run(() -> {
             long left = reports.stream().mapToLong(report -> report.requests).sum();
             if (left > 0) {
                 cluster.background.warn(
@@ -202,7 +202,7 @@ final class Backlog {
     /** Sends one batch. It returns true if there was one, and none of its reports has to be sent again. */
     private boolean sendOldest() {
         List<Report> batch = new ArrayList<>();
-        locked(() -> takeOldest(batch));
+        lock.run(() -> takeOldest(batch));
         if (batch.isEmpty()) {
             return false;
         }
@@ -250,7 +250,7 @@ final class Backlog {
         boolean mayPassLater = error == null
                 ? outcome.verdictOrThrow().reason() == Verdict.Reason.UNAVAILABLE
                 : error.lacksAnswer() || (error instanceof NodeError e && e.needsUpgrade());
-        locked(() -> {
+        lock.run(() -> {
             boolean wasQueued = reports.contains(report);
             remove(report);
             if (wasQueued && mayPassLater) {
@@ -258,14 +258,5 @@ final class Backlog {
             }
         });
         return !mayPassLater;
-    }
-
-    private void locked(Runnable action) {
-        lock.lock();
-        try {
-            action.run();
-        } finally {
-            lock.unlock();
-        }
     }
 }

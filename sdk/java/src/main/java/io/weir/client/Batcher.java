@@ -1,11 +1,11 @@
 package io.weir.client;
 
+import io.weir.client.internal.Mutex;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.locks.ReentrantLock;
 
 /**
  * Lets concurrent checks share a call. A caller that finds a free slot makes its own call. The others queue, and a
@@ -27,7 +27,7 @@ final class Batcher {
     private final boolean repeatable;
 
     /** Guards the queue and the slots. The queue has one entry for each caller that waits. */
-    private final ReentrantLock lock = new ReentrantLock();
+    private final Mutex lock = new Mutex();
 
     private final Queue<Queued> queue = new ArrayDeque<>();
     private int freeSlots = SLOTS;
@@ -41,7 +41,8 @@ final class Batcher {
 
     Outcome send(Request request) {
         Queued own = new Queued(request, new CompletableFuture<>());
-        if (takeSlotOrQueue(own)) {
+        boolean hasSlot = lock.get(() -> takeSlotOrQueue(own));
+        if (hasSlot) {
             SharedCall call = new SharedCall(List.of(own));
             try {
                 call.run();
@@ -52,24 +53,19 @@ final class Batcher {
         return own.outcome.join();
     }
 
+    /** The caller holds the lock. */
     private boolean takeSlotOrQueue(Queued check) {
-        lock.lock();
-        try {
-            if (freeSlots == 0) {
-                queue.add(check);
-                return false;
-            }
-            freeSlots--;
-            return true;
-        } finally {
-            lock.unlock();
+        if (freeSlots == 0) {
+            queue.add(check);
+            return false;
         }
+        freeSlots--;
+        return true;
     }
 
     /** Returns the next batch for the holder of a slot. If there is none, the slot becomes free. */
     private List<Queued> nextBatch() {
-        lock.lock();
-        try {
+        return lock.get(() -> {
             List<Queued> batch = new ArrayList<>(Math.min(queue.size(), MAX_CHECKS));
             int length = 0;
             while (!queue.isEmpty() && batch.size() < MAX_CHECKS) {
@@ -83,9 +79,7 @@ final class Batcher {
                 freeSlots++;
             }
             return batch;
-        } finally {
-            lock.unlock();
-        }
+        });
     }
 
     private void sendBatches(List<Queued> first) {

@@ -97,17 +97,13 @@ public final class Check {
      */
     public Check name(String name) {
         InlineLimit old = limitFor("a name");
-        return new Check(
-                attributes,
-                new InlineLimit(old.key(), old.rate(), checkedName("name", name), old.algorithm(), old.burst()),
-                hits);
+        return with(new InlineLimit(old.key(), old.rate(), checkedName("name", name), old.algorithm(), old.burst()));
     }
 
     /** Returns this limit in code with another algorithm. */
     public Check algorithm(Algorithm algorithm) {
         InlineLimit old = limitFor("an algorithm");
-        return new Check(
-                attributes, new InlineLimit(old.key(), old.rate(), old.ownName(), algorithm, old.burst()), hits);
+        return with(new InlineLimit(old.key(), old.rate(), old.ownName(), algorithm, old.burst()));
     }
 
     /** Returns this token or leaky bucket in code with the most hits at once. The default is the rate's count. */
@@ -116,8 +112,11 @@ public final class Check {
         if (burst < 1) {
             throw new IllegalArgumentException("the burst is " + burst + ": give at least 1");
         }
-        return new Check(
-                attributes, new InlineLimit(old.key(), old.rate(), old.ownName(), old.algorithm(), burst), hits);
+        return with(new InlineLimit(old.key(), old.rate(), old.ownName(), old.algorithm(), burst));
+    }
+
+    private Check with(InlineLimit other) {
+        return new Check(attributes, other, hits);
     }
 
     static String checkedName(String what, String name) {

@@ -27,6 +27,11 @@ final class Cluster {
 
     private static final Pattern KEY = Pattern.compile("[!-~]{0,16384}");
 
+    /** One try of {@link #retry}. */
+    interface Try<T> {
+        T run() throws InterruptedException;
+    }
+
     final Background background;
     final double timeout;
 
@@ -58,10 +63,6 @@ final class Cluster {
         return requireNonNull(nodes.get());
     }
 
-    boolean isClosed() {
-        return closed;
-    }
-
     Json call(Call call) {
         return call(call, Time.now() + timeout);
     }
@@ -79,21 +80,26 @@ final class Cluster {
 
     /** Repeats a call that has its effect only once. An interrupt ends the retries, and stays set. */
     Json persist(Call call) {
-        Backoff backoff = new Backoff(Double.POSITIVE_INFINITY);
+        try {
+            return retry(() -> call(call), Double.POSITIVE_INFINITY);
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            throw new WeirException(Kind.UNAVAILABLE, "no node answered before the thread was interrupted");
+        }
+    }
+
+    /** Makes tries while no node answers, until the deadline or the end of the {@link Backoff}. */
+    <T> T retry(Try<T> attempt, double deadline) throws InterruptedException {
+        Backoff backoff = new Backoff(deadline);
         while (true) {
             try {
-                return call(call);
+                return attempt.run();
             } catch (WeirException e) {
                 double delay = backoff.delayAfter(e);
                 if (delay == 0 || closed) {
                     throw e;
                 }
-                try {
-                    Time.sleep(delay);
-                } catch (InterruptedException interrupt) {
-                    Thread.currentThread().interrupt();
-                    throw e;
-                }
+                Time.sleep(delay);
             }
         }
     }

@@ -1,12 +1,12 @@
 package io.weir.client;
 
 import io.weir.client.internal.Json;
+import io.weir.client.internal.Mutex;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.locks.ReentrantLock;
 import java.util.regex.PatternSyntaxException;
 import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
@@ -24,7 +24,7 @@ final class Local {
     }
 
     /** Guards the policies, the counts, the backlog and each {@link LocalAdmission}. No call is made under it. */
-    private final ReentrantLock lock = new ReentrantLock();
+    private final Mutex lock = new Mutex();
 
     private final Counts counts = new Counts();
     private final KnownPolicies policies = new KnownPolicies(counts);
@@ -42,20 +42,20 @@ final class Local {
 
     /** Remembers the verdicts of checks that were sent at the time asked. */
     void learn(List<Check> checks, List<Outcome> outcomes, double asked) {
-        lock.lock();
         try {
             for (int i = 0; i < checks.size(); i++) {
+                Check check = checks.get(i);
                 Verdict verdict = outcomes.get(i).verdict();
                 if (verdict != null && verdict.reason() != Verdict.Reason.UNAVAILABLE) {
-                    awaitsFirstVerdict &= checks.get(i).limit != null;
-                    policies.learn(checks.get(i), verdict, asked, Time.now());
+                    lock.run(() -> {
+                        awaitsFirstVerdict &= check.limit != null;
+                        policies.learn(check, verdict, asked, Time.now());
+                    });
                 }
             }
         } catch (PatternSyntaxException e) {
             background.warn("a policy is not applied without an answer, since its condition is malformed: "
                     + e.getDescription());
-        } finally {
-            lock.unlock();
         }
     }
 
@@ -66,11 +66,11 @@ final class Local {
                 .boxed()
                 .toList();
         List<Outcome> decided = new ArrayList<>(outcomes);
-        lock.lock();
-        try {
-            for (List<Integer> group : together
-                    ? List.of(unanswered)
-                    : unanswered.stream().map(List::of).toList()) {
+        List<List<Integer>> groups = together
+                ? List.of(unanswered)
+                : unanswered.stream().map(List::of).toList();
+        for (List<Integer> group : groups) {
+            lock.run(() -> {
                 double now = Time.now();
                 Map<Count, Double> sums = new HashMap<>();
                 List<Part> parts = group.stream()
@@ -78,50 +78,34 @@ final class Local {
                         .toList();
                 boolean takes = !peek && parts.stream().allMatch(Part::hasRoom);
                 for (int i = 0; i < parts.size(); i++) {
-                    decided.set(
-                            group.get(i), Outcome.of(conclude(parts.get(i), takes, outcomes.get(group.get(i)), now)));
+                    int place = group.get(i);
+                    decided.set(place, Outcome.of(conclude(parts.get(i), takes, outcomes.get(place), now)));
                 }
-            }
-            return decided;
-        } finally {
-            lock.unlock();
+            });
         }
+        return decided;
     }
 
     void release(List<String> permits) {
         for (String permit : permits) {
-            locked(() -> counts.release(permit));
+            lock.run(() -> counts.release(permit));
         }
     }
 
     /** Counts permits for another ttl. It returns the time until the first expires, or 0 if one is no longer held. */
     double renew(List<String> permits) {
-        lock.lock();
-        try {
-            return permits.stream()
-                    .mapToDouble(permit -> counts.renew(permit, Time.now()))
-                    .min()
-                    .orElse(0);
-        } finally {
-            lock.unlock();
-        }
+        return lock.get(() -> permits.stream()
+                .mapToDouble(permit -> counts.renew(permit, Time.now()))
+                .min()
+                .orElse(0));
     }
 
     void forget(Check check) {
-        locked(() -> policies.choose(check).forEach(policy -> counts.forget(policy, check)));
+        lock.run(() -> policies.choose(check).forEach(policy -> counts.forget(policy, check)));
     }
 
     void close() {
         backlog.close();
-    }
-
-    private void locked(Runnable action) {
-        lock.lock();
-        try {
-            action.run();
-        } finally {
-            lock.unlock();
-        }
     }
 
     /** The sums have the costs of earlier checks of the same group, which add up if they meet one count. */

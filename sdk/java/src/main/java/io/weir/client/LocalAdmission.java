@@ -1,17 +1,17 @@
 package io.weir.client;
 
 import io.weir.client.internal.Json;
+import io.weir.client.internal.Mutex;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
-import java.util.concurrent.locks.ReentrantLock;
 import org.jspecify.annotations.Nullable;
 
 /** A request that was admitted without a node. A settlement changes what is counted and reported of it. */
 final class LocalAdmission {
-    private final ReentrantLock lock;
+    private final Mutex lock;
     private final Backlog backlog;
     private final Check estimate;
     private final List<Charge> charges;
@@ -21,7 +21,7 @@ final class LocalAdmission {
     private Backlog.@Nullable Report report;
 
     /** The caller holds the lock. */
-    LocalAdmission(ReentrantLock lock, Backlog backlog, Check estimate, List<Charge> charges, Outcome failure) {
+    LocalAdmission(Mutex lock, Backlog backlog, Check estimate, List<Charge> charges, Outcome failure) {
         this.lock = lock;
         this.backlog = backlog;
         this.estimate = estimate;
@@ -31,8 +31,7 @@ final class LocalAdmission {
     }
 
     void settle(Costs costs) {
-        lock.lock();
-        try {
+        lock.run(() -> {
             if (costs.equals(settled)) {
                 return;
             }
@@ -46,9 +45,7 @@ final class LocalAdmission {
             }
             counted = actual;
             queueReport("", at);
-        } finally {
-            lock.unlock();
-        }
+        });
     }
 
     private void queueReport(String checkId, double time) {

@@ -5,18 +5,12 @@ import java.util.List;
 import java.util.Set;
 
 /** Gives permits, reservations and turns back to the nodes. Each call is retried in the background. */
-final class Returns {
+record Returns(Cluster cluster) {
     /** The delay of a first attempt that the caller does not wait for. */
     private static final double SOON = 1e-9;
 
     /** The degraded reasons that do not show that nodes are failing. */
     private static final Set<String> HEALTHY = Set.of("", "cold", "region");
-
-    private final Cluster cluster;
-
-    Returns(Cluster cluster) {
-        this.cluster = cluster;
-    }
 
     /** Returns the delay for {@link Background#retry}. A caller waits only if nodes were healthy at its verdict. */
     static double delayAfter(Verdict verdict, boolean mayWait) {

@@ -11,7 +11,7 @@ import java.util.function.Consumer;
 import java.util.function.Supplier;
 
 /** Waits for turns. docs/internals/clients.md has the rules. */
-final class Waiter {
+record Waiter(String domain, Cluster cluster, Decider decider, Permits permits, Returns returns) {
     private static final double LEAST_SLEEP = 0.01;
 
     /** The longest time between two tries for a permit, whose release no verdict can predict. */
@@ -22,20 +22,6 @@ final class Waiter {
 
     /** How long after its time a turn is still used, if a call had to be repeated. */
     private static final double LATEST_START = 0.25;
-
-    private final String domain;
-    private final Cluster cluster;
-    private final Decider decider;
-    private final Permits permits;
-    private final Returns returns;
-
-    Waiter(String domain, Cluster cluster, Decider decider, Permits permits, Returns returns) {
-        this.domain = domain;
-        this.cluster = cluster;
-        this.decider = decider;
-        this.permits = permits;
-        this.returns = returns;
-    }
 
     static Call pauseCall(String subject, String policy, double seconds) {
         String body =
@@ -140,18 +126,7 @@ final class Waiter {
 
     /** Repeats a call of a wait that has had a verdict, while no node answers. */
     private <T> T repeat(Supplier<T> call, Consumer<T> onAbandoned, double deadline) throws InterruptedException {
-        Backoff backoff = new Backoff(deadline);
-        while (true) {
-            try {
-                return interruptibly(call, onAbandoned);
-            } catch (WeirException e) {
-                double delay = backoff.delayAfter(e);
-                if (delay == 0 || cluster.isClosed()) {
-                    throw e;
-                }
-                Time.sleep(delay);
-            }
-        }
+        return cluster.retry(() -> interruptibly(call, onAbandoned), deadline);
     }
 
     /** Has a worker make a call, so that an interrupt ends the wait at once. The result then goes to onAbandoned. */

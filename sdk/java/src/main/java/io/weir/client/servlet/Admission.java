@@ -4,6 +4,7 @@ import io.weir.client.Reservation;
 import io.weir.client.Verdict;
 import io.weir.client.Weir;
 import io.weir.client.WeirException;
+import io.weir.client.internal.Mutex;
 import jakarta.servlet.AsyncEvent;
 import jakarta.servlet.AsyncListener;
 import jakarta.servlet.ServletRequest;
@@ -13,7 +14,6 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
@@ -29,7 +29,7 @@ public final class Admission {
     private static final String ATTRIBUTE = Admission.class.getName();
 
     /** Guards all fields. A handler may use its admission on any thread, and after the response. */
-    private final ReentrantLock lock = new ReentrantLock();
+    private final Mutex lock = new Mutex();
 
     private final List<WeirFilter> filters = new ArrayList<>(2);
     private final List<Ticket> tickets = new ArrayList<>(2);
@@ -79,7 +79,7 @@ public final class Admission {
      * @throws IllegalStateException if the request has passed no such filter
      */
     public void setCost(Map<String, ? extends Number> costs) {
-        locked(() -> {
+        lock.run(() -> {
             if (filters.stream().anyMatch(filter -> filter.terms.reserve())) {
                 tickets.stream().filter(ticket -> ticket.terms.reserve()).forEach(ticket -> ticket.setCost(costs));
             } else if (filters.stream().anyMatch(filter -> filter.terms.needsReservation())) {
@@ -122,21 +122,18 @@ public final class Admission {
 
     /** Records that the request enters a filter. It returns false if it has done so before, as in another dispatch. */
     boolean enter(WeirFilter filter) {
-        lock.lock();
-        try {
+        return lock.get(() -> {
             depth++;
             if (filters.contains(filter)) {
                 return false;
             }
             filters.add(filter);
             return true;
-        } finally {
-            lock.unlock();
-        }
+        });
     }
 
     void add(Ticket ticket) {
-        locked(() -> {
+        lock.run(() -> {
             tickets.add(ticket);
             ended = false; // an outer filter may dispatch the request again
         });
@@ -144,20 +141,16 @@ public final class Admission {
 
     /** Records that a filter does not let the request reach its handler. */
     void skipHandler() {
-        locked(() -> handlerSkipped = true);
+        lock.run(() -> handlerSkipped = true);
     }
 
     /** Records that the request leaves a filter. Without an {@link AdmissionListener}, the outermost one ends it. */
     void leave(ServletRequest request, boolean threw) {
-        boolean isOutermost;
-        lock.lock();
-        try {
+        boolean isOutermost = lock.get(() -> {
             failed |= threw;
             depth--;
-            isOutermost = depth == 0;
-        } finally {
-            lock.unlock();
-        }
+            return depth == 0;
+        });
         if (isOutermost && (request.isAsyncStarted() || !AdmissionListener.watches(request))) {
             endWithResponse(request);
         }
@@ -165,25 +158,22 @@ public final class Admission {
 
     /** Ends the admission now, or when its asynchronous response is complete. */
     void endWithResponse(ServletRequest request) {
-        lock.lock();
-        try {
+        boolean endsLater = lock.get(() -> {
             if (!followsAsync && request.isAsyncStarted()) {
                 request.getAsyncContext().addListener(new Completion());
                 followsAsync = true;
             }
-            if (followsAsync) {
-                return;
-            }
-        } finally {
-            lock.unlock();
+            return followsAsync;
+        });
+        if (!endsLater) {
+            end();
         }
-        end();
     }
 
     private void end() {
         List<Ticket> ending = new ArrayList<>();
         try {
-            locked(() -> {
+            lock.run(() -> {
                 ending.addAll(ended ? List.of() : tickets);
                 ended = true;
                 // The container may not have set the status of an exception yet.
@@ -198,21 +188,7 @@ public final class Admission {
     }
 
     private Optional<Ticket> last(Predicate<Ticket> wanted) {
-        lock.lock();
-        try {
-            return tickets.stream().filter(wanted).reduce((earlier, later) -> later);
-        } finally {
-            lock.unlock();
-        }
-    }
-
-    private void locked(Runnable action) {
-        lock.lock();
-        try {
-            action.run();
-        } finally {
-            lock.unlock();
-        }
+        return lock.get(() -> tickets.stream().filter(wanted).reduce((earlier, later) -> later));
     }
 
     /** The container also completes a response after a timeout or an error. */

@@ -8,47 +8,40 @@ import jakarta.servlet.http.HttpServletRequest;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.function.BiFunction;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
-/** The checks of a limit in code: one for each rate, by the request's key. */
-final class RateSubjects implements Subjects {
+/**
+ * The checks of a limit in code, by the request's key.
+ *
+ * @param limits gives the checks of a key
+ */
+record RateSubjects(Weir weir, Function<String, List<Check>> limits, @Nullable Hook key) implements Subjects {
     private static final int MAX_RATES = 8;
 
-    private final Weir weir;
-
-    /** Gives the checks for a request and its key. */
-    private final BiFunction<HttpServletRequest, String, List<Check>> rates;
-
-    private final @Nullable Hook key;
-
-    RateSubjects(Weir weir, BiFunction<HttpServletRequest, String, List<Check>> rates, @Nullable Hook key) {
-        this.weir = weir;
-
-        this.rates = rates;
-        this.key = key;
-    }
-
-    /** Returns a check for each rate, with the period in its name, as in the other SDKs. */
-    static List<Check> byPeriod(String name, List<String> rates, String key) {
-        Map<Long, Check> byPeriod = new LinkedHashMap<>();
+    /** Checks a name and its rates. As in the other SDKs, each of several rates has its period in its name. */
+    static Function<String, List<Check>> limits(String name, String... rates) {
+        Map<String, String> byName = new LinkedHashMap<>();
         for (String rate : rates) {
-            long period = Rate.parse(rate).periodMillis();
-            byPeriod.put(period, Check.limit(key, rate).name(name + ":" + period + "ms"));
+            String own =
+                    rates.length == 1 ? name : name + ":" + Rate.parse(rate).periodMillis() + "ms";
+            var unused = Check.limit("key", rate).name(own); // it throws if the name or the rate is malformed
+            byName.put(own, rate);
         }
-        if (rates.isEmpty() || rates.size() > MAX_RATES || byPeriod.size() < rates.size()) {
+        if (rates.length == 0 || rates.length > MAX_RATES || byName.size() < rates.length) {
             throw new IllegalArgumentException(
-                    "the rates are " + rates + ": give 1 to " + MAX_RATES + ", each with another period");
+                    "the rates are " + List.of(rates) + ": give 1 to " + MAX_RATES + ", each with another period");
         }
-        return List.copyOf(byPeriod.values());
+        return key -> byName.entrySet().stream()
+                .map(limit -> Check.limit(key, limit.getValue()).name(limit.getKey()))
+                .toList();
     }
 
     @Override
     public List<Check> checksOf(HttpServletRequest request) {
         Object own = key == null ? RequestAttributes.user(request, weir) : key.valueOf(request);
-        String who = own == null || own.equals("")
-                ? Addresses.key(RequestAttributes.address(request, weir))
-                : own.toString();
-        return rates.apply(request, who);
+        boolean isAnonymous = own == null || own.equals("");
+        return limits.apply(
+                isAnonymous ? Addresses.key(RequestAttributes.address(request, weir)) : String.valueOf(own));
     }
 }

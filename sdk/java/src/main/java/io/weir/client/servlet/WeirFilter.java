@@ -20,7 +20,6 @@ import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.function.BiFunction;
 import java.util.function.Function;
 import java.util.function.IntPredicate;
 import java.util.function.Predicate;
@@ -172,7 +171,7 @@ public final class WeirFilter implements Filter {
         private final Map<String, Hook> attributes = new LinkedHashMap<>();
         private final Map<String, String> costFields = new HashMap<>();
         private String name = "";
-        private @Nullable BiFunction<HttpServletRequest, String, List<Check>> rates;
+        private @Nullable Function<String, List<Check>> rates;
         private @Nullable Function<HttpServletRequest, @Nullable String> key;
         private Predicate<HttpServletRequest> skip = request -> false;
         private @Nullable ToLongFunction<HttpServletRequest> hits;
@@ -200,21 +199,8 @@ public final class WeirFilter implements Filter {
          * The preflights of CORS do not count.
          */
         public Builder rate(String name, String... rates) {
-            List<String> fixed = List.of(rates);
-            Function<String, List<Check>> checks = fixed.size() == 1
-                    ? who -> List.of(Check.limit(who, fixed.get(0)).name(name))
-                    : who -> RateSubjects.byPeriod(name, fixed, who);
-            var unused = checks.apply("key"); // it throws if the name or a rate is malformed
             this.name = name;
-            this.rates = (request, who) -> checks.apply(who);
-            return this;
-        }
-
-        /** Limits by the rates that a function gives. What was used stays used for each period. */
-        public Builder rate(String name, Function<HttpServletRequest, List<String>> rates) {
-            var unused = RateSubjects.byPeriod(name, List.of("1/s"), "key"); // it throws if the name is malformed
-            this.name = name;
-            this.rates = (request, who) -> RateSubjects.byPeriod(name, rates.apply(request), who);
+            this.rates = RateSubjects.limits(name, rates);
             return this;
         }
 

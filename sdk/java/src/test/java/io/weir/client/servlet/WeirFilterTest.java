@@ -113,8 +113,9 @@ class WeirFilterTest {
         filters.put(
                 "/plans",
                 WeirFilter.builder(weir)
-                        .rate("plans", request -> List.of(request.getParameterValues("rate")))
-                        .key(user));
+                        .rate("plans", "5/h", "2/d")
+                        .key(user)
+                        .hits(request -> Long.parseLong(request.getParameter("hits"))));
         filters.put(
                 "/keyless",
                 WeirFilter.builder(weir).rate("keyless", "100/h").key(request -> request.getHeader("X-Mistyped")));
@@ -315,10 +316,10 @@ class WeirFilterTest {
 
     @Test
     void ratesCountTogetherAndCanBeReset() throws IOException {
-        String both = "/plans?rate=5/h&rate=2/d";
+        String both = "/plans?hits=1";
         assertEquals(
                 List.of(200, 200, 200, 200, 429, 400),
-                statuses(newKey(), both, both + "&reset=1", both, both, both, "/plans?rate=many"));
+                statuses(newKey(), both, both + "&reset=1", both, both, both, "/plans?hits=many"));
     }
 
     @Test
