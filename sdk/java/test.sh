@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Lints the Java client, and tests it against bin/weir: on Spring Boot 3.5 with the JDK of the PATH, on Spring Boot 4
-# with Java 25, and by the cases of sdk/test. JAVA25_HOME names the second JDK, if it is not in /usr/lib/jvm.
+# with Java 25, and by the cases of sdk/test. JAVA25_HOME names the second JDK, if it is not in /usr/lib/jvm. With
+# CI=true, micromamba installs it if it is missing.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")"
 root=$(cd ../.. && pwd)
@@ -9,14 +10,18 @@ unset "${!WEIR_@}"
 
 boot4=(-Dspring-boot.version=4.2.0 -Dmicrometer.version=1.18.0)
 pytest_version=9.2.0
+openjdk_version=25.0.2
 
 java25=""
-for home in "${JAVA25_HOME:-}" /usr/lib/jvm/*-25-*; do
+fetched=$root/dist/java/openjdk-$openjdk_version
+for home in "${JAVA25_HOME:-}" /usr/lib/jvm/*-25-* "$fetched"; do
 	if [[ -z $java25 && -n $home && -x $home/bin/java ]]; then java25=$home/bin/java; fi
 done
-if [[ -z $java25 ]]; then
+if [[ -z $java25 && ${CI:-} == true ]]; then
+	micromamba create --quiet --yes --prefix "$fetched" --channel conda-forge "openjdk=$openjdk_version"
+	java25=$fetched/bin/java
+elif [[ -z $java25 ]]; then
 	echo "there is no Java 25: install it, and set JAVA25_HOME" >&2
-	if [[ ${CI:-} == true ]]; then exit 1; fi
 fi
 
 # shared_cases runs the conformance suite and the cases of the mode "local".
