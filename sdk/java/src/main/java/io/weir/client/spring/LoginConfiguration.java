@@ -82,11 +82,16 @@ class LoginConfiguration {
                     .toList();
             boolean policiesSeeLogins = properties.filter().enabled()
                     && properties.filter().orderIn(environment) < WeirProperties.securityOrder(environment);
-            if (properties.login().rate() != null) {
+            if (properties.login().rate() == null) {
+                if (!managers.isEmpty() && !policiesSeeLogins) {
+                    weir.warn("logins are not limited, since Spring Security answers them before any limit: set " + RATE
+                            + "=5/15m");
+                }
+            } else if (managers.isEmpty() && beans.stream().findAny().isEmpty()) {
+                weir.warn(RATE + " has found no form login, no Basic and no AuthenticationManager bean: if you compare "
+                        + "passwords yourself, use @RateLimit with countStatus");
+            } else {
                 Stream.concat(managers.stream(), beans.stream()).forEach(LoginConfiguration::requireGuarded);
-            } else if (!managers.isEmpty() && !policiesSeeLogins) {
-                weir.warn("logins are not limited, since Spring Security answers them before any limit: set " + RATE
-                        + "=5/15m");
             }
         };
     }

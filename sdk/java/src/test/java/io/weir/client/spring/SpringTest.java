@@ -25,6 +25,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.Callable;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Consumer;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -536,6 +537,32 @@ class SpringTest {
                             BasicAuthenticationFilter.class)
                     .build();
         }
+    }
+
+    /** Compares passwords by itself, without a manager. */
+    static class NoLogin {
+        @Bean
+        SecurityFilterChain security(HttpSecurity http) throws Exception {
+            return http.build();
+        }
+
+        @Bean
+        Consumer<Weir.Builder> warnings() {
+            return new Shop().warnings();
+        }
+    }
+
+    @Test
+    void aGuardThatFindsNoLoginIsReported() {
+        SpringApplication.run(new Class<?>[] {Minimal.class, NoLogin.class}, new String[] {
+                    "--server.port=0",
+                    "--server.address=127.0.0.1",
+                    "--weir.nodes=" + node.url(),
+                    "--weir.domain=jvm",
+                    "--weir.login.rate=5/h"
+                })
+                .close();
+        assertTrue(Shop.WARNINGS.stream().anyMatch(warning -> warning.startsWith("weir.login.rate has found no")));
     }
 
     static class OwnManager {
