@@ -250,7 +250,10 @@ class FaultsTest {
         return row.text("used").isEmpty() ? row.number("used") : Double.parseDouble(row.text("used"));
     }
 
-    /** A mark excuses one hit for each call that the fault has met. */
+    /**
+     * A mark excuses one hit for each call that the fault has met, and one for each of the user's threads. These may
+     * have a call under way when the key changes its owner, which a client does not see.
+     */
     private List<String> wrongBills(String phase) throws IOException {
         List<Json> rows = ledger(phase);
         List<String> wrong = new ArrayList<>();
@@ -261,10 +264,17 @@ class FaultsTest {
                     .toList();
             double billed = own.stream().mapToDouble(FaultsTest::used).sum();
             long excused =
-                    own.stream().anyMatch(FaultsTest::isMarked) ? atRisk(user).sum() : 0;
+                    own.stream().anyMatch(FaultsTest::isMarked) ? atRisk(user).sum() + THREADS / USERS : 0;
             if (Math.abs(billed - served(user).sum()) > excused) {
-                wrong.add(user + " was served " + served(user) + " and billed " + billed + ", of which " + excused
-                        + " are excused");
+                wrong.add("%s was served %s and billed %.0f, and its marks %s excuse %d"
+                        .formatted(
+                                user,
+                                served(user),
+                                billed,
+                                own.stream()
+                                        .map(row -> row.list("marks", String.class))
+                                        .toList(),
+                                excused));
             }
         }
         return wrong;
