@@ -10,7 +10,7 @@ import java.util.Map;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
-/** The late reports of what the client has admitted without a node. docs/no-answer.md has the bounds. */
+/** The late reports of what the client has admitted without a node. docs/sdks.md has the bounds. */
 final class Backlog {
     private static final double MAX_REPORTS = 100_000;
 

@@ -6,7 +6,7 @@ import java.util.List;
 import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
-/** What the client knows of one limit for one key. docs/no-answer.md has the rules. The lock of {@link Local} guards it. */
+/** What the client knows of one limit for one key. docs/sdks.md has the rules. The lock of {@link Local} guards it. */
 final class Count {
     /** Absorbs the rounding of floats, in hits. */
     static final double TOLERANCE = 1e-6;

@@ -10,7 +10,7 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * The policies that verdicts have described, and the choice among them. docs/no-answer.md has the rules. The lock of
+ * The policies that verdicts have described, and the choice among them. docs/sdks.md has the rules. The lock of
  * {@link Local} guards it.
  */
 final class KnownPolicies {

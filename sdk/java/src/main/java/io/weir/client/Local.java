@@ -11,7 +11,7 @@ import java.util.regex.PatternSyntaxException;
 import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
-/** The mode "local", which decides by the last verdicts. docs/no-answer.md has the rules. */
+/** The mode "local", which decides by the last verdicts. docs/sdks.md has the rules. */
 final class Local {
     /** One check, with what the known policies say of it. The verdict's fields are null if its counts decide. */
     private record Part(

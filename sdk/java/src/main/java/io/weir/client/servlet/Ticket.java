@@ -48,7 +48,7 @@ final class Ticket {
     }
 
     /**
-     * Decides what the request costs, by the rules of docs/middleware.md.
+     * Decides what the request costs, by the rules of docs/sdks.md.
      *
      * @param failed whether the status stands for an exception that nobody has handled
      */
