@@ -82,7 +82,7 @@ func TestPanicCountsIfOnlyFailuresDo(t *testing.T) {
 				limit(tt.handler).ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/", nil))
 			}()
 			request.Peek = true
-			if v, err := c.Check(t.Context(), request); err != nil || uint64(v.Remaining) != tt.left {
+			if v, err := c.Check(t.Context(), request); err != nil || v.Remaining != tt.left {
 				t.Errorf("%s: %d are left, want %d; the error is %v", tt.user, v.Remaining, tt.left, err)
 			}
 		}

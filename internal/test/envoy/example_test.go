@@ -115,9 +115,11 @@ func TestPatchesForIstio(t *testing.T) {
 	s := newSite(t, 1)
 	s.apply(threeADay())
 	s.nodes = append(s.nodes, &process.Node{GRPC: process.Addr(t)})
-	config := decoded(t, s.withAddresses(read(examples + "envoy.yaml")))
+	config := decoded(t, s.withAddresses(read(examples+"envoy.yaml")))
 	_, filter, _ := strings.Cut(read("../../../deploy/helm/examples/istio.yaml"), "\n---\n")
-	patch := func(i int) object { return at[object](decoded(t, filter), "spec", "configPatches", i, "patch", "value") }
+	patch := func(i int) object {
+		return at[object](decoded(t, filter), "spec", "configPatches", i, "patch", "value")
+	}
 	at[[]any](managerOf(config), "http_filters")[0] = patch(0)
 	host := at[object](managerOf(config), "route_config", "virtual_hosts", 0)
 	delete(host, "request_headers_to_add")
