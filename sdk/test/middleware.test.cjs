@@ -123,6 +123,31 @@ test("limiters of one route count apart, and the first keeps the name that relea
   assert.deepEqual(weir.errors, []);
 });
 
+test("limiters by address and by key keep their names, and so do rates that differ", async (t) => {
+  const byUser = { key: (req) => req.query.user };
+  const [ann, address] = ["ann", "\u0000127.0.0.1"];
+  for (const order of [[{}, byUser], [byUser, {}]]) {
+    const weir = connect();
+    const limits = () => order.map((options) => middleware(weir, { rate: "2/h", ...options }));
+    const rates = ["2/h", ["2/h", "9/d"], () => "3/m", () => "4/h"].map((rate) => middleware(weir, { rate, ...byUser }));
+    const app = express().get("/stacked", limits(), served).get("/rates", rates, served);
+    const [first, second] = limits();
+    app.route("/methods").get(first, served).post(second, served);
+    const send = await listen(t, app);
+    await statuses(send, ["GET /stacked", "GET /rates", "GET /methods", "POST /methods"].map((one) => `${one}?user=ann`));
+    for (const [key, rate, left, name] of [
+      [`get /stacked ${ann}`, "2/h", 1], [`get /stacked ${address}`, "2/h", 1],
+      [`get,post /methods ${ann}`, "2/h", 1], [`get,post /methods ${address}`, "2/h", 1],
+      [`get /rates ${ann}`, "2/h", 1], [`get /rates ${ann}`, "9/d", 8],
+      [`get /rates ${ann}`, "4/h", 3, "sliding_window:3600000ms"],
+    ]) assert.equal((await weir.peek(new Limit(key, rate, { name }))).remaining, left, `${key} ${rate}`);
+    // Without a user, both count by address, and a request still counts once.
+    assert.deepEqual(await statuses(send, times(2, "GET /stacked")), [200, 429]);
+    // If the limiter with the key comes first, it has just used the count that the other uses for users.
+    assert.equal(weir.errors.join().includes("several limiters share the count"), order[0] === byUser);
+  }
+});
+
 test("limiters that are made while serving share a count, and warn", async (t) => {
   const weir = connect();
   const send = await listen(t, express().use((...args) => middleware(weir, { rate: "1/h" })(...args), served));
@@ -157,6 +182,24 @@ test("Fastify's inject, its HEAD routes, and a router that ignores case", async 
   }
   assert.equal((await app.inject("/slot")).statusCode, 200);
   await eventually(async () => (await weir.peek({ user, path: "/slot" })).remaining, 1);
+});
+
+test("Fastify runs no handler if the client leaves while its denial is on the way", async (t) => {
+  const [app, leave] = [fastify(), new AbortController()];
+  let handled = 0;
+  app.addHook("onRequest", async (request, reply) => {
+    reply.then = (resolve) => reply.raw.once("close", resolve); // as in Fastify 5.6, even if nothing was sent
+  });
+  app.addHook("onSend", async (request, reply) => {
+    leave.abort();
+    await once(reply.raw, "close");
+    await sleep(20);
+  });
+  app.get("/", { preHandler: fastifyLimit(connect(), { rate: "1/h", hits: () => 2 }) }, async () => ++handled);
+  const send = await listen(t, (await app.ready()).routing);
+  await assert.rejects(send("/", { signal: leave.signal }));
+  await sleep(100);
+  assert.equal(handled, 0);
 });
 
 test("options that cannot work are refused", () => {

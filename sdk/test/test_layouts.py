@@ -145,6 +145,49 @@ def test_a_count_keeps_the_name_that_releases_gave_it(fresh):
     assert weir.peek(Limit("test_layouts.home shop home ann", "6/h")).remaining == 5
 
 
+def stacked(weir, *limiters):
+    """Returns a function that sends a user's request through limiters with these options, and returns its status."""
+    app, view = Flask("shop"), home
+    for options in reversed(limiters):
+        view = flask.Limiter(weir, **{"rate": "2/h", **options})(view)
+    app.add_url_rule("/", "home", view, methods=["GET", "POST"])
+    return lambda user, method="GET": app.test_client().open("/", method=method, headers={"User": user}).status_code
+
+
+BY_USER = {"key": lambda request: request.headers["User"]}
+
+
+@pytest.mark.parametrize("limiters", [({}, BY_USER), (BY_USER, {})])
+def test_limiters_by_address_and_by_key_keep_their_names(fresh, limiters):
+    weir = fresh(Client)
+    send = stacked(weir, *limiters)
+    assert send("ann") == 200
+    for key in ("ann", "\x00127.0.0.1"):
+        assert weir.peek(Limit(f"test_layouts.home shop home {key}", "2/h")).remaining == 1
+    assert [send(""), send("")] == [200, 429]  # both now count by address, and a request still counts once
+    # If the limiter with the key comes first, it has just used the count that the other uses for users.
+    assert ("several limiters share the count" in str(weir.errors)) == (limiters[0] is BY_USER)
+
+
+def test_rates_that_differ_keep_their_names(fresh):
+    weir = fresh(Client)
+    rates = ["2/h", ["2/h", "9/d"], lambda request: "3/m", lambda request: "4/h"]
+    assert stacked(weir, *({"rate": rate, **BY_USER} for rate in rates))("ann") == 200
+    for rate, name, left in ("2/h", "", 1), ("9/d", "", 8), ("4/h", "sliding_window:3600000ms", 3):
+        assert weir.peek(Limit("test_layouts.home shop home ann", rate, name=name)).remaining == left
+    assert not weir.errors
+
+
+def test_equal_values_of_two_keys_count_apart(fresh):
+    send = stacked(fresh(Client), BY_USER, {"key": lambda request: {"1": "2", "2": "1"}[request.headers["User"]]})
+    assert [send(user) for user in "121212"] == [200] * 4 + [429] * 2
+
+
+def test_a_missing_key_does_not_use_the_count_of_other_methods(fresh):
+    send = stacked(fresh(Client), {"methods": ["POST"], **BY_USER}, {"methods": ["GET"]})
+    assert [send("", method) for method in ["GET", "POST"] * 3] == [200] * 4 + [429] * 2
+
+
 def home():
     return "served"
 

@@ -67,7 +67,7 @@ const visits = new WeakMap<object, Visit>();
 /** One request, and the admissions that its limiters have given it. */
 export class Visit {
   readonly tickets: Ticket[] = [];
-  /** How many of those limiters have each rate and route. */
+  /** How many of those limiters have each kind of key, rate and route. */
   readonly counts = new Map<string, number>();
   handlerSkipped = false;
 

@@ -53,7 +53,7 @@ function mountsOf(route: Route, router?: Router): string | undefined {
 
 const mounts = new WeakMap<Route, string>();
 
-/** The rates of each middleware. */
+/** The rates of each middleware, each with its kind of key. */
 const rateIds = new WeakMap<object, string[]>();
 
 /** Returns a limiter's method if the route has an earlier one with its rate, as in route(path).get(a).post(b). */
@@ -146,6 +146,7 @@ export function middleware<Req extends IncomingMessage = IncomingMessage, Res ex
     res.statusCode = 500;
     res.end();
   });
-  if (place) rateIds.set(limit, gate.rateIds);
+  const rates = gate.rateIds.size > 0 ? [...gate.rateIds.values()] : ["function"];
+  if (place) rateIds.set(limit, rates.map((rate) => `${options.key ? "key" : "address"} ${rate}`));
   return limit;
 }

@@ -70,7 +70,9 @@ export function fastifyLimit<
       reply.header("Content-Type", contentType);
       reply.send(Buffer.from(body));
     }
-    return reply; // Fastify then waits until it is sent, and runs no handler
+    await reply;
+    // Older versions of Fastify also end that wait if the client leaves first, and would then run the handler.
+    return (reply.raw as ServerResponse).writableEnded ? undefined : new Promise(() => {});
   };
 }
 

@@ -78,8 +78,8 @@ export class Gate<A extends unknown[]> {
   private readonly rates?: Map<number, string>;
   private readonly methods?: Set<string>;
   private readonly keys = new KeyWatch((message) => this.warn(message));
-  /** Limiters of one route would share a count for each of these that they have in common. */
-  readonly rateIds: string[];
+  /** These identify the counts of fixed rates, by their periods. A function has one count for each period. */
+  readonly rateIds: Map<number, string>;
 
   constructor(readonly client: BaseClient, readonly options: LimitOptions<A>, public foldPaths: boolean) {
     const unknown = Object.keys(options).find((name) => !OPTIONS.includes(name));
@@ -88,7 +88,7 @@ export class Gate<A extends unknown[]> {
       throw new TypeError("weir: give key and name only with a rate, and attributes only without one");
     }
     if ("rate" in options && typeof options.rate !== "function") this.rates = readRates(options.rate ?? "undefined");
-    this.rateIds = this.rates ? [...this.rates.values()].map((rate) => parseRate(rate).join("/")) : ["function"];
+    this.rateIds = new Map([...this.rates ?? []].map(([period, rate]) => [period, parseRate(rate).join("/")]));
     if (options.methods !== undefined) this.methods = readMethods(options.methods);
     this.paths = new PathWatch(client);
   }
@@ -98,14 +98,19 @@ export class Gate<A extends unknown[]> {
     client.serving = true;
     const path = pathOf(seen.target);
     if (!path) return new Ticket(client, options, visit, [malformed()]);
-    const count = options.rate && !options.name ? this.countName(visit, seen.route()) : "";
+    const route = options.rate && !options.name ? seen.route() : "";
     const skipped = this.methods?.has(seen.method) === false || await options.skip?.(...args);
-    if (skipped) return new Ticket(client, options, visit, [readVerdict({ reason: "exempt" })]);
+    if (skipped) {
+      for (const rate of options.name ? [] : this.rateIds.values()) { // later limiters keep their numbers
+        this.countName(visit, route, rate, !options.key);
+      }
+      return new Ticket(client, options, visit, [readVerdict({ reason: "exempt" })]);
+    }
     try {
       const address = toText("clientIp", await options.clientIp?.(...args));
       if (address) seen = { ...seen, address, forwardedFor: "" };
       const [attributes, sent] = options.rate ? [] : await this.attributes(args, seen, path);
-      const subjects = attributes ? [attributes] : await this.limits(args, seen, count);
+      const subjects = attributes ? [attributes] : await this.limits(args, visit, seen, route);
       const hits = await options.hits?.(...args) ?? 1;
       const verdicts = await this.decide(subjects, hits, reserves(options, seen.method), signal);
       if (attributes && sent && verdicts[0].allowed && verdicts[0].degradedReason !== "no_answer") {
@@ -124,14 +129,20 @@ export class Gate<A extends unknown[]> {
     this.client.onError(new WeirError(message));
   }
 
-  /** Returns the route, with a number if earlier limiters of the request have the same route and rate. */
-  private countName({ counts }: Visit, route: string): string {
-    const earlier = Math.max(...this.rateIds.map((rate) => counts.get(`${rate} ${route}`) ?? 0));
-    const name = earlier ? `${route}+${earlier}` : route;
-    for (const rate of this.rateIds) {
-      counts.set(`${rate} ${route}`, earlier + 1);
-      this.client.counts.claim(name, rate, this);
-    }
+  /**
+   * Returns the route, with a number if an earlier limiter of the request could have the same count. No key equals an
+   * address, so the two kinds are numbered apart. Two keys may be equal in different requests.
+   */
+  private countName({ counts }: Visit, route: string, rate: string, byAddress: boolean): string {
+    const numbered = (name: string, kind: string) => {
+      const earlier = counts.get(`${kind} ${rate} ${name}`) ?? 0;
+      counts.set(`${kind} ${rate} ${name}`, earlier + 1);
+      return earlier ? `${name}+${kind}${earlier}` : name;
+    };
+    let name = this.methods ? `${route} ${[...this.methods].sort()}` : route;
+    if (this.options.key) name = numbered(name, "key");
+    if (byAddress) name = numbered(name, "address");
+    this.client.counts.claim(name, `${byAddress} ${rate}`, this);
     return name;
   }
 
@@ -144,7 +155,7 @@ export class Gate<A extends unknown[]> {
     });
   }
 
-  private async limits(args: A, seen: Seen, count: string): Promise<Limit[]> {
+  private async limits(args: A, visit: Visit, seen: Seen, route: string): Promise<Limit[]> {
     const { rate, key, name } = this.options;
     const rates = this.rates ?? readRates(await (rate as Hook<A, Rates>)(...args));
     const given = toText("the key", await key?.(...args));
@@ -154,7 +165,8 @@ export class Gate<A extends unknown[]> {
     // The default name has the count. That of a function must not, or each new rate would begin a new count.
     const stem = name ?? (this.rates ? undefined : "sliding_window");
     const byPeriod = stem && (rates.size > 1 || !name);
-    return [...rates].map(([period, one]) => new Limit(name ? who : `${count} ${who}`, one,
+    const count = (period: number) => this.countName(visit, route, this.rateIds.get(period) ?? String(period), !given);
+    return [...rates].map(([period, one]) => new Limit(name ? who : `${count(period)} ${who}`, one,
       { name: byPeriod ? `${stem}:${period}ms` : stem }));
   }
 

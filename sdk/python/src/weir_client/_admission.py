@@ -159,7 +159,7 @@ class Visit:
         self.admissions: list[Admission] = []
         # everyone also has the admissions of the frameworks around and within this one.
         self.everyone: list[Admission] = outer.everyone if outer else []
-        # counts has the number of those limiters for each route and rate.
+        # counts has the number of those limiters for each route, kind of key and rate.
         self.counts: dict[tuple[str, Hashable], int] = outer.counts if outer else {}
         self.status = 0  # it is 0 while it is not known
         self.raised = False  # the handler has raised an exception

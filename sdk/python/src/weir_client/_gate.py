@@ -119,10 +119,10 @@ class Gate(Generic[R]):
                 raise TypeError(f"weir: give {option} as a function")
         if inspect.iscoroutinefunction(counts):
             raise TypeError("weir: counts cannot be async")
-        # Limiters of one route would share a count for each of these that they have in common.
-        self.rate_ids: Sequence[Hashable] = ["function"]
+        # These identify the counts of fixed rates, by their periods. A function has one count for each period.
+        self.rate_ids: Mapping[int, Hashable] = {}
         if rate is not None and not callable(rate):
-            self.rate_ids = [parse_rate(one) for one in read_rates(rate).values()]
+            self.rate_ids = {period: parse_rate(one) for period, one in read_rates(rate).items()}
         self.methods = None if methods is None else read_methods(methods)
         self.core, self.rate, self.name, self.key, self.attributes = client._core, rate, name, key, attributes
         self.hits, self.skip, self.denied, self.counts = hits, skip, denied, counts
@@ -162,15 +162,16 @@ class Gate(Generic[R]):
         if seen.doubt and not self.rate:
             self.core.report(WeirError(seen.doubt))
             return Admission(self, visit, malformed)
-        if self.rate and not self.name:
-            route = self.count_name(visit, route or self.place)
+        route = route or self.place
         skip = (self.methods is not None and seen.method.upper() not in self.methods) or \
             (seen.own_preflight and bool(self.rate))
         if self.skip and not skip:
             skip = await resolved(self.skip(request))
         if skip:
+            for rate in () if self.name else self.rate_ids.values():  # later limiters keep their numbers
+                self.count_name(visit, route, rate, by_address=not self.key)
             return Admission(self, visit, [Verdict(reason="exempt")])
-        subjects = await self.subjects(request, seen, route)
+        subjects = await self.subjects(request, visit, seen, route)
         cost: int | None = await resolved(self.hits(request)) if self.hits else None
         hits = 1 if cost is None else cost
         try:
@@ -184,13 +185,18 @@ class Gate(Generic[R]):
             await self.core.await_turn(verdicts[0])
         return Admission(self, visit, verdicts, subjects, hits)
 
-    def count_name(self, visit: Visit, route: str) -> str:
-        """Returns the route, with a number if earlier limiters of the request have the same route and rate."""
-        earlier = max(visit.counts.get((route, rate), 0) for rate in self.rate_ids)
-        name = f"{route}+{earlier}" if earlier else route
-        for rate in self.rate_ids:
-            visit.counts[route, rate] = earlier + 1
-            self.core.counts.claim(name, rate, self)
+    def count_name(self, visit: Visit, route: str, rate: Hashable, by_address: bool) -> str:
+        """Returns the route, with a number if an earlier limiter of the request could have the same count.
+
+        No key equals an address, so the two kinds are numbered apart. Two keys may be equal in different requests.
+        """
+        name = f"{route} {','.join(sorted(self.methods))}" if self.methods else route
+        for kind, applies in ("key", self.key), ("address", by_address):
+            if applies:
+                earlier = visit.counts.get((name, (kind, rate)), 0)
+                visit.counts[name, (kind, rate)] = earlier + 1
+                name += f"+{kind}{earlier}" if earlier else ""
+        self.core.counts.claim(name, (by_address, rate), self)
         return name
 
     async def decide(self, subjects: Sequence[Subject], hits: int) -> list[Verdict]:
@@ -245,22 +251,26 @@ class Gate(Generic[R]):
             return await resolved(self.denied(request, verdict))
         return None
 
-    async def subjects(self, request: R, seen: Seen, route: str) -> Sequence[Subject]:
+    async def subjects(self, request: R, visit: Visit, seen: Seen, route: str) -> Sequence[Subject]:
         if self.rate:
             rates = read_rates(await resolved(self.rate(request)) if callable(self.rate) else self.rate)
             key = to_bytes("the key", await resolved(self.key(request)) if self.key else None)
             if self.key:
                 self.keys.see({"key": key}, "they were counted by address")
-            if not key:
+            by_address = not key
+            if by_address:
                 address = self.address(seen)
                 network = address if address.version == 4 else address.exploded[:19]  # one IPv6 client has a /64
                 key = f"\0{network}".encode()  # no header can spell this key
-            if not self.name:
-                key = route.encode() + b" " + key
+
+            def key_in(period: int) -> bytes:
+                rate = self.rate_ids.get(period, period)
+                return key if self.name else self.count_name(visit, route, rate, by_address).encode() + b" " + key
+
             # The default name has the count. That of a function must not, or each new rate would begin a new count.
             name = self.name or ("sliding_window" if callable(self.rate) else "")
             by_period = name and (len(rates) > 1 or not self.name)
-            return [Limit(key, rate, name=f"{name}:{period}ms" if by_period else name)
+            return [Limit(key_in(period), rate, name=f"{name}:{period}ms" if by_period else name)
                     for period, rate in rates.items()]
         given: Attributes = await resolved(self.attributes(request)) if self.attributes else {}
         if self.attributes:
