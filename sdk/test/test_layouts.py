@@ -6,7 +6,7 @@ import uuid
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from fastapi import APIRouter, Depends, FastAPI, HTTPException, routing
+from fastapi import APIRouter, Depends, FastAPI, HTTPException, Request, routing
 from fastapi.middleware.cors import CORSMiddleware
 from fastapi.responses import PlainTextResponse
 from flask import Flask, copy_current_request_context
@@ -230,6 +230,21 @@ def test_preflights_use_up_no_rate_in_asgi(fresh, cors, want):
         app.add_middleware(CORSMiddleware, allow_origins=["*"], allow_methods=["*"])
     app.add_middleware(asgi.Limiter(fresh(AsyncClient), "4/h"))
     assert [call(app, "/", method, PREFLIGHT) for method in ["OPTIONS", "POST"] * 5] == want
+
+
+def test_middleware_around_the_application_shares_its_state(fresh):
+    app, found = FastAPI(), []
+
+    @app.get("/", dependencies=[Depends(fastapi.Limiter(fresh(AsyncClient), "1/h"))])
+    def sign_in(request: Request):
+        request.state.user = "ann"
+
+    async def logged(scope, receive, send):
+        state = Request(scope).state
+        await app(scope, receive, send)
+        found.append(state.user)
+
+    assert (call(logged), found) == (200, ["ann"])
 
 
 def test_methods(fresh):

@@ -17,6 +17,8 @@ App = Callable[[Scope, Receive, Send], Awaitable[None]]
 
 _HEADS = ("http.response.start", "http.response.trailers", "websocket.accept", "websocket.http.response.start")
 
+_STATE_USED = "weir.used"  # the key that marks the state of a request
+
 
 def header(scope: Scope, name: str) -> str:
     """Returns the first value of a request header, as Starlette does, or ""."""
@@ -86,6 +88,17 @@ def _watched(send: Send, visit: Visit, ends: bool) -> Send:
     return watched
 
 
+def _own_state(scope: Scope) -> None:
+    """Copies a state that an earlier request has used. Hypercorn 0.17 gives one to all requests of a connection.
+
+    Any other state stays, since middleware around the application may hold it.
+    """
+    state = scope.get("state", {})
+    if _STATE_USED in state:
+        scope["state"] = {name: value for name, value in state.items() if name != "weir"}
+    state[_STATE_USED] = True
+
+
 async def _follow(app: App, scope: Scope, receive: Receive, send: Send) -> None:
     """Serves a request that has a Visit. The outermost call sees what the client gets, and ends the visit."""
     if scope["type"] not in ("http", "websocket"):
@@ -93,8 +106,7 @@ async def _follow(app: App, scope: Scope, receive: Receive, send: Send) -> None:
     if VISIT in scope:
         return await app(scope, receive, _watched(send, scope[VISIT], False))
     visit = scope[VISIT] = Visit(scope.get("method", "GET"))
-    if "state" in scope:  # Hypercorn 0.17 gives the same one to all requests of a connection
-        scope["state"] = copy.copy(scope["state"])
+    _own_state(scope)
     left = failed = False
 
     async def listen() -> Message:
