@@ -129,12 +129,14 @@ test("limiters by address and by key keep their names, and so do rates that diff
   for (const order of [[{}, byUser], [byUser, {}]]) {
     const weir = connect();
     const limits = () => order.map((options) => middleware(weir, { rate: "2/h", ...options }));
-    const rates = ["2/h", ["2/h", "9/d"], () => "3/m", () => "4/h"].map((rate) => middleware(weir, { rate, ...byUser }));
+    const rates = ["2/h", ["2/h", "9/d"], () => "3/m", () => "4/h"]
+      .map((rate) => middleware(weir, { rate, ...byUser }));
     const app = express().get("/stacked", limits(), served).get("/rates", rates, served);
     const [first, second] = limits();
     app.route("/methods").get(first, served).post(second, served);
     const send = await listen(t, app);
-    await statuses(send, ["GET /stacked", "GET /rates", "GET /methods", "POST /methods"].map((one) => `${one}?user=ann`));
+    const requests = ["GET /stacked", "GET /rates", "GET /methods", "POST /methods"];
+    await statuses(send, requests.map((one) => `${one}?user=ann`));
     for (const [key, rate, left, name] of [
       [`get /stacked ${ann}`, "2/h", 1], [`get /stacked ${address}`, "2/h", 1],
       [`get,post /methods ${ann}`, "2/h", 1], [`get,post /methods ${address}`, "2/h", 1],
