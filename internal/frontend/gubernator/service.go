@@ -1,7 +1,7 @@
 // Package gubernator answers the clients of Gubernator: its service pb.gubernator.V1, and the same calls in JSON.
 //
 // Each request brings its limit along, so it is an inline limit of weir. Package limiter decides; this
-// package translates. docs/gubernator.md lists where the answers differ from Gubernator's.
+// package translates. docs/protocols.md lists where the answers differ from Gubernator's.
 //
 // A [Service] is safe for concurrent use and starts no goroutine.
 package gubernator
