@@ -58,6 +58,7 @@ func TestThreeSpellings(t *testing.T) {
 	}
 	delete(flags, "config")
 	delete(flags, "check")
+	delete(flags, "check-values")
 	cfg := reflect.TypeFor[node.Config]()
 	for field := range cfg.Fields() {
 		key := field.Tag.Get("yaml")
