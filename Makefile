@@ -291,6 +291,11 @@ bench-single: build ## Measurements: processor time of one check a call, beside 
 	$(GO) build -o dist/constantgrpc ./internal/test/constantgrpc
 	deploy/bench/run.sh single bin/weir dist/constantgrpc
 
+.PHONY: bench-envoy
+bench-envoy: build ## Measurements: requests through Envoy with its own limiter, a constant answer, one node and three (needs wrk and Envoy)
+	$(GO) build -o dist/constantgrpc ./internal/test/constantgrpc
+	deploy/bench/run.sh envoy bin/weir dist/constantgrpc dist/gateways/envoy
+
 .PHONY: bench-idle
 bench-idle: build ## Measurements: the memory of an idle HTTP connection, without and with TLS
 	$(GO) test -tags slow ./internal/test/drill -count=1 -v -run=IdleConnectionCost -args -weir='$(CURDIR)/bin/weir' -idle=3000

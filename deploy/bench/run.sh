@@ -2,6 +2,8 @@
 # Measures nodes that run as processes of their own, on addresses of 127.77.0.0/22 (Linux).
 #
 #   run.sh cluster WEIR...   checks/s of one node and of three, for each binary in turn
+#   run.sh envoy WEIR CONSTANT ENVOY
+#                            requests through Envoy with its own limiter, a constant answer, one node and three
 #   run.sh redis WEIR        CL.THROTTLE beside INCR of redis-server
 #   run.sh single WEIR CONSTANT
 #                            processor time of one check a call, beside a script in Redis, nginx's limit_req and
@@ -9,7 +11,7 @@
 #   run.sh security WEIR     checks/s with and without credentials and TLS
 #   run.sh watch WEIR        checks/s with watching on, three pages and five streams open, and with it off
 #
-# The first binary generates the load. ROUNDS (3) and DURATION (1s; for watch and single 2s) say how long.
+# The first binary generates the load. ROUNDS (3) and DURATION (1s; for envoy, watch and single 2s) say how long.
 set -euo pipefail
 policies=$(dirname "${BASH_SOURCE[0]}")/policies.yaml
 net=127.77.0
@@ -184,9 +186,11 @@ watch() {
 
 # shellcheck source=deploy/bench/single/single.sh
 source "$(dirname "${BASH_SOURCE[0]}")/single/single.sh"
+# shellcheck source=deploy/bench/envoy/envoy.sh
+source "$(dirname "${BASH_SOURCE[0]}")/envoy/envoy.sh"
 
-if (($# < 2)) || [[ ! $1 =~ ^(cluster|redis|single|security|watch)$ ]]; then
-	echo "usage: $0 cluster|redis|single|security|watch WEIR..." >&2
+if (($# < 2)) || [[ ! $1 =~ ^(cluster|envoy|redis|single|security|watch)$ ]]; then
+	echo "usage: $0 cluster|envoy|redis|single|security|watch WEIR..." >&2
 	exit 2
 fi
 "$@"

@@ -15,7 +15,7 @@ import (
 	"github.com/weir-io/weir/internal/base/gcpace"
 )
 
-// allowed is a CheckResponse that allows the check.
+// allowed is a CheckResponse that allows the check. Envoy reads the same bytes as a RateLimitResponse with the code OK.
 var allowed = mem.SliceBuffer{0x08, 0x01}
 
 // A message ignores what it reads, and writes allowed.
@@ -48,6 +48,10 @@ func main() {
 	)
 	server.RegisterService(&grpc.ServiceDesc{
 		ServiceName: "weir.v1.Limiter", Methods: []grpc.MethodDesc{{MethodName: "Check", Handler: check}},
+	}, nil)
+	server.RegisterService(&grpc.ServiceDesc{
+		ServiceName: "envoy.service.ratelimit.v3.RateLimitService",
+		Methods:     []grpc.MethodDesc{{MethodName: "ShouldRateLimit", Handler: check}},
 	}, nil)
 	log.Fatal(server.Serve(listener))
 }
