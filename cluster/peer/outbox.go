@@ -27,6 +27,7 @@ type outbox struct {
 	stream    *Stream          // guarded by mu; the open one, nil if there is none
 	gathering bool             // guarded by mu; a goroutine has yielded and will look for a frame to send
 	crowded   bool             // guarded by mu; calls have lately met in the queue, so it pays to gather them
+	calls     int              // guarded by mu; how many were queued since the newest frame left
 	sending   bool             // guarded by mu; a goroutine sends a frame
 	watched   bool             // guarded by mu; the sender looks again by itself, within lookEvery
 
@@ -79,6 +80,9 @@ func (o *outbox) send(small bool) (wait time.Duration, err error) {
 	if small {
 		o.notifyLocked()
 	}
+	// Callers that share a frame get their answers together, and come back together. The first of them finds the
+	// queue empty, and would send its items alone.
+	o.crowded, o.calls = o.calls > 1, 0
 	stream := o.stream
 	o.sending, o.sentAt = true, now
 	o.mu.Unlock()
@@ -96,10 +100,11 @@ func (o *outbox) send(small bool) (wait time.Duration, err error) {
 func (o *outbox) gatherLocked() {
 	o.gathering, o.crowded = true, false
 	for range 2 {
+		before := o.calls
 		o.mu.Unlock()
 		runtime.Gosched()
 		o.mu.Lock()
-		if !o.crowded {
+		if o.calls == before {
 			break
 		}
 	}
@@ -148,6 +153,7 @@ func (o *outbox) put(c *exchange.Call) {
 	}
 	o.mu.Lock()
 	o.crowded = o.crowded || o.box.Busy() || !o.box.Idle()
+	o.calls++
 	wakeCallers(o.box.Put(c))
 	open := o.stream != nil
 	o.mu.Unlock()
