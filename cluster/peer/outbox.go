@@ -81,8 +81,11 @@ func (o *outbox) send(small bool) (wait time.Duration, err error) {
 		o.notifyLocked()
 	}
 	// Callers that share a frame get their answers together, and come back together. The first of them finds the
-	// queue empty, and would send its items alone.
-	o.crowded, o.calls = o.calls > 1, 0
+	// queue empty, and would send its items alone. Large batches save too little by sharing to be worth a yield.
+	if small && o.calls > 1 {
+		o.crowded = true
+	}
+	o.calls = 0
 	stream := o.stream
 	o.sending, o.sentAt = true, now
 	o.mu.Unlock()
@@ -100,11 +103,10 @@ func (o *outbox) send(small bool) (wait time.Duration, err error) {
 func (o *outbox) gatherLocked() {
 	o.gathering, o.crowded = true, false
 	for range 2 {
-		before := o.calls
 		o.mu.Unlock()
 		runtime.Gosched()
 		o.mu.Lock()
-		if o.calls == before {
+		if !o.crowded {
 			break
 		}
 	}
