@@ -74,12 +74,12 @@ END
 # passed prints how many requests Envoy's filters have let pass after a verdict.
 passed() { curl -fsS --noproxy '*' "http://$gateway:9901/stats" | awk '/rate_?limit\.ok:/ { n += $2 } END { printf "%d", n }'; }
 
-# counted HOST... prints how many checks some nodes have allowed. Without a host it prints Envoy's count.
+# counted HOST... prints how many checks the policy has allowed at some nodes. Without a host it prints Envoy's count.
 counted() {
 	if (($# == 0)); then passed; return; fi
-	local host sum=0
-	for host in "$@"; do sum=$((sum + $(admin='' checks "$host"))); done
-	echo $sum
+	local host
+	for host in "$@"; do curl -fsS --noproxy '*' "http://$host:7072/metrics"; done |
+		awk '/^weir_checks_total.*"allowed".*"per-key"/ { n += $2 } END { printf "%d", n }'
 }
 
 # through NAME PORT PIDS HOST... records the requests of one turn, and the microseconds that Envoy and the limiter's
