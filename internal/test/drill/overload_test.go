@@ -145,11 +145,12 @@ func overload(t *testing.T, nodes []*node, f *flood.Flood, callers int) {
 		{"10 x the callers", func(ctx context.Context) flood.Result { return f.Callers(ctx, 10*callers) }},
 		{"2 x the rate", func(ctx context.Context) flood.Result { return f.Pace(ctx, 2*peak) }},
 		{"4 x the rate", func(ctx context.Context) flood.Result { return f.Pace(ctx, 4*peak) }},
+		{"5 x the rate", func(ctx context.Context) flood.Result { return f.Pace(ctx, 5*peak) }},
 		{"10 x the rate", func(ctx context.Context) flood.Result { return f.Pace(ctx, 10*peak) }},
 	} {
 		var h harm
 		var wg sync.WaitGroup
-		before := disturbances(nodes)
+		before, decidedBefore := disturbances(nodes), decided(nodes)
 		ctx, began := endingIn(t, *floodTime), time.Now()
 		cpu := adapt.CPUTime()
 		wg.Go(func() { h.ask(ctx, nodes) })
@@ -157,10 +158,11 @@ func overload(t *testing.T, nodes []*node, f *flood.Flood, callers int) {
 		cores := coresOf(nodes, func() { r = load.run(ctx) })
 		wg.Wait()
 		share := float64(adapt.CPUTime()-cpu) / float64(time.Since(began)) / float64(runtime.NumCPU())
+		decisions := (decided(nodes) - decidedBefore) / floodTime.Seconds()
 		slices.Sort(h.took)
-		t.Logf("%-16s sent %.2f, verdicts %.2f (%.2f by processor time), refused %.2f; generator %2.0f %% of the cores; "+
-			"other domain: median %v, %d of %d failed",
-			load.name, r.Sent/peak, r.Verdicts/peak, r.Verdicts/cores/(peak/peakCores), r.Refused/peak, 100*share,
+		t.Logf("%-16s sent %.2f, decided %.2f, verdicts %.2f (%.2f by processor time), refused %.2f; "+
+			"generator %2.0f %% of the cores; other domain: median %v, %d of %d failed",
+			load.name, r.Sent/peak, decisions/peak, r.Verdicts/peak, r.Verdicts/cores/(peak/peakCores), r.Refused/peak, 100*share,
 			h.took[len(h.took)/2].Round(time.Millisecond), h.failed, len(h.took))
 		if h.wrong+h.degraded > 0 {
 			t.Errorf("the other domain got %d wrong verdicts, %d of them for strict keys, and %d more that were degraded",
@@ -172,6 +174,14 @@ func overload(t *testing.T, nodes []*node, f *flood.Flood, callers int) {
 			}
 		}
 	}
+}
+
+// decided returns how many checks of floods the nodes have decided, whether or not their callers still waited.
+func decided(nodes []*node) (checks float64) {
+	for _, n := range nodes {
+		checks += n.metric(`weir_checks_total{domain="flood",outcome="allowed",policy="wide"}`)
+	}
+	return checks
 }
 
 // coresOf returns how many cores the nodes use while do runs.
