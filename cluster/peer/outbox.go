@@ -27,7 +27,6 @@ type outbox struct {
 	stream    *Stream          // guarded by mu; the open one, nil if there is none
 	gathering bool             // guarded by mu; a goroutine has yielded and will look for a frame to send
 	crowded   bool             // guarded by mu; calls have lately met in the queue, so it pays to gather them
-	calls     int              // guarded by mu; how many were queued since the newest frame left
 	sending   bool             // guarded by mu; a goroutine sends a frame
 	watched   bool             // guarded by mu; the sender looks again by itself, within lookEvery
 
@@ -80,12 +79,6 @@ func (o *outbox) send(small bool) (wait time.Duration, err error) {
 	if small {
 		o.notifyLocked()
 	}
-	// Callers that share a frame get their answers together, and come back together. The first of them finds the
-	// queue empty, and would send its items alone. Large batches save too little by sharing to be worth a yield.
-	if small && o.calls > 1 {
-		o.crowded = true
-	}
-	o.calls = 0
 	stream := o.stream
 	o.sending, o.sentAt = true, now
 	o.mu.Unlock()
@@ -155,7 +148,6 @@ func (o *outbox) put(c *exchange.Call) {
 	}
 	o.mu.Lock()
 	o.crowded = o.crowded || o.box.Busy() || !o.box.Idle()
-	o.calls++
 	wakeCallers(o.box.Put(c))
 	open := o.stream != nil
 	o.mu.Unlock()
