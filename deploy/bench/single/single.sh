@@ -70,8 +70,24 @@ table() {
 	done < <(awk -F'|' '!seen[$1]++ { print $1 }' "$temp/costs-$1")
 }
 
+# start_replicated starts a Redis with the script and its replica, and sets replicated to both processes.
+start_replicated() {
+	mkdir "$temp/primary" "$temp/replica"
+	redis-server --bind "$net.1" --port 6381 --save '' --dir "$temp/primary" --repl-diskless-sync-delay 0 >/dev/null &
+	pids+=($!)
+	redis-server --bind "$net.1" --port 6382 --save '' --dir "$temp/replica" --replicaof "$net.1" 6381 >/dev/null &
+	pids+=($!)
+	replicated=${pids[*]: -2}
+	local deadline=$((SECONDS + 20))
+	until [[ $(redis-cli -h "$net.1" -p 6381 info replication 2>/dev/null) == *state=online* ]]; do
+		if ((SECONDS > deadline)); then echo "the replica of Redis has not connected" >&2 && exit 1; fi
+		sleep 0.2
+	done
+	redis-cli -h "$net.1" -p 6381 script load "$(cat "$files/gcra.lua")" >/dev/null
+}
+
 single() {
-	local tool cores generator_core node guarded three redis constant nginx='' admin key script round depth calls
+	local tool cores generator_core node guarded three redis replicated constant nginx='' admin key script round depth calls
 	for tool in taskset curl wrk redis-server redis-cli redis-benchmark; do
 		if ! command -v $tool >/dev/null; then echo "$tool is missing: install it" >&2 && exit 1; fi
 	done
@@ -81,6 +97,7 @@ single() {
 
 	redis-server --bind "$net.1" --port 6379 --save '' --dir "$temp" >/dev/null &
 	redis=$! && pids+=($!)
+	start_replicated
 	if command -v nginx >/dev/null; then
 		nginx -p "$temp" -e stderr -c "$files/nginx.conf" &
 		nginx=$! && pids+=($!)
@@ -111,6 +128,7 @@ single() {
 		cost 'weir, /v1/decide' "$node" "$net.1" over_http "$net.1:7072/v1/decide?domain=bench&header.key=X-Key"
 		cost 'weir, Redis protocol' "$node" "$net.1" over_resp 6380 CL.THROTTLE key:__rand_int__ 1000000 1000000 60
 		grpc_costs "$node" $constant
+		cost 'Redis and a replica, the script' "$replicated" - over_resp 6381 EVALSHA "$script" 1 gcra:__rand_int__ 1000000 1000000
 		cost 'three nodes, /v1/check' "$three" 127.77.2.1 over_http 127.77.2.1:7072/v1/check
 		cost 'three nodes, /v1/decide' "$three" 127.77.2.1 over_http '127.77.2.1:7072/v1/decide?domain=bench&header.key=X-Key'
 		net=127.77.2 cost 'three nodes, Redis protocol' "$three" 127.77.2.1 \
