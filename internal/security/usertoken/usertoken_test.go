@@ -253,6 +253,7 @@ func TestTokensJustAfterARotation(t *testing.T) {
 			want(t, v, "a new key, just after a read", rotated, NoKeys)
 			want(t, v, "a foreign key, just after a read", foreign, NoKeys)
 			time.Sleep(readPause)
+			synctest.Wait() // the slow provider answers at this instant
 			want(t, v, "a new key, after the next read", rotated, Valid)
 			want(t, v, "a foreign key, after the next read", foreign, UnknownKey)
 		})
