@@ -77,7 +77,7 @@ func testBadUpgrades(s *site) {
 	s.write("minuet.yaml", strings.Replace(manual("image:"), "5/minute", "5/minuet", 1))
 	for flags, cause := range map[string]string{
 		"--values minuet.yaml":            "shop.yaml:2:",
-		"--set settings.log_levle=debug":  "log_levle: unknown setting",
+		"--set settings.log_lvl=debug":    "log_lvl: unknown setting",
 		"--set settings.check_timeout=0s": "--check-timeout: 0s is not positive",
 	} {
 		out, err := s.try(upgrade + "--wait " + flags)
