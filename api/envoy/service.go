@@ -12,7 +12,6 @@
 package envoy
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -23,6 +22,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/mem"
+	"google.golang.org/grpc/metadata"
 
 	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/api/codec"
@@ -32,6 +32,7 @@ import (
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
 // serviceName is the name of the service in gRPC.
@@ -124,7 +125,13 @@ func (s *Service) respond(ctx context.Context, c *call) (answer, *limiter.Error)
 		c.refused = true
 		return excessive(c), nil
 	}
-	if err := cmp.Or(c.check(auth.CallerOf(ctx)), s.cfg.Gate.Check()); err != nil {
+	if err := c.check(auth.CallerOf(ctx)); err != nil {
+		return nil, err
+	}
+	if err := s.cfg.Gate.Check(); err != nil {
+		// Envoy can retry at another node by this trailer. A refusal for overload has the same status but no trailer,
+		// because retries would add to the load. SetTrailer fails only for a call over HTTP, which needs none.
+		_ = grpc.SetTrailer(ctx, metadata.Pairs(weirv1.UndecidedTrailer, "true"))
 		return nil, err
 	}
 	snapshot := s.cfg.Policies()

@@ -36,10 +36,12 @@ static_resources:
                         transport_api_version: V3
                         grpc_service:
                           envoy_grpc: {cluster_name: weir}
-                          #secure initial_metadata: [{key: authorization, value: Bearer weir_...}]
-                          # A call that meets a dead or silent node goes to another. A refusal for overload does not.
+                          initial_metadata:
+                            - {key: x-envoy-retriable-header-names, value: weir-undecided}    # sent by a starting node
+                            #secure - {key: authorization, value: Bearer weir_...}
+                          # A call that meets a dead, silent or starting node goes to another. A refusal for overload does not.
                           retry_policy:
-                            retry_on: connect-failure,refused-stream,reset
+                            retry_on: connect-failure,refused-stream,reset,retriable-headers
                             num_retries: 2
                             # max_interval is also the timeout of each attempt. Keep it above the nodes' forward_timeout.
                             retry_back_off: {base_interval: 0.001s, max_interval: 0.4s}

@@ -31,8 +31,9 @@ spec:
               transport_api_version: V3
               grpc_service:
                 envoy_grpc: {cluster_name: weir}
+                initial_metadata: [{key: x-envoy-retriable-header-names, value: weir-undecided}]
                 retry_policy:
-                  retry_on: connect-failure,refused-stream,reset
+                  retry_on: connect-failure,refused-stream,reset,retriable-headers
                   num_retries: 2
                   retry_back_off: {base_interval: 0.001s, max_interval: 0.4s}
                   host_selection_retry_max_attempts: 3

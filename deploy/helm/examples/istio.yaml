@@ -62,9 +62,10 @@ spec:
                 envoy_grpc:
                   cluster_name: outbound|7070||weir.weir.svc.cluster.local
                   authority: weir.weir.svc.cluster.local
-                # A call that meets a dead or silent node goes to another. max_interval is also the timeout of each attempt.
+                initial_metadata: [{key: x-envoy-retriable-header-names, value: weir-undecided}] # sent by a starting node
+                # A call that meets a dead, silent or starting node goes to another. max_interval is also the timeout of each attempt.
                 retry_policy:
-                  retry_on: connect-failure,refused-stream,reset
+                  retry_on: connect-failure,refused-stream,reset,retriable-headers
                   num_retries: 2
                   retry_back_off: {base_interval: 0.001s, max_interval: 0.4s}
                   host_selection_retry_max_attempts: 3

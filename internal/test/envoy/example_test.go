@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"maps"
 	"net/http"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -17,6 +18,7 @@ import (
 	"github.com/weir-io/weir/internal/security/certs"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/internal/test/process"
+	"github.com/weir-io/weir/internal/test/volume"
 )
 
 // threeADay returns the policies of the page, with rates that do not refill during a test.
@@ -47,6 +49,27 @@ func TestExample(t *testing.T) {
 	s := newSite(t, 1)
 	s.apply(threeADay())
 	s.start(s.withAddresses(read(examples + "envoy.yaml")))
+	s.tryKeys()
+}
+
+// addStartingNode adds a node that refuses all checks, because it waits for the rest of its cluster.
+func (s *site) addStartingNode() {
+	s.t.Helper()
+	n := process.Cluster(s.t, volume.InMemory(s.t), 3, "--bootstrap-expect", "3")[0]
+	n.Launch(s.weir)
+	n.Await(s.t, "its start", poll.True(func() bool { return strings.Contains(n.Logged(), "node started") }))
+	s.nodes = append(s.nodes, n)
+}
+
+// Envoy acts on a node's health up to two seconds late, and a node can restart within that time.
+// Without health checks, that state lasts for the whole test.
+func TestExampleBesideAStartingNode(t *testing.T) {
+	s := newSite(t, 1)
+	s.apply(threeADay())
+	s.addStartingNode()
+	config := decoded(t, s.withAddresses(read(examples+"envoy.yaml")))
+	delete(at[object](config, "static_resources", "clusters", 1), "health_checks")
+	s.start(string(must(json.Marshal(config))))
 	s.tryKeys()
 }
 
@@ -110,10 +133,21 @@ func TestPatchesForEnvoyGateway(t *testing.T) {
 	s.wantServed(0, "X-Api-Key", "shut")
 }
 
-// Istio does not run. Its patches replace the example's filter and extend its virtual host, and one of two nodes is dead.
+func TestEnvoyGatewayCallsNodesAsTheExampleDoes(t *testing.T) {
+	example := at[object](managerOf(decoded(t, read(examples+"envoy.yaml"))), "http_filters", 0)
+	patch := at[object](decoded(t, read(examples+"gateway.yaml")), "spec", "jsonPatches", 0, "operation", "value")
+	got, want := at[object](patch, "typed_config", "rate_limit_service"), at[object](example, "typed_config", "rate_limit_service")
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("rate_limit_service is %v, want %v", got, want)
+	}
+}
+
+// Istio does not run. Its patches replace the example's filter and extend its virtual host.
+// Of three nodes, one is starting and one is dead.
 func TestPatchesForIstio(t *testing.T) {
 	s := newSite(t, 1)
 	s.apply(threeADay())
+	s.addStartingNode()
 	s.nodes = append(s.nodes, &process.Node{GRPC: process.Addr(t)})
 	config := decoded(t, s.withAddresses(read(examples+"envoy.yaml")))
 	_, filter, _ := strings.Cut(read("../../../deploy/helm/examples/istio.yaml"), "\n---\n")

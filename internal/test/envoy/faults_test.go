@@ -80,6 +80,11 @@ func TestSpentKeysStayDeniedWhileNodesFail(t *testing.T) {
 		s.nodes[0].Launch(s.weir)
 		s.settle()
 	})
+	s.wantDenied("a node is killed and restarted at once", func() {
+		process.Stop(syscall.SIGKILL, s.nodes[2])
+		s.nodes[2].Launch(s.weir)
+		s.settle()
+	})
 	s.wantDenied("a node is frozen", func() {
 		s.signal(s.nodes[1], syscall.SIGSTOP)
 		time.Sleep(3 * time.Second)
