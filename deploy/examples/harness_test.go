@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/weir-io/weir/internal/security/certs"
 	"github.com/weir-io/weir/internal/test/process"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
@@ -65,8 +66,12 @@ type site struct {
 	client  *http.Client
 	// The folder that stands for /etc/weir if the nodes have TLS and credentials.
 	etc string
+	// ca issues the certificates of the nodes. It is nil without TLS.
+	ca *certs.Authority
 	// nodes has the HTTP addresses that the proxies ask in place of the cluster's, if it is not empty.
 	nodes []string
+	// edit changes every file of an example, if it is not nil.
+	edit *strings.Replacer
 }
 
 // nodeAddr returns the HTTP address that stands for the i-th node of an example.
@@ -109,6 +114,9 @@ func (s *site) configure(t testing.TB, file, dir string, replace map[string]stri
 	}
 	if s.etc != "" {
 		text = bytes.ReplaceAll(secured(text), []byte("/etc/weir"), []byte(s.etc))
+	}
+	if s.edit != nil {
+		text = []byte(s.edit.Replace(string(text)))
 	}
 	all := map[string]string{"127.0.0.1:8080": strings.TrimPrefix(s.service.URL, "http://")}
 	for i, addr := range []string{"127.0.0.1:7072", "127.0.0.1:7172", "127.0.0.1:7272"} {

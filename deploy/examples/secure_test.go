@@ -40,6 +40,7 @@ func newSecureSite(t *testing.T) (s *site, newKey func(domain string) string) {
 	ca := must(certs.NewAuthority(s.etc, valid))
 	cfg, files := nodetest.Config(t, "n1"), must(ca.IssueNode("n1", nil, valid))
 	cfg.TLSCA, cfg.TLSCert, cfg.TLSKey, cfg.Auth = ca.Files.Cert, files.Cert, files.Key, "on"
+	s.ca = ca
 	n := must(node.Start(t.Context(), cfg)) // nodetest.Start asks what needs a credential
 	t.Cleanup(n.Kill)
 	poll.Eventually(t, "the node is ready", n.Ready)

@@ -149,8 +149,9 @@ core.register_action("weir", { "http-req" }, function(txn, query)
 	-- With deny, no denial has a status of 500 or more, which would count as no answer.
 	local request = "GET /v1/decide?deny=429&" .. query .. " HTTP/1.1\r\nHost: weir\r\n"
 		.. table.concat(describe(txn, query), "\r\n") .. "\r\n\r\n"
+	local start = first -- other requests change first while this one waits for a node
 	for i = 0, #nodes - 1 do
-		local n = (first + i) % #nodes
+		local n = (start + i) % #nodes
 		local status, header, body = get(nodes[n + 1], request)
 		if status == 401 or status == 403 then -- about HAProxy, not its client; every node would say so
 			if now() - warned >= 60 then

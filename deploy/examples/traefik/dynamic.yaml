@@ -1,10 +1,10 @@
 # Traefik asks weir before each request: dynamic configuration for the file provider.
 # traefik.yaml has the entry points. It needs Traefik 3.7.
-# Change: the nodes' --http-addr, the domain of your policies, the rule and your service.
+# Change: the nodes' --http-addr (twice), the domain of your policies, the rule and your service.
 # secure.yaml is this file for nodes with TLS and credentials.
 #
 # forwardAuth takes one address, so it asks Traefik itself, which chooses a node that is ready.
-# Every denial is 429, so that a status from 502 to 504 can only mean a node that is dead or overloaded.
+# Every denial is 429, so that a status from 502 to 504 can only mean a node that is dead, starting or overloaded.
 
 http:
   middlewares:
@@ -18,6 +18,8 @@ http:
         address: "http://127.0.0.1:7081/v1/decide?domain=site&deny=429&header.api_key=X-Api-Key"
         trustForwardHeader: false
         maxResponseBodySize: 1048576
+    weir-reconnect: # repeats only checks that were not sent, so none counts twice
+      retry: {attempts: 30} # under concurrent requests, round robin can choose a dead node several times in a row
 
   serversTransports:
     weir:
@@ -47,14 +49,40 @@ http:
       loadBalancer:
         servers:
           - url: "http://127.0.0.1:8080"
-    nodes:
-      loadBalancer:
+    any-node:
+      middlewares: [weir-reconnect]
+      loadBalancer: &balancer
         serversTransport: weir
         healthCheck: {path: /readyz, interval: 1s, timeout: 500ms}
         servers:
           - url: "http://127.0.0.1:7072"
           - url: "http://127.0.0.1:7172"
           - url: "http://127.0.0.1:7272"
+    first-node:
+      loadBalancer:
+        <<: *balancer
+        servers:
+          - url: "http://127.0.0.1:7072"
+    other-nodes:
+      loadBalancer:
+        <<: *balancer
+        servers:
+          - url: "http://127.0.0.1:7172"
+          - url: "http://127.0.0.1:7272"
+    # A node that is starting or overloaded answers 503, and has not counted the request. The check then goes to the
+    # first node, and then to another. The retry middleware could choose the same node each time.
+    nodes:
+      failover:
+        service: any-node
+        fallback: first-or-other
+        errors: {status: ["503"]}
+        healthCheck: {}
+    first-or-other:
+      failover:
+        service: first-node
+        fallback: other-nodes
+        errors: {status: ["503"]}
+        healthCheck: {}
     nodes-or-allow:
       failover:
         service: nodes

@@ -1,7 +1,7 @@
 # dynamic.yaml for nodes with TLS and credentials; name this file in traefik.yaml.
 # It needs Traefik 3.7 or later.
 # Give Traefik its key in the variable WEIR_KEY.
-# Change: the nodes' --http-addr, the domain of your policies, the rule and your service.
+# Change: the nodes' --http-addr (twice), the domain of your policies, the rule and your service.
 #
 # The key is added to questions at the internal entry points, so it never reaches the service.
 # Every denial is 429, so that 401 and 403 can only be about Traefik's own key.
@@ -26,6 +26,8 @@ http:
       errors: {status: ["401", "403"], statusRewrites: {"401": 200, "403": 200}, service: allow, query: /v1/decide}
     refused-closed:
       errors: {status: ["401", "403"], statusRewrites: {"401": 503, "403": 503}, service: allow, query: /v1/decide}
+    weir-reconnect: # repeats only checks that were not sent, so none counts twice
+      retry: {attempts: 30} # under concurrent requests, round robin can choose a dead node several times in a row
 
   serversTransports:
     weir:
@@ -59,14 +61,40 @@ http:
       loadBalancer:
         servers:
           - url: "http://127.0.0.1:8080"
-    nodes:
-      loadBalancer:
+    any-node:
+      middlewares: [weir-reconnect]
+      loadBalancer: &balancer
         serversTransport: weir
         healthCheck: {path: /readyz, interval: 1s, timeout: 500ms}
         servers:
           - url: "https://127.0.0.1:7072"
           - url: "https://127.0.0.1:7172"
           - url: "https://127.0.0.1:7272"
+    first-node:
+      loadBalancer:
+        <<: *balancer
+        servers:
+          - url: "https://127.0.0.1:7072"
+    other-nodes:
+      loadBalancer:
+        <<: *balancer
+        servers:
+          - url: "https://127.0.0.1:7172"
+          - url: "https://127.0.0.1:7272"
+    # A node that is starting or overloaded answers 503, and has not counted the request. The check then goes to the
+    # first node, and then to another. The retry middleware could choose the same node each time.
+    nodes:
+      failover:
+        service: any-node
+        fallback: first-or-other
+        errors: {status: ["503"]}
+        healthCheck: {}
+    first-or-other:
+      failover:
+        service: first-node
+        fallback: other-nodes
+        errors: {status: ["503"]}
+        healthCheck: {}
     nodes-or-allow:
       failover:
         service: nodes
