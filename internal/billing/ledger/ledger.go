@@ -270,6 +270,7 @@ func (l *Ledger) readPartition(q *query, partition int) (entries []bucket.Ledger
 	withUnnamed.From = q.firstRead()
 	withUnnamed.Match = func(name string) bool { return name == "" || q.Match(name) }
 	entries, losses, ok = l.cfg.Buckets.Ledger(l.cfg.Clock.Now(), partition, withUnnamed)
+	entries = withoutEmpty(entries)
 	narrowed := q.customer != nil && q.customer.text != noKey || q.policy != ""
 	for _, e := range entries {
 		if e.Name == "" && narrowed {
