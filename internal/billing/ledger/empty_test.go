@@ -16,7 +16,8 @@ func TestWithoutEmpty(t *testing.T) {
 		want    int
 	}{
 		"alone":                  {[]bucket.LedgerEntry{empty}, 0},
-		"beside another period":  {[]bucket.LedgerEntry{{Period: 1, Used: 1}, empty}, 1},
+		"beside another period":  {[]bucket.LedgerEntry{{Period: 1, Used: 1}, empty}, 2},
+		"after another bucket":   {[]bucket.LedgerEntry{used, {Bucket: bucket.Hash{Lo: 1}, Degraded: true}}, 1},
 		"before another account": {[]bucket.LedgerEntry{empty, used}, 2},
 		"after another account":  {[]bucket.LedgerEntry{used, empty}, 2},
 		"with a name":            {[]bucket.LedgerEntry{{Name: "acme", Degraded: true}}, 1},
