@@ -6,6 +6,8 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"os"
+	"os/exec"
 	"runtime"
 	"slices"
 	"strings"
@@ -133,6 +135,35 @@ func TestOverload(t *testing.T) {
 	}
 }
 
+// TestOverloadOnSeparateCores gives the nodes one core and the generator another. On shared cores, the generator's work
+// for the further calls counts against the nodes.
+func TestOverloadOnSeparateCores(t *testing.T) {
+	if _, err := exec.LookPath("taskset"); err != nil || *floodTime == 0 || runtime.NumCPU() < 2 {
+		t.Skip("run `make bench-overload` on a machine with taskset and two cores")
+	}
+	defer runOnCores(t, fmt.Sprint("0-", runtime.NumCPU()-1))
+	for _, size := range []int{1, 3} {
+		t.Run(fmt.Sprint(size), func(t *testing.T) {
+			runOnCores(t, "0")
+			nodes, addrs := floodable(t, size)
+			runOnCores(t, "1")
+			f, err := flood.New(flood.Config{Addrs: addrs[flood.GRPC], Checks: 1000, Backlog: true})
+			must(t, err)
+			defer f.Close()
+			overload(t, nodes, f, 8)
+		})
+	}
+}
+
+// runOnCores confines this process, and those that it starts afterwards, to a list of cores.
+func runOnCores(t *testing.T, cores string) {
+	out, err := exec.Command("taskset", "--all-tasks", "--cpu-list", "--pid", cores, fmt.Sprint(os.Getpid())).CombinedOutput()
+	if err != nil {
+		t.Fatalf("taskset: %v: %s", err, out)
+	}
+	runtime.SetDefaultGOMAXPROCS()
+}
+
 func overload(t *testing.T, nodes []*node, f *flood.Flood, callers int) {
 	f.Callers(endingIn(t, time.Second/2), callers)
 	var peak float64
@@ -154,11 +185,15 @@ func overload(t *testing.T, nodes []*node, f *flood.Flood, callers int) {
 		ctx, began := endingIn(t, *floodTime), time.Now()
 		cpu := adapt.CPUTime()
 		wg.Go(func() { h.ask(ctx, nodes) })
+		var decisions float64
+		wg.Go(func() {
+			<-ctx.Done() // verdicts are counted until then, and a backlog is decided for longer
+			decisions = (decided(nodes) - decidedBefore) / time.Since(began).Seconds()
+		})
 		var r flood.Result
 		cores := coresOf(nodes, func() { r = load.run(ctx) })
 		wg.Wait()
 		share := float64(adapt.CPUTime()-cpu) / float64(time.Since(began)) / float64(runtime.NumCPU())
-		decisions := (decided(nodes) - decidedBefore) / floodTime.Seconds()
 		slices.Sort(h.took)
 		t.Logf("%-16s sent %.2f, decided %.2f, verdicts %.2f (%.2f by processor time), refused %.2f; "+
 			"generator %2.0f %% of the cores; other domain: median %v, %d of %d failed",
