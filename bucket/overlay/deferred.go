@@ -70,8 +70,8 @@ func (o *Overlay) Defer(now int64, c *bucket.Charge, used, denied int64) (unname
 }
 
 // DeferReservation leaves it to the owner to open the reservation of a charge that was admitted, if its Extra allows that.
-// Negative hits withdraw it. counted says whether the overlay has taken the hits, or given them back. Reservations get only
-// the first half of the memory, because bookings matter more.
+// Negative hits withdraw it. counted says whether the overlay has taken the hits, or given them back. A reservation that
+// finds no room cannot be cancelled. Its booking marks its row as degraded.
 func (o *Overlay) DeferReservation(c *bucket.Charge, hits int64, counted bool) {
 	if c.Kind() != chargekind.Opens || !c.Extra.Deferred || hits == 0 {
 		return
@@ -89,12 +89,22 @@ func (o *Overlay) DeferReservation(c *bucket.Charge, hits int64, counted bool) {
 	if e := p.byName[c.Bucket()]; e != nil && counted {
 		t.Base = cmp.Or(e.generation, math.MaxUint32) // without a copy of the bucket, no reset makes the hits void
 	}
-	if hits > 0 && o.budget.Used() > o.memory/2 {
+	if hits > 0 && !o.keepsReservation(c) {
 		return
 	}
 	if room := o.budget.Reserve(deferredBytes); room {
 		o.addDeferred(deferralOf(&t), t)
+		o.reservations.Add(1)
 	}
+}
+
+// keepsReservation reports whether the reservation of a charge may take memory. Reservations get at most half of it, because
+// bookings matter more. An unmetered one changes no bill, so it is kept only while half of the memory is free.
+func (o *Overlay) keepsReservation(c *bucket.Charge) bool {
+	if c.Day == 0 {
+		return o.budget.Used() <= o.memory/2
+	}
+	return o.reservations.Load()*deferredBytes <= o.memory/2
 }
 
 // addDeferred adds a tally to its partition, whose mu is held.
@@ -108,15 +118,19 @@ func (o *Overlay) addDeferred(key deferral, t bucket.Tally) {
 	o.unsent[place/64].Or(1 << (place % 64))
 }
 
-// closeDeferred moves deferred tallies to those of a chunk, as far as it has room. mu is held.
-func (p *partition) closeDeferred(tallies []bucket.Tally) []bucket.Tally {
+// closeDeferred moves deferred tallies to those of a chunk, as far as it has room. p.mu is held.
+func (o *Overlay) closeDeferred(p *partition, tallies []bucket.Tally) []bucket.Tally {
 	n := min(len(p.deferred), MaxTallies-len(tallies))
 	for _, t := range p.deferred[:n] {
 		if t.Deferred.LostSince != 0 {
 			delete(p.deferrals, deferral{})
 			continue
 		}
-		delete(p.deferrals, deferralOf(&t))
+		key := deferralOf(&t)
+		if key.opens != 0 {
+			o.reservations.Add(-1)
+		}
+		delete(p.deferrals, key)
 		p.heap.Budget.Release(deferredBytes + int64(len(t.Deferred.Name)))
 	}
 	tallies = append(tallies, p.deferred[:n]...)

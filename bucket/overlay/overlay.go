@@ -22,6 +22,8 @@ type Overlay struct {
 	budget  *limit.Budget
 	memory  int64
 	unsent  [bucket.Partitions / 64]atomic.Uint64 // a bit for each partition, changed under its lock
+	// reservations counts the deferred tallies that open or withdraw a reservation.
+	reservations atomic.Int64
 }
 
 // New returns an empty overlay over a store. memory bounds it, in bytes; one percent of that is the
@@ -199,7 +201,7 @@ func (o *Overlay) close(now int64, partition int, onlyDue bool) (tallies []bucke
 	}
 	copy(p.unsent[seen-kept:], p.unsent[:kept])
 	p.unsent = p.unsent[seen-kept:]
-	tallies = p.closeDeferred(tallies)
+	tallies = o.closeDeferred(p, tallies)
 	if len(p.unsent)+len(p.deferred) == 0 {
 		p.unsent = nil
 		o.unsent[partition/64].And(^uint64(1 << (partition % 64)))

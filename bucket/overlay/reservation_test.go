@@ -80,3 +80,48 @@ func TestAReservationWithoutTheOwnerEndsOnce(t *testing.T) {
 		})
 	}
 }
+
+// A node admits reservations without the owner, and all are cancelled after their delivery.
+func TestCancelsAfterACrowdedOverlay(t *testing.T) {
+	const memory = 100_000 // half of it holds 184 reservations
+	r := ruleOf(bucket.FixedWindow, 10_000, time.Hour)
+	r.Meter = bucket.Meter{Days: 62, Months: 13}
+	day := bucket.DayOf(time.Unix(0, noon))
+	for _, tt := range []struct {
+		name                    string
+		otherKeys, reservations uint64
+		billed                  int64
+	}{
+		{"other keys fill more than half of the memory", 300, 100, 0},
+		{"reservations leave half of the memory to bookings", 0, 1000, 1000 - 184},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			o := overlay.New(newStore(), memory)
+			for key := range tt.otherKeys {
+				onRight(o, noon, &bucket.Charge{Hash: bucket.Hash{Hi: key + 1}, Rule: r, Hits: 1}, 20)
+			}
+			for outage := range 3 { // a delivery frees the memory of its reservations
+				owner := newStore()
+				take(owner, noon, &bucket.Charge{Rule: r, Hits: 1, Day: day})
+				for id := range tt.reservations {
+					c := &bucket.Charge{Rule: r, Hits: 1, Day: day, Extra: &bucket.Extra{Reservation: id + 1, Deferred: true}}
+					o.Defer(noon, c, 1, 0)
+					o.DeferReservation(c, 1, false)
+				}
+				for chunk := int64(1); o.Usage().Unsent > 0; chunk++ {
+					if _, err := owner.Heal(noon, "node", noon, &bucket.Chunk{Number: chunk, Tallies: o.Close(noon, 0)}); err != nil {
+						t.Fatal(err)
+					}
+				}
+				for id := range tt.reservations {
+					cancel := &bucket.Extra{Once: id + 1, Reservation: id + 1}
+					take(owner, noon, &bucket.Charge{Rule: r, Intent: bucket.Return, Day: day, Extra: cancel})
+				}
+				rows, _, _ := owner.Ledger(noon, 0, bucket.LedgerQuery{To: bucket.MaxDay, Match: func(string) bool { return true }})
+				if len(rows) != 1 || rows[0].Used != 1+tt.billed || !rows[0].Degraded {
+					t.Errorf("outage %d: the ledger has %+v, want a degraded row with %d hits", outage, rows, 1+tt.billed)
+				}
+			}
+		})
+	}
+}
