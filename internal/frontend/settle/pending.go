@@ -82,9 +82,22 @@ func Pending(list *weirv1.ListMembersResponse, table *weirv1.GetTableResponse, l
 	}
 	if moving > 0 {
 		what = append(what, partitions(moving)+" to move")
+		what = append(what, resting(table, want)...)
 	}
 	if bare > 0 {
 		what = append(what, partitions(bare)+" without a replica")
+	}
+	return what
+}
+
+// resting returns a sentence for each member that should own partitions, but neither owns nor receives any. Only the leader
+// knows the reason, which is usually a rest.
+func resting(table *weirv1.GetTableResponse, want *ring.Table) (what []string) {
+	for place, m := range table.GetMembers() {
+		receives := slices.ContainsFunc(table.GetRows(), func(r *weirv1.Row) bool { return r.GetTarget() == int32(place) })
+		if m.GetOwned() == 0 && !receives && want.Owned(m.GetNodeId()) > 0 {
+			what = append(what, m.GetNodeId()+" gets no partitions yet (after a failure, a node rests for 10s to 32m: see weir doctor)")
+		}
 	}
 	return what
 }

@@ -10,6 +10,26 @@ import (
 	"github.com/weir-io/weir/ring"
 )
 
+func TestPendingNamesARestingMember(t *testing.T) {
+	all := []ring.Member{{ID: "a", State: ring.Up}, {ID: "b", State: ring.Up}, {ID: "c", State: ring.Up}}
+	for _, receiving := range []bool{false, true} {
+		table := ring.Place(all[:2])
+		table.Members = all
+		if receiving {
+			table.Rows[7].Target = 2
+		}
+		members, rows := state.TableToProto(table)
+		for _, m := range members {
+			m.Filling = new(uint32(0))
+		}
+		list := &weirv1.ListMembersResponse{Members: members, Leader: "a"}
+		got := strings.Join(Pending(list, &weirv1.GetTableResponse{Members: members, Rows: rows}, 3), "; ")
+		if named := strings.Contains(got, "to move; c gets no partitions yet"); named == receiving {
+			t.Errorf("c receives a partition: %t; pending %q", receiving, got)
+		}
+	}
+}
+
 func TestPending(t *testing.T) {
 	type answers struct {
 		*weirv1.ListMembersResponse
