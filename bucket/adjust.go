@@ -31,8 +31,12 @@ func (s *Store) adjust(status *Status, p *partition, now int64, c *Charge, take 
 	}
 	if !take {
 		s.askAll(status, p, c.Bucket(), p.Time(now), c.Rule, 0, false)
-	} else if !s.adjustIn(status, p, c.Bucket(), p.Time(now), c) {
-		s.adjustFull(status, now, c)
+	} else {
+		p.recordChange(p.Time(now), c.booking(), c.Hits, func() {
+			if !s.adjustIn(status, p, c.Bucket(), p.Time(now), c) {
+				s.adjustFull(status, now, c)
+			}
+		})
 	}
 	status.Allowed, status.RetryAfter = true, 0
 	if !take && c.Hits == 0 && c.once() {

@@ -81,7 +81,7 @@ func (c *Charge) opens() uint64 {
 func (c *Charge) booking() ledger.Booking {
 	k := ledger.Booking{Bucket: c.Bucket(), Rule: c.Rule, Day: c.Day}
 	if c.Extra != nil {
-		k.Admitted, k.Quiet = c.Extra.Issued, c.Extra.Quiet
+		k.Admitted, k.Quiet, k.Once = c.Extra.Issued, c.Extra.Quiet, c.Extra.Once
 	}
 	if c.late() {
 		k.Admitted = ledger.UnknownTime // its day may be in a period that has closed
@@ -152,7 +152,7 @@ func (p *partition) applies(now int64, c *Charge) bool {
 func (p *partition) cancel(now int64, k *ledger.Booking, id uint64) {
 	e := p.books.Cancel(now, k, id)
 	if sl, _ := p.Get(k.Bucket); Generation(e.Generation) == generation(&sl) {
-		p.giveBackOrCredit(now, k.Bucket, k.Rule, e.Hits, e.At)
+		p.recordChange(now, k.Cancelling(id), e.Hits, func() { p.giveBackOrCredit(now, k.Bucket, k.Rule, e.Hits, e.At) })
 	}
 }
 
@@ -222,13 +222,15 @@ func (s *Store) addDeferred(p *partition, now, shift int64, t *Tally) (room bool
 		return true
 	}
 	var status Status
-	// The cells of a tally would fill a token bucket only up to its burst, and a report may go beyond that.
-	adjusted := (c.Intent == Return || (c.Rule.Limit.Drains() && !c.late())) && s.adjustIn(&status, p, c.Bucket(), now, c)
-	room = true
-	if c.Intent == Report && !adjusted {
-		room = s.addHits(p, now, shift, t)
-		s.askAll(&status, p, c.Bucket(), now, c.Rule, 0, false) // notices depend on what is left
-	}
+	p.recordChange(now, c.booking(), c.Hits, func() {
+		// The cells of a tally would fill a token bucket only up to its burst, and a report may go beyond that.
+		adjusted := (c.Intent == Return || (c.Rule.Limit.Drains() && !c.late())) && s.adjustIn(&status, p, c.Bucket(), now, c)
+		room = true
+		if c.Intent == Report && !adjusted {
+			room = s.addHits(p, now, shift, t)
+			s.askAll(&status, p, c.Bucket(), now, c.Rule, 0, false) // notices depend on what is left
+		}
+	})
 	status.Allowed = true
 	p.bookApplied(&status, now, c)
 	return room

@@ -55,19 +55,25 @@ func (s *Store) rebase(now int64, partition int, m Merge) (cold bool, err error)
 		p.SetCold(rules.Cold{Since: p.Cold().Since, Gap: m.Provisional})
 	}
 	base, at := p, p.Time(now)
+	var baseTable *slots.Table
 	if m.Base != nil {
 		base = &m.Base.partitions[partition]
+		baseTable = &base.Table
 	}
+	duplicated := p.undoDuplicates(at, baseTable, &from.Table)
 	for sl, rule := range from.All() {
 		live := p.version(sl.Name())
 		if cold && (live.missing() || p.LacksCopy(&live.Slot)) {
 			continue
 		}
-		mend := s.mend
+		older, newer := base.version(sl.Name()), version{sl, rule, from}
+		var room bool
 		if record.Is(rule) {
-			mend = s.mendRecord
+			room = s.mendRecord(&live, &older, &newer, at)
+		} else {
+			room = s.mend(&live, &older, &newer, duplicated[sl.Name()], at)
 		}
-		if room := mend(&live, new(base.version(sl.Name())), &version{sl, rule, from}, at); !room {
+		if !room {
 			err = fmt.Errorf("merge into partition %d: %w", partition, ErrNoRoom)
 		}
 	}
@@ -122,8 +128,9 @@ func (s *Store) copyInto(p *partition, v *version, at int64) bool {
 }
 
 // mend gives the live bucket what has happened between its base and a newer version, and reports whether memory
-// has room for that. Permits are left out, because their holders may have released them since.
-func (s *Store) mend(live, base, newer *version, at int64) (room bool) {
+// has room for that. Permits are left out, because their holders may have released them since. duplicated is what
+// the live bucket has gained by calls that the newer version has too.
+func (s *Store) mend(live, base, newer *version, duplicated, at int64) (room bool) {
 	p, baseKnown := live.in, base.in != live.in
 	untouched := baseKnown && live.equals(base, at) && !live.BeganCold() && !newer.BeganCold()
 	switch {
@@ -136,7 +143,7 @@ func (s *Store) mend(live, base, newer *version, at int64) (room bool) {
 	case live.Resets() > newer.Resets() || newer.rule.Version < live.rule.AfreshSince:
 		return true // the copy's hits were reset
 	}
-	missed := newer.hits(at)
+	missed := newer.hits(at) - duplicated
 	if !baseKnown || !newer.BeganCold() || base.BeganCold() { // otherwise newer has none of the base's hits
 		missed -= base.hits(at)
 	}

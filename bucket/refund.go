@@ -18,10 +18,12 @@ func (s *Store) Refund(now int64, c *Charge, receipt Receipt) (back bool, in Par
 	if p.State() != Serving {
 		return false, p.State()
 	}
-	if !p.applies(p.Time(limit.Clamp(now)), c) {
+	now = limit.Clamp(now)
+	if !p.applies(p.Time(now), c) {
 		return false, Serving
 	}
-	return s.giveBack(p, limit.Clamp(now), c, &s.adapted(c.Rule).Limit, receipt), Serving
+	p.recordChange(p.Time(now), c.booking(), c.Hits, func() { back = s.giveBack(p, now, c, &s.adapted(c.Rule).Limit, receipt) })
+	return back, Serving
 }
 
 // giveBack is Refund with the partition locked. by is the limit of the charge, nil for

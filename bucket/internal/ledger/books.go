@@ -32,6 +32,8 @@ type owner struct {
 	// copiedUntil is what TakeOver was told, until the tenure of the last owner has been examined. It is in seconds, so
 	// that a partition needs no further cache line.
 	copiedUntil uint32
+	// tookOver is set if this owner was the replica of one that has failed.
+	tookOver bool
 	// unrecorded is set if a loss has found no memory since the last call of Tend.
 	unrecorded bool
 	// examined is set if no tenure of another owner is open.
@@ -78,10 +80,14 @@ type Booking struct {
 	Rule   *rules.Rule
 	// Day is counted from 1970-01-01. It is 0 if the charge is not metered.
 	Day int32
-	// Admitted is a time no later than that of the request, if the booking may come long after that. Otherwise it is 0.
-	Admitted int64
 	// Quiet is set if the notices that the hits cause count as sent.
 	Quiet bool
+	// cancel is set if the hits are those of a cancelled reservation.
+	cancel bool
+	// Admitted is a time no later than that of the request, if the booking may come long after that. Otherwise it is 0.
+	Admitted int64
+	// Once is the number of the call's applied record, or 0.
+	Once uint64
 }
 
 // Taken books hits that were served, and records the notices that are due.
@@ -192,6 +198,8 @@ func (b *Books) book(now int64, k *Booking, m record.Measure, n int64) (unnamed 
 	}
 	if !room {
 		b.lose(now, k, knownKeys)
+	} else if k.Once != 0 && m == record.Used {
+		b.booked(now, k, a, n)
 	}
 	return !named
 }

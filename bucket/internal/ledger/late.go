@@ -17,8 +17,18 @@ const UnknownTime = 1
 // bookLate records that hits were booked, or estimates settled, after the day of their booking was over. A bill moves
 // them to today, so that a period that has closed stays as it is. It reports whether memory has room.
 func (b *Books) bookLate(now int64, k *Booking, a record.Account, hits, estimates int64) (room bool) {
-	if now-k.Admitted < int64(terms.SettleTime) {
+	delay := b.delay(now, k, a)
+	if delay == 0 {
 		return true
+	}
+	late := record.LateOf(b.table, a, k.Day, k.Day+delay)
+	return late.Add(k.Rule, now, hits, estimates)
+}
+
+// delay returns by how many days a booking is late.
+func (b *Books) delay(now int64, k *Booking, a record.Account) int32 {
+	if now-k.Admitted < int64(terms.SettleTime) {
+		return 0
 	}
 	zone := cmp.Or(k.Rule.Limit.Zone, time.UTC)
 	if name := b.nameOf(a); name != "" {
@@ -26,11 +36,7 @@ func (b *Books) bookLate(now int64, k *Booking, a record.Account, hits, estimate
 		zone = terms.Month{Zone: head.Zone}.In(time.UTC)
 	}
 	today := terms.DateOf(time.Unix(0, now).Add(-terms.SettleTime), zone)
-	if today <= k.Day {
-		return true
-	}
-	late := record.LateOf(b.table, a, k.Day, today)
-	return late.Add(k.Rule, now, hits, estimates)
+	return max(today-k.Day, 0)
 }
 
 // settledLate keeps the estimate of a reservation that was closed, if a bill may have shown it as unsettled.

@@ -60,14 +60,16 @@ func (b *Books) HandOver() {
 }
 
 // Leave forgets what this owner knows apart from the records. Its tenure stays open unless HandOver has closed it.
-func (b *Books) Leave() { b.owner = owner{copiedUntil: b.copiedUntil} }
+func (b *Books) Leave() { b.owner = owner{copiedUntil: b.copiedUntil, tookOver: b.tookOver} }
 
 // Merged tells the ledger that a copy has brought records, among which may be open tenures and notices.
 func (b *Books) Merged() { b.examined, b.notified = false, false }
 
 // TakeOver tells the ledger of a new owner that its records have all changes of the last owner until a time. That is 0 if
 // it is not known.
-func (b *Books) TakeOver(copiedUntil int64) { b.copiedUntil = uint32(copiedUntil / int64(time.Second)) }
+func (b *Books) TakeOver(copiedUntil int64) {
+	b.copiedUntil, b.tookOver = uint32(copiedUntil/int64(time.Second)), copiedUntil != 0
+}
 
 // Tend keeps the records by which a later owner can tell whether it lacks hits, and records the losses of earlier
 // owners.

@@ -118,6 +118,12 @@ func (b *Books) Withdraw(now int64, k *Booking, id uint64, hits int64) bool {
 // givenBack returns the number under which the store remembers that Cancel has closed a reservation.
 func givenBack(id uint64) uint64 { return ^id }
 
+// Cancelling returns the booking as that of the hits that the cancel of a reservation gives back.
+func (k Booking) Cancelling(id uint64) Booking {
+	k.Once, k.cancel = givenBack(id), true
+	return k
+}
+
 // Cancel closes a reservation by its id, books its estimate as given back, and returns that. If the reservation is not
 // open, it returns the zero Estimate. The reservation may still be on its way then, so Cancelled remembers the id.
 func (b *Books) Cancel(now int64, k *Booking, id uint64) record.Estimate {
@@ -136,7 +142,7 @@ func (b *Books) Cancel(now int64, k *Booking, id uint64) record.Estimate {
 	if e.Day != 0 {
 		taken := Booking{Bucket: k.Bucket, Rule: k.Rule.With(k.Rule.Limit), Day: e.Day, Admitted: e.At}
 		taken.Rule.Series = e.Account.Series
-		b.Refunded(now, &taken, e.Hits)
+		b.Refunded(now, new(taken.Cancelling(id)), e.Hits)
 	}
 	return e
 }

@@ -10,7 +10,8 @@ import (
 	"github.com/weir-io/weir/bucket/limit"
 )
 
-// An Applied has no numbers. It exists once a settlement or an idempotency key has had its effect on a bucket.
+// An Applied exists once a settlement or an idempotency key has had its effect on a bucket. Its numbers are 0, or hold
+// that [Effect].
 type Applied struct{ record }
 
 // AppliedOf returns the record of the charge of a bucket that has a number.

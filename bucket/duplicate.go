@@ -1,0 +1,46 @@
+package bucket
+
+// This file makes a call count once in its bucket if two owners have applied it. Package ledger does that for its row.
+
+import (
+	"github.com/weir-io/weir/bucket/internal/ledger"
+	"github.com/weir-io/weir/bucket/internal/slots"
+	"github.com/weir-io/weir/bucket/limit"
+)
+
+// recordChange calls change, which adds up to so many hits to the bucket of a booking or gives them back. If the call
+// may turn out to be a duplicate, it records what the bucket has gained.
+func (p *partition) recordChange(now int64, k ledger.Booking, hits int64, change func()) {
+	if k.Once == 0 || hits == 0 || !p.books.MayLackCalls(now) {
+		change()
+		return
+	}
+	before := new(p.version(k.Bucket)).hits(now)
+	change()
+	gained := new(p.version(k.Bucket)).hits(now) - before
+	p.books.Counted(now, &k, min(max(gained, -hits), hits))
+}
+
+// undoDuplicates prepares the merge of a copy, whose base may be nil. It undoes the calls that both have applied, in the
+// ledger and in the buckets that get the copy's whole count. For the other buckets it returns the hits of those calls.
+func (p *partition) undoDuplicates(now int64, base, newer *slots.Table) map[Hash]int64 {
+	duplicated := map[Hash]int64{}
+	for _, d := range p.books.UnbookDuplicates(now, base, newer) {
+		name := d.Account.Bucket
+		sl, rule := p.Get(name)
+		if rule == nil || !newer.Has(name) {
+			continue
+		}
+		added := stillCounted(&rule.Limit, max(d.Counted, 0), d.At, now)
+		returned := stillCounted(&rule.Limit, max(-d.Counted, 0), d.At, now)
+		if p.AwaitsCopy() && p.LacksCopy(&sl) {
+			p.giveBackHeld(now, name, added, d.At)
+			p.changeHits(name, now, func(sl *slots.Slot, l *Limit, at int64) bool {
+				return l.Report(&sl.State, &limit.Place{Heap: p.Heap()}, at, returned)
+			})
+		} else if base != nil {
+			duplicated[name] += added - returned
+		}
+	}
+	return duplicated
+}

@@ -1,0 +1,119 @@
+package bucket
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/weir-io/weir/bucket/limit"
+)
+
+// takeOver returns a replica that has the present state of the partition, and has become its owner by force.
+func (b *testBooks) takeOver() *testBooks {
+	next := b.successor()
+	next.TakeOverLedger(0, b.now)
+	return next
+}
+
+func (b *testBooks) merge(m Merge) {
+	b.t.Helper()
+	if _, err := b.Merge(b.now, 0, m); err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+// wantUsed checks the ledger and the bucket.
+func (b *testBooks) wantUsed(after string, want int64) {
+	b.t.Helper()
+	b.want(after, fmt.Sprintf("%d/0 | %[1]d/0", want))
+	if got := 100 - b.do(Ask, 0, nil).Remaining; got != want {
+		b.t.Errorf("after %s the bucket has %d hits, want %d", after, got, want)
+	}
+}
+
+// A key has reserved 30 hits. Both the former owner and the next one then admit 5 hits, and get the same call.
+func TestMergeCountsARepeatedCallOnce(t *testing.T) {
+	const number, reservation = 0xfedc_ba98_7654_3210, 77
+	settlement := &Extra{Once: number, Reservation: reservation, Issued: newBooks(t).now}
+	for name, tt := range map[string]struct {
+		call func(*testBooks, Receipt)
+		want int64
+	}{
+		"report":      {func(b *testBooks, _ Receipt) { b.do(Report, 11, &Extra{Once: number}) }, 51},
+		"late report": {func(b *testBooks, _ Receipt) { b.do(Report, 11, &Extra{Once: number, Age: time.Second}) }, 51},
+		"deferred report": {func(b *testBooks, _ Receipt) {
+			c := b.chargeOf(Report, 11, nil)
+			_, _ = b.Heal(b.now, "c", b.now, &Chunk{Number: 1, Tallies: []Tally{{
+				Hash: c.Hash, Rule: c.Rule, Tally: limit.Tally{Cells: []limit.Cell{{At: b.now, Val: 11}}},
+				Deferred: &Deferred{Day: c.Day, Intent: Report, Extra: Extra{Once: number}},
+			}}})
+		}, 51},
+		"two reports":         {func(b *testBooks, _ Receipt) { b.do(Report, 11, &Extra{Once: uint64(b.now)}) }, 62},
+		"refund":              {func(b *testBooks, _ Receipt) { b.do(Return, 11, &Extra{Once: number}) }, 29},
+		"settlement for more": {func(b *testBooks, _ Receipt) { b.do(Report, 11, settlement) }, 51},
+		"settlement for less": {func(b *testBooks, r Receipt) { b.Refund(b.now, b.chargeOf(Ask, 11, settlement), r) }, 29},
+		"cancel":              {func(b *testBooks, _ Receipt) { b.do(Return, 30, &Extra{Once: reservation, Reservation: reservation}) }, 10},
+	} {
+		for _, next := range []string{"warm replica", "cold replica", "node without a copy"} {
+			t.Run(name+" at a "+next, func(t *testing.T) {
+				former := newBooks(t)
+				receipt := former.do(Ask, 30, &Extra{Reservation: reservation}).Receipt
+				live, m := former.takeOver(), Merge{From: former.Store, Base: former.successor().Store}
+				if next == "node without a copy" {
+					live.Store, m.Base = newBooks(t).Store, nil
+				}
+				if next != "warm replica" {
+					live.SetHeader(0, Header{Time: live.now, ColdSince: live.now})
+				}
+				for _, b := range []*testBooks{former, live} {
+					b.do(Ask, 5, nil)
+					tt.call(b, receipt)
+				}
+				live.merge(m)
+				live.wantUsed("the merge", tt.want)
+				live.merge(Merge{From: former.Store, Base: former.Store})
+				live.wantUsed("a second merge", tt.want)
+			})
+		}
+	}
+}
+
+// Without a base each count keeps the higher number, which has the call once.
+func TestMergeWithoutABaseKeepsARepeatedCall(t *testing.T) {
+	former := newBooks(t)
+	live := former.takeOver()
+	former.do(Report, 11, &Extra{Once: 1})
+	live.do(Report, 11, &Extra{Once: 1})
+	live.do(Ask, 5, nil)
+	live.merge(Merge{From: former.Store})
+	live.wantUsed("the merge", 16)
+}
+
+// Each owner has taken the reservation, and has given back its own take.
+func TestMergeKeepsTheCancelsOfTwoTakes(t *testing.T) {
+	former := newBooks(t)
+	former.do(Ask, 5, nil)
+	base, live := former.successor(), former.takeOver()
+	for _, b := range []*testBooks{former, live} {
+		b.do(Ask, 30, &Extra{Reservation: 1})
+		b.do(Return, 30, &Extra{Once: 1, Reservation: 1})
+	}
+	live.merge(Merge{From: former.Store, Base: base.Store})
+	live.wantUsed("the merge", 5)
+}
+
+func TestMergeMovesARepeatedLateReportToTheNextBillOnce(t *testing.T) {
+	former := newBooks(t)
+	report := []Charge{*former.chargeOf(Report, 11, &Extra{Once: 1, Age: 24 * time.Hour})}
+	former.now += dayLength
+	base, live := former.successor(), former.takeOver()
+	for _, b := range []*testBooks{former, live} {
+		b.Take(b.now, report, make([]Status, 1))
+	}
+	live.merge(Merge{From: former.Store, Base: base.Store})
+	query := LedgerQuery{Domain: 9, To: MaxDay, Late: true, Match: func(string) bool { return true }}
+	got, _, _ := live.Ledger(live.now, 0, query)
+	if len(got) != 2 || got[0].Used != 11 || got[1].Used != 11 {
+		t.Errorf("got %+v, want 11 hits in the day's entry and in its late part", got)
+	}
+}
