@@ -117,3 +117,37 @@ func TestMergeMovesARepeatedLateReportToTheNextBillOnce(t *testing.T) {
 		t.Errorf("got %+v, want 11 hits in the day's entry and in its late part", got)
 	}
 }
+
+// The former owner has counted a sender's first chunks. The sender repeats the second one if it got no acknowledgement.
+func TestMergeCountsARepeatedChunkOnce(t *testing.T) {
+	deliver := func(b *testBooks, number int64) {
+		b.now += milli
+		c, hits := b.chargeOf(Ask, 0, nil), limit.Tally{Cells: []limit.Cell{{At: b.now, Val: 10}}}
+		if _, err := b.Heal(b.now, "c", b.now, &Chunk{Number: number, Tallies: []Tally{
+			{Hash: c.Hash, Rule: c.Rule, Tally: hits},
+			{Hash: c.Hash, Rule: c.Rule, Deferred: &Deferred{Day: c.Day, Used: 10}},
+			{Hash: c.Hash, Rule: c.Rule, Tally: hits, Deferred: &Deferred{Day: c.Day, Intent: Report, Extra: Extra{Once: uint64(number)}}},
+		}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, tt := range []struct{ former, live []int64 }{
+		{[]int64{1, 2}, []int64{2, 3}},
+		{[]int64{1, 2}, []int64{3}},
+		{[]int64{1}, []int64{2, 3}},
+	} {
+		former := newBooks(t)
+		former.do(Ask, 5, nil)
+		base, live := former.successor(), former.takeOver()
+		for _, number := range tt.former {
+			deliver(former, number)
+		}
+		for _, number := range tt.live {
+			deliver(live, number)
+		}
+		for _, from := range []*Store{base.Store, former.Store} {
+			live.merge(Merge{From: former.Store, Base: from})
+			live.wantUsed(fmt.Sprintf("the chunks %+v", tt), 65)
+		}
+	}
+}

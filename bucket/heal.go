@@ -105,7 +105,8 @@ func (p *partition) expectsCopy(now int64) bool {
 func (t Tally) needsRecords() bool { return t.Deferred != nil && t.Deferred.LostSince == 0 }
 
 // Heal adds a chunk to its partition, once. sender names a process, and
-// sent is the time of that process when the chunk arrived, as well as the caller knows it.
+// sent is the time of that process when the chunk arrived, as well as the caller knows it. After
+// [Store.TakeOverLedger] the store may keep the chunk, so the caller must not change it.
 //
 // After an error nothing has changed; it wraps ErrCounted, ErrMalformed, ErrNotServing or ErrNoRoom.
 // dropped is how many tallies of a chunk that was counted had no room in memory.
@@ -122,7 +123,8 @@ func (s *Store) Heal(now int64, sender string, sent int64, c *Chunk) (dropped in
 	if p.expectsCopy(now) && slices.ContainsFunc(c.Tallies, Tally.needsRecords) {
 		return 0, ErrNotServing
 	}
-	from := record.SenderOf(&p.Table, cmp.Or(c.Sender, sender))
+	sender = cmp.Or(c.Sender, sender)
+	from := record.SenderOf(&p.Table, sender)
 	switch {
 	case from.Taken():
 		return 0, fmt.Errorf("%w sender: a bucket has its name", ErrMalformed)
@@ -131,6 +133,9 @@ func (s *Store) Heal(now int64, sender string, sent int64, c *Chunk) (dropped in
 	}
 	if room := from.SetLastChunk(now, c.Number); !room {
 		return 0, ErrNoRoom
+	}
+	if p.books.MayLackCalls(now) && !p.AwaitsCopy() {
+		s.firstChunks.add(now, sender, firstChunk{c, now - sent})
 	}
 	for i := range c.Tallies {
 		if !s.addTally(p, now, now-sent, &c.Tallies[i]) {

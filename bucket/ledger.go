@@ -126,6 +126,7 @@ func (s *Store) TakeOverLedger(partition int, copiedUntil int64) {
 	p := s.locked(partition)
 	defer p.Unlock()
 	p.books.TakeOver(copiedUntil)
+	s.firstChunks.remove(partition)
 }
 
 // CloseLedger records that the store's owner stops in order. No charge may follow.

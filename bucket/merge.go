@@ -15,6 +15,7 @@ type Merge struct {
 	From *Store
 	// Base is the older copy that the partition's counts rest on. Each bucket gains the difference between From and
 	// Base. If Base is nil, a bucket that has counts from before the loss keeps the higher of the two counts.
+	// The merge adds the chunks to Base that both From and the partition have counted since.
 	Base *Store
 	// Provisional is not 0 if a newer copy may follow. A cold partition then stays cold, all its verdicts say so,
 	// and the Gap of its header takes this value, by which a later owner finds the base.
@@ -59,6 +60,7 @@ func (s *Store) rebase(now int64, partition int, m Merge) (cold bool, err error)
 	if m.Base != nil {
 		base = &m.Base.partitions[partition]
 		baseTable = &base.Table
+		s.addResentToBase(partition, m)
 	}
 	duplicated := p.undoDuplicates(at, baseTable, &from.Table)
 	for sl, rule := range from.All() {

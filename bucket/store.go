@@ -59,6 +59,8 @@ type Store struct {
 	regions  *region.Exchange // likewise
 
 	ledgerClosed atomic.Bool
+
+	firstChunks firstChunks
 }
 
 // NewStore returns an empty store.

@@ -44,6 +44,9 @@ func SenderOf(t *slots.Table, process string) Sender {
 // LastChunk returns the number of the last chunk that was counted, or 0.
 func (s *Sender) LastChunk() int64 { return s.read().State.B }
 
+// Time returns when the last chunk was counted.
+func (s *Sender) Time() int64 { return s.read().Last }
+
 // SetLastChunk records that a chunk is counted, and reports whether memory has room.
 func (s *Sender) SetLastChunk(now, number int64) bool {
 	if !s.Exists() {
