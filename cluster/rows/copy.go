@@ -1,6 +1,7 @@
 package rows
 
 import (
+	"cmp"
 	"iter"
 
 	"github.com/weir-io/weir/cluster/core/event"
@@ -58,9 +59,18 @@ func (m *Machine) handed(t *ring.Table, p int) bool {
 	return r.whole != 0 && process(t, t.Rows[p].Replica) == r.stream.from
 }
 
+// ownerLives reports whether the process from which a table takes a row was heard too recently to have crashed. The row
+// is a filled copy.
+func (m *Machine) ownerLives(now event.Time, t *ring.Table, p int) bool {
+	in := cmp.Or(m.rows[p].stream, m.rows[p].heir)
+	place := t.Find(in.from.ID)
+	return place >= 0 && in.from.Is(&t.Members[place]) && now.Mono-in.alive < int64(m.t.Lease)
+}
+
 // Behind yields the rows that a table gives this process by force, and whose last owner may have admitted more than
 // a moment's hits after the last flush. That is so if the flush is older than a fail-over takes: the link may have
-// failed before the owner did.
+// failed before the owner did. It is also so if the owner has outlived its lease, because its flushes may be as late as
+// its renewals.
 func (m *Machine) Behind(now event.Time, t *ring.Table) iter.Seq[Held] {
 	return func(yield func(Held) bool) {
 		for p := range m.rows {
@@ -68,7 +78,7 @@ func (m *Machine) Behind(now event.Time, t *ring.Table) iter.Seq[Held] {
 				continue
 			}
 			h, ok := m.Held(now, p)
-			if ok && (!m.fresh(p) || now.Now-h.AsOf > int64(m.t.Wait+2*m.t.Sync)) && !yield(h) {
+			if ok && (!m.fresh(p) || m.ownerLives(now, t, p) || now.Now-h.AsOf > int64(m.t.Wait+2*m.t.Sync)) && !yield(h) {
 				return
 			}
 		}

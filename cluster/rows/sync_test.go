@@ -230,3 +230,31 @@ func TestOnlyCountsThatMayBeLostAreAbandoned(t *testing.T) {
 		}
 	}
 }
+
+// A flush that has just arrived may have been on a lossy link for seconds.
+func TestReplicaIsBehindUnlessItsOwnerHasCrashed(t *testing.T) {
+	for name, tt := range map[string]struct {
+		silence         time.Duration
+		restarted, want bool
+	}{
+		"the owner still sends":   {silence: 0, want: true},
+		"its link has stalled":    {silence: 3 * time.Second, want: true},
+		"it has crashed":          {silence: 4500 * time.Millisecond},
+		"it has started again":    {silence: time.Second, restarted: true},
+		"its link failed earlier": {silence: 7 * time.Second, want: true},
+	} {
+		l := newLink(0, 1<<20)
+		l.run(2, true)
+		l.deliver(l.flush(1))
+		l.now.Mono += int64(tt.silence)
+		next := *l.table
+		next.Members = slices.Clone(next.Members)
+		next.Rows[partition] = ring.Row{Owner: 1, Replica: ring.None, Target: ring.None, Since: 2}
+		if tt.restarted {
+			next.Members[0].Boot++
+		}
+		if got := slices.Collect(l.replica.machine.Behind(l.now, &next)); (len(got) == 1) != tt.want {
+			t.Errorf("%s: got %v, want behind: %v", name, got, tt.want)
+		}
+	}
+}
