@@ -19,6 +19,7 @@ const (
 	fetchTime = time.Second            // without an answer, after which pieces are asked for again
 	takeOver  = 10 * time.Second       // after which the partitions of members that did not return have new owners
 	retryFull = 2 * time.Second        // after the last change of the table, which may have freed memory
+	holdBack  = 30 * time.Second       // for how long a warm row is not handed over while its former owner has not answered
 	believed  = 5 * time.Second        // for how long a message of a peer counts
 )
 
@@ -180,7 +181,7 @@ func (m *Machine) Apply(now event.Time, t *ring.Table) []Send {
 		if i, found := find(known, p); found && known[i].since == since {
 			m.rows = append(m.rows, known[i])
 		} else if since != before.Rows[p].Since {
-			m.open(now, p)
+			m.open(now, p, before.Owner(p))
 		}
 	}
 	m.behind = nil

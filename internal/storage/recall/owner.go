@@ -21,6 +21,10 @@ type row struct {
 	lostHere  bool       // the loss came with this ownership, so it is later than all copies, whatever their clocks said
 	warm      bool       // it was taken over as complete, so only its last owner's copy can add to it
 
+	former      event.Process // the last owner of a warm row
+	formerLives bool          // that process was heard just before it lost the row, or since
+	heldBack    bool          // the row waits for its copy, which the next owner could not merge
+
 	merged   *offer // the newest copy that it has taken for its present loss; nil = none
 	mergedAt int64  // monotonic time of the last merge
 	base     *Copy  // the copy that its counts rest on; nil = none, or an unknown one
@@ -58,8 +62,9 @@ func (r *row) take(p Piece) bool {
 	return true
 }
 
-// open begins to look for copies of a partition that this process has just got, if it may lack counts.
-func (m *Machine) open(now event.Time, partition int) {
+// open begins to look for copies of a partition that this process has just got, if it may lack counts. former is
+// its last owner, or nil.
+func (m *Machine) open(now event.Time, partition int, former *ring.Member) {
 	h := m.store.Header(now.Now, partition)
 	i := slices.IndexFunc(m.behind, func(c Copy) bool { return c.Partition == partition })
 	if i < 0 && !cold(h) {
@@ -69,9 +74,13 @@ func (m *Machine) open(now event.Time, partition int) {
 		partition: partition, since: m.table.Rows[partition].Since, began: now.Mono, baseAsOf: h.Gap,
 		lostHere: h.ColdSince == h.Time, warm: !cold(h), snapshotDue: m.opts.Snapshots && cold(h),
 	}
+	if r.warm && former != nil {
+		r.former = event.Process{ID: former.ID, Boot: former.Boot}
+	}
 	if i >= 0 && (r.warm || r.lostHere) {
 		r.merged = &offer{Copy: m.behind[i]}
 		r.base, r.baseAsOf = &r.merged.Copy, r.merged.AsOf
+		r.formerLives = r.warm && now.Now-r.baseAsOf < int64(believed) // a takeover after a crash takes longer
 		if !r.warm {
 			m.Keep(*r.base) // for the next owner
 		}
@@ -86,7 +95,7 @@ func (m *Machine) open(now event.Time, partition int) {
 // Expects reports whether counts of a partition are on their way. It should not be handed over meanwhile.
 func (m *Machine) Expects(partition int) bool {
 	i, found := find(m.rows, partition)
-	return found && m.rows[i].expects
+	return found && (m.rows[i].expects || m.rows[i].heldBack)
 }
 
 // NeedsSnapshot reports whether the snapshot of a partition is still to be read or merged. It must not be replaced
@@ -156,6 +165,9 @@ func (m *Machine) countAnswers() {
 // advanceRow fetches or merges the next copy of a row, and reports whether the row is still needed.
 func (m *Machine) advanceRow(now event.Time, r *row, offers []*offer) bool {
 	r.expects = true
+	r.formerLives = r.formerLives || slices.Contains(m.alive, r.former)
+	leaving := m.table.Owner(r.partition).State == ring.Leaving
+	r.heldBack = r.formerLives && !leaving && r.mergedAt == 0 && now.Mono-r.began < int64(holdBack)
 	if m.answersDue(now, r) {
 		return true
 	}

@@ -344,3 +344,43 @@ func TestPartitionThatIsBeingHandedOverGetsItsCopyAfterwards(t *testing.T) {
 	w.run(time.Second)
 	w.wantUsed(t, 0, 30)
 }
+
+// b takes over from a, whose answers are late. A further owner could not merge the copy of a.
+func TestPartitionStaysUntilItsFormerOwnerHasAnswered(t *testing.T) {
+	for name, tt := range map[string]struct {
+		late, flushed         time.Duration // flushed counts from 8 s before the takeover
+		silent, leaving, want bool
+	}{
+		"a lives":            {late: 20 * time.Second, want: true},
+		"a takes too long":   {late: 31 * time.Second},
+		"a has crashed":      {late: 4 * time.Second, silent: true},
+		"a has just flushed": {late: 4 * time.Second, flushed: 7 * time.Second, silent: true, want: true},
+		"b is leaving":       {late: 4 * time.Second, leaving: true},
+	} {
+		w := newWorld(1 << 20)
+		w.store.SetHeader(partition, bucket.Header{})
+		w.machines[a].Keep(copyOf(9, origin, 0, 1, 30))
+		w.machines[b].TakeOver(w.now, recall.Stamp{Partition: partition, Since: 9, AsOf: origin - int64(8*time.Second-tt.flushed)})
+		next := *w.table
+		next.Epoch, next.Rows[partition].Owner, next.Rows[partition].Since = 10, 1, 10
+		if tt.leaving {
+			next.Members[1].State = ring.Leaving
+		}
+		w.machines[b].Apply(w.now, &next)
+		w.machines[c].Apply(w.now, &next)
+		w.away[a] = tt.silent
+		w.run(time.Second)
+		w.away[a] = true // its pings are lost too
+		w.run(tt.late - time.Second)
+		if got := w.machines[b].Expects(partition); got != tt.want {
+			t.Errorf("%s: the partition is held back: %v, want %v", name, got, tt.want)
+		}
+		w.away[a] = false
+		w.machines[a].Apply(w.now, &next)
+		w.run(2 * time.Second)
+		w.wantUsed(t, 0, 30)
+		if w.machines[b].Expects(partition) {
+			t.Errorf("%s: the partition is held back after the merge", name)
+		}
+	}
+}
