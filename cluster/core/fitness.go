@@ -167,6 +167,17 @@ func (f *fitness) silence(now event.Time, r *record) {
 	}
 }
 
+// extendRests keeps each resting member without rows until it has answered the leader's pings for returnWait. With rows,
+// a member that still loses packets would lose its lease again, and borrow the shares that the others need for its keys.
+func (f *fitness) extendRests(now event.Time, leader event.Process, alive []event.Process) {
+	for _, r := range f.records {
+		rests := now.Mono < max(r.grayUntil, r.heldUntil)
+		if rests && r.who != leader && !slices.Contains(alive, r.who) {
+			r.heldUntil = max(r.heldUntil, now.Mono+int64(returnWait))
+		}
+	}
+}
+
 // accuse makes a member gray if enough peers have reported it for long enough. Only one member is gray at
 // a time: if many are slow, the cluster is overloaded, and fewer owners would make that worse.
 func (f *fitness) accuse(now event.Time, r *record) {

@@ -142,6 +142,19 @@ func TestSilentMemberWaitsForRows(t *testing.T) {
 	p.after(1)
 }
 
+func TestRestLastsWhilePingsAreMissed(t *testing.T) {
+	p := newPanel(t)
+	p.members[0].State, p.members[1].State = ring.Silent, ring.Silent
+	p.after(1)
+	p.members[0].State, p.members[1].State = ring.Up, ring.Up
+	p.after(9, Returned, Returned)
+	for range 3 {
+		p.fitness.extendRests(p.now, p.who[1], p.who[3:]) // the leader does not ping itself, and the third member does not rest
+		p.after(9, Returned)
+	}
+	p.after(1)
+}
+
 func TestLaggingReplicaIsAvoided(t *testing.T) {
 	p := newPanel(t)
 	p.says[2].Lagging = p.who[:1]

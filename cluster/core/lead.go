@@ -157,6 +157,7 @@ func (n *Node) plan(now event.Time) {
 		return i < 0 || n.table.Members[i].State == ring.Silent || (n.table.Members[i].State == ring.Leaving) == m.Leaving
 	})
 	members := n.members(now)
+	l.fitness.extendRests(now, n.self, n.alive)
 	n.effects = append(n.effects, l.fitness.judge(now, members, n.table, l.clocks)...)
 	fenced := append(l.fitness.fenced(), n.ownersWithoutLease(now)...)
 	l.book.Bar(fenced)
