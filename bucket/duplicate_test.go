@@ -151,3 +151,16 @@ func TestMergeCountsARepeatedChunkOnce(t *testing.T) {
 		}
 	}
 }
+
+// The former owner frees a counter that is back at 0, so its copy does not bring the first cancel.
+func TestMergeKeepsARepeatedCancelOfAllHits(t *testing.T) {
+	former := newBooks(t)
+	former.do(Ask, 30, &Extra{Reservation: 1})
+	base, live := former.successor(), former.takeOver()
+	live.do(Ask, 5, nil)
+	for _, b := range []*testBooks{former, live} {
+		b.do(Return, 30, &Extra{Once: 1, Reservation: 1})
+	}
+	live.merge(Merge{From: former.successor().Store, Base: base.Store})
+	live.wantUsed("the merge", 5)
+}

@@ -71,7 +71,7 @@ func (b *Books) UnbookDuplicates(now int64, base, newer *slots.Table) (duplicate
 			shared := openHits(base, &e, at)
 			e.Counted, e.Booked = max(e.Counted, -shared), max(e.Booked, -shared)
 		}
-		e.Unbook(b.table, base == nil)
+		e.Unbook(b.table, base, newer)
 		repeat.SetEffect(record.Effect{})
 		duplicates = append(duplicates, Duplicate{e, at})
 	}

@@ -72,12 +72,16 @@ func (a *Applied) SetEffect(e Effect) {
 	})
 }
 
-// Unbook subtracts what an effect has booked from its account. With onlyCold, it skips the records that have counts from
-// before the partition's loss.
-func (e *Effect) Unbook(t *slots.Table, onlyCold bool) {
+// Unbook subtracts what an effect has booked from its account, before the merge of the copy newer. If base is nil, it
+// skips the records that have counts from before the partition's loss.
+func (e *Effect) Unbook(t, base, newer *slots.Table) {
 	subtract := func(r record, place int32) {
+		emptied := base != nil && base.Has(r.name()) && !newer.Has(r.name())
+		if emptied { // a copy lacks a counter that is back at 0, so the merge does not bring the first call
+			return
+		}
 		r.edit(func(s *slots.Slot) {
-			if !onlyCold || t.LacksCopy(s) {
+			if base != nil || t.LacksCopy(s) {
 				count(numbersOf(&s.State)[place], -e.Booked)
 			}
 		})
