@@ -3,6 +3,9 @@ package bucket
 // This file makes a call count once in its bucket if two owners have applied it. Package ledger does that for its row.
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/weir-io/weir/bucket/internal/ledger"
 	"github.com/weir-io/weir/bucket/internal/slots"
 	"github.com/weir-io/weir/bucket/limit"
@@ -25,7 +28,10 @@ func (p *partition) recordChange(now int64, k ledger.Booking, hits int64, change
 // ledger and in the buckets that get the copy's whole count. For the other buckets it returns the hits of those calls.
 func (p *partition) undoDuplicates(now int64, base, newer *slots.Table) map[Hash]int64 {
 	duplicated := map[Hash]int64{}
-	for _, d := range p.books.UnbookDuplicates(now, base, newer) {
+	duplicates := p.books.UnbookDuplicates(now, base, newer)
+	// Refunds are undone first, because a bucket does not go below 0.
+	slices.SortFunc(duplicates, func(a, b ledger.Duplicate) int { return cmp.Compare(a.Counted, b.Counted) })
+	for _, d := range duplicates {
 		name := d.Account.Bucket
 		sl, rule := p.Get(name)
 		if rule == nil || !newer.Has(name) {

@@ -164,3 +164,19 @@ func TestMergeKeepsARepeatedCancelOfAllHits(t *testing.T) {
 	live.merge(Merge{From: former.successor().Store, Base: base.Store})
 	live.wantUsed("the merge", 5)
 }
+
+// The numbers of the calls decide in which order the merge finds them.
+func TestMergeUndoesAReportAndItsRefundInAnyOrder(t *testing.T) {
+	for _, numbers := range [][2]uint64{{1, 2}, {2, 1}, {1 << 60, 77}, {77, 1 << 60}} {
+		former, live := newBooks(t), newBooks(t)
+		former.do(Ask, 30, nil)
+		live.now += int64(time.Second)
+		live.SetHeader(0, Header{Time: live.now, ColdSince: live.now})
+		for _, b := range []*testBooks{former, live} {
+			b.do(Report, 11, &Extra{Once: numbers[0]})
+			b.do(Return, 11, &Extra{Once: numbers[1]})
+		}
+		live.merge(Merge{From: former.successor().Store})
+		live.wantUsed(fmt.Sprint("the calls ", numbers), 30)
+	}
+}
