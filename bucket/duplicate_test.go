@@ -180,3 +180,15 @@ func TestMergeUndoesAReportAndItsRefundInAnyOrder(t *testing.T) {
 		live.wantUsed(fmt.Sprint("the calls ", numbers), 30)
 	}
 }
+
+func TestMergeKeepsACallWhoseKeyWasUsedAgainAfterADay(t *testing.T) {
+	former := newBooks(t).takeOver()
+	former.do(Report, 11, &Extra{Once: 1})
+	live := former.takeOver()
+	former.now += dayLength
+	base := former.successor()
+	former.do(Report, 7, &Extra{Once: 1})
+	live.now = former.now
+	live.merge(Merge{From: former.successor().Store, Base: base.Store})
+	live.want("the merge", "11/0 7/0 | 11/0 7/0")
+}

@@ -64,7 +64,8 @@ func (b *Books) UnbookDuplicates(now int64, base, newer *slots.Table) (duplicate
 		repeat, inBase := first.In(b.table), first.In(base)
 		e, at := repeat.Effect(), repeat.Time()
 		sameCall := first.Time() == at || (base != nil && inBase.Holds(at))
-		if sameCall || (e.Counted == 0 && e.Booked == 0) {
+		expired := !repeat.Holds(first.Time()) // the copy has a new call with the same number
+		if sameCall || expired || (e.Counted == 0 && e.Booked == 0) {
 			continue
 		}
 		if e.Cancel { // each owner may also have given back a take that only it had
