@@ -192,3 +192,47 @@ func TestMergeKeepsACallWhoseKeyWasUsedAgainAfterADay(t *testing.T) {
 	live.merge(Merge{From: former.successor().Store, Base: base.Store})
 	live.want("the merge", "11/0 7/0 | 11/0 7/0")
 }
+
+// deliver sends a chunk with one tally of 10 hits.
+func (b *testBooks) deliver(number int64, t Tally) error {
+	b.now += milli
+	t.Hash, t.Rule, t.Cells = b.chargeOf(Ask, 0, nil).Hash, b.rule, []limit.Cell{{At: b.now, Val: 10}}
+	_, err := b.Heal(b.now, "c", b.now, &Chunk{Number: number, Tallies: []Tally{t}})
+	return err
+}
+
+func (b *testBooks) mustDeliver(number int64, t Tally) {
+	b.t.Helper()
+	if err := b.deliver(number, t); err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+// A report has reached the former owner although it timed out, so the asked node has also deferred it.
+func TestMergeKeepsHitsBesideAResentReportThatWasKnown(t *testing.T) {
+	former := newBooks(t)
+	former.do(Ask, 5, nil)
+	base, live := former.successor(), former.takeOver()
+	former.do(Ask, 7, nil)
+	former.do(Report, 10, &Extra{Once: 1})
+	for _, b := range []*testBooks{former, live} {
+		b.mustDeliver(1, Tally{Deferred: &Deferred{Day: b.chargeOf(Ask, 0, nil).Day, Intent: Report, Extra: Extra{Once: 1}}})
+	}
+	live.merge(Merge{From: former.successor().Store, Base: base.Store})
+	live.wantUsed("the merge", 22)
+}
+
+func TestMergeKeepsAResetThatMadeAResentChunkVoid(t *testing.T) {
+	former := newBooks(t)
+	former.do(Ask, 5, nil)
+	base, live := former.successor(), former.takeOver()
+	former.Reset(former.now, former.chargeOf(Ask, 0, nil))
+	former.do(Ask, 40, nil)
+	for _, b := range []*testBooks{former, live} {
+		b.mustDeliver(1, Tally{Base: 1})
+	}
+	live.merge(Merge{From: former.successor().Store, Base: base.Store})
+	if got := live.do(Ask, 0, nil).Remaining; got != 60 {
+		t.Errorf("%d hits remain, want 60", got)
+	}
+}

@@ -79,14 +79,20 @@ func (f *firstChunks) remove(partition int) map[string]firstChunk {
 // addResentToBase adds the chunks that both the partition and the copy have counted to the base of a merge. They are then no
 // part of the difference between the copy and the base.
 func (s *Store) addResentToBase(partition int, m Merge) {
-	base := &m.Base.partitions[partition]
+	base, from := &m.Base.partitions[partition], &m.From.partitions[partition]
 	for sender, c := range s.firstChunks.remove(partition) {
-		inBase, inCopy := record.SenderOf(&base.Table, sender), record.SenderOf(&m.From.partitions[partition].Table, sender)
+		inBase, inCopy := record.SenderOf(&base.Table, sender), record.SenderOf(&from.Table, sender)
 		if inCopy.LastChunk() != c.Number || inBase.LastChunk() >= c.Number {
 			continue
 		}
-		at := inCopy.Time() - 1 // a merge skips the buckets that are no newer than their base
 		for _, t := range c.Tallies {
+			if t.Deferred != nil && t.Deferred.Once != 0 {
+				continue // either owner may have got the call by another way, so undoDuplicates handles it
+			}
+			at := inCopy.Time() - 1 // a merge skips the buckets that are no newer than their base
+			if newer := from.version(t.Hash.Xor(t.Rule.Hash)); t.Deferred == nil && !newer.missing() {
+				at = min(at, newer.Last-1) // a reset may have made the tally void there
+			}
 			t.Rule = m.Base.Intern(t.Rule)
 			m.Base.addTally(base, at, c.shift, &t)
 		}
