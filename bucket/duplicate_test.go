@@ -236,3 +236,18 @@ func TestMergeKeepsAResetThatMadeAResentChunkVoid(t *testing.T) {
 		t.Errorf("%d hits remain, want 60", got)
 	}
 }
+
+func TestASecondMergeCountsARepeatedChunkOnce(t *testing.T) {
+	former := newBooks(t)
+	base, live := former.successor(), former.takeOver()
+	former.do(Ask, 5, nil)
+	older := former.successor()
+	for _, b := range []*testBooks{former, live} {
+		b.mustDeliver(1, Tally{})
+	}
+	live.merge(Merge{From: older.Store, Base: base.Store})
+	live.merge(Merge{From: former.successor().Store, Base: older.Store})
+	if got := live.do(Ask, 0, nil).Remaining; got != 85 {
+		t.Errorf("%d hits remain, want 85", got)
+	}
+}

@@ -60,7 +60,7 @@ func (s *Store) rebase(now int64, partition int, m Merge) (cold bool, err error)
 	if m.Base != nil {
 		base = &m.Base.partitions[partition]
 		baseTable = &base.Table
-		s.addResentToBase(partition, m)
+		s.addResentToBase(at, partition, m)
 	}
 	duplicated := p.undoDuplicates(at, baseTable, &from.Table)
 	for sl, rule := range from.All() {

@@ -22,7 +22,7 @@ const (
 type firstChunks struct {
 	mu     sync.Mutex                    // guards the rest; it is taken after a partition's lock
 	chunks map[int]map[string]firstChunk // by partition and sender
-	// bytes is the size of the chunks that were added from the time since on.
+	// bytes is the size of the chunks, which were all added from the time since on.
 	bytes int
 	since int64
 }
@@ -73,15 +73,21 @@ func (f *firstChunks) remove(partition int) map[string]firstChunk {
 	defer f.mu.Unlock()
 	chunks := f.chunks[partition]
 	delete(f.chunks, partition)
+	for _, c := range chunks {
+		f.bytes -= c.size()
+	}
 	return chunks
 }
 
 // addResentToBase adds the chunks that both the partition and the copy have counted to the base of a merge. They are then no
 // part of the difference between the copy and the base.
-func (s *Store) addResentToBase(partition int, m Merge) {
+func (s *Store) addResentToBase(now int64, partition int, m Merge) {
 	base, from := &m.Base.partitions[partition], &m.From.partitions[partition]
 	for sender, c := range s.firstChunks.remove(partition) {
 		inBase, inCopy := record.SenderOf(&base.Table, sender), record.SenderOf(&from.Table, sender)
+		if inCopy.LastChunk() < c.Number {
+			s.firstChunks.add(now, sender, c) // a newer copy may have it
+		}
 		if inCopy.LastChunk() != c.Number || inBase.LastChunk() >= c.Number {
 			continue
 		}
