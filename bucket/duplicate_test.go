@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -249,5 +250,20 @@ func TestASecondMergeCountsARepeatedChunkOnce(t *testing.T) {
 	live.merge(Merge{From: former.successor().Store, Base: older.Store})
 	if got := live.do(Ask, 0, nil).Remaining; got != 85 {
 		t.Errorf("%d hits remain, want 85", got)
+	}
+}
+
+func TestAChunkThatIsRepeatedAfterTheMergeCountsOnce(t *testing.T) {
+	former := newBooks(t)
+	former.mustDeliver(1, Tally{})
+	base, live := former.successor(), former.takeOver()
+	former.mustDeliver(2, Tally{})
+	live.merge(Merge{From: former.successor().Store, Base: base.Store})
+	if err := live.deliver(2, Tally{}); !errors.Is(err, ErrCounted) {
+		t.Errorf("the repeated chunk: %v, want %v", err, ErrCounted)
+	}
+	live.mustDeliver(3, Tally{})
+	if got := live.do(Ask, 0, nil).Remaining; got != 70 {
+		t.Errorf("%d hits remain, want 70", got)
 	}
 }

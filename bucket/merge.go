@@ -168,6 +168,9 @@ func (s *Store) mend(live, base, newer *version, duplicated, at int64) (room boo
 // mendRecord is mend for a record.
 func (s *Store) mendRecord(live, base, newer *version, at int64) (room bool) {
 	p := live.in
+	if base.in != p && record.HasLaterChunk(&newer.Slot, newer.rule, &p.Table) {
+		return s.copyInto(p, newer, at) // the merge adds the hits of that chunk, which its sender may yet repeat
+	}
 	if !record.Merges(newer.rule) {
 		return true
 	}

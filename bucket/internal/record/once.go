@@ -41,6 +41,15 @@ func SenderOf(t *slots.Table, process string) Sender {
 	return Sender{record{t, &kinds[senderKind], rules.Hash(xxh3.HashString128(process)).Xor(senderHash), senderHash.Lo}}
 }
 
+// HasLaterChunk reports whether a slot of a copy is a [Sender] that has counted a later chunk than a table has.
+func HasLaterChunk(s *slots.Slot, rule *rules.Rule, than *slots.Table) bool {
+	if rule.Hash != senderHash {
+		return false
+	}
+	own := Sender(anyOf(than, s.Name(), rule))
+	return !own.Taken() && s.State.B > own.LastChunk()
+}
+
 // LastChunk returns the number of the last chunk that was counted, or 0.
 func (s *Sender) LastChunk() int64 { return s.read().State.B }
 
