@@ -254,3 +254,28 @@ func TestTheTermsOfARuleReachOtherNodes(t *testing.T) {
 		}
 	}
 }
+
+// repeatAfterLoss sends one call before and after a loss of the counts, and returns the old store.
+func (w *wallet) repeatAfterLoss(intent bucket.Intent, hits int64) *bucket.Store {
+	call := w.charge(intent, hits)
+	call.Extra = &bucket.Extra{Once: 1}
+	w.send(call)
+	old := w.loseCounts()
+	w.send(call)
+	return old
+}
+
+func (w *wallet) merge(m bucket.Merge) {
+	w.Helper()
+	if _, err := w.store.Merge(w.now, walletKey.Partition(), m); err != nil {
+		w.Fatal(err)
+	}
+}
+
+func TestARepeatedRefundBelowTheCheckpointCountsOnce(t *testing.T) {
+	w := newWallet(t, 1000)
+	w.spend(800)
+	w.checkpoint()
+	w.merge(bucket.Merge{From: w.repeatAfterLoss(bucket.Return, 300)})
+	w.hasLeft("once the copy is back", 500)
+}

@@ -18,10 +18,20 @@ func (p *partition) recordChange(now int64, k ledger.Booking, hits int64, change
 		change()
 		return
 	}
-	before := new(p.version(k.Bucket)).hits(now)
+	before := p.netHits(k.Bucket, now)
 	change()
-	gained := new(p.version(k.Bucket)).hits(now) - before
+	gained := p.netHits(k.Bucket, now) - before
 	p.books.Counted(now, &k, min(max(gained, -hits), hits))
+}
+
+// netHits returns the hits of a bucket without those that a cold start has assumed. They are negative if refunds have
+// taken a balance below that assumption.
+func (p *partition) netHits(name Hash, now int64) int64 {
+	v := p.version(name)
+	if v.BeganCold() && v.rule.Limit.IsBalance() {
+		return v.Spent() - p.Cold().Assumed(v.rule).Hits
+	}
+	return v.hits(now)
 }
 
 // undoDuplicates prepares the merge of a copy, whose base may be nil. It undoes the calls that both have applied, in the
