@@ -60,6 +60,9 @@ func (p *partition) dropBehindCheckpoints(batch *slots.Cursor) {
 	defer p.Unlock()
 	batch.Entries = slices.DeleteFunc(batch.Entries, func(e slots.Entry) bool {
 		spent, _ := p.Checkpoint(e.Name, e.Rule)
+		if live := p.version(e.Name); p.LacksCopy(&live.Slot) { // later checkpoints include hits that the copy is added to
+			spent = min(spent, p.Cold().Assumed(live.rule).Spent)
+		}
 		return spent > 0 && !record.Is(e.Rule) && e.Hits(nil, e.Last) < spent
 	})
 }

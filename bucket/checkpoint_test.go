@@ -279,3 +279,16 @@ func TestARepeatedRefundBelowTheCheckpointCountsOnce(t *testing.T) {
 	w.merge(bucket.Merge{From: w.repeatAfterLoss(bucket.Return, 300)})
 	w.hasLeft("once the copy is back", 500)
 }
+
+func TestAProvisionalCopyKeepsARepeatedReport(t *testing.T) {
+	w := newWallet(t, 1000)
+	w.spend(100)
+	w.checkpoint()
+	old := w.repeatAfterLoss(bucket.Report, 300)
+	w.spend(5)
+	w.checkpoint()
+	w.merge(bucket.Merge{From: old, Provisional: w.now})
+	w.hasLeft("after a provisional merge", 595)
+	w.merge(bucket.Merge{From: old, Base: old})
+	w.hasLeft("after the last merge", 595)
+}
