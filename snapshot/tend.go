@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/bits"
 	"slices"
 	"time"
 
@@ -24,7 +25,7 @@ const (
 // it was written, all are read back, and the next round copies the wrong ones again.
 func (c *Copier) tend(ctx context.Context) error {
 	for range min(audits, len(c.owned)) {
-		c.audited = (c.audited + 1) % len(c.owned)
+		c.audited = nextAudit(c.audited, len(c.owned))
 		c.rows[c.owned[c.audited].Partition].audit = true
 		c.state.audit = c.state.audit || c.audited == 0
 	}
@@ -38,6 +39,19 @@ func (c *Copier) tend(ctx context.Context) error {
 		err = cmp.Or(c.tendRows(ctx, end), err)
 	}
 	return cmp.Or(err, c.auditState(ctx))
+}
+
+// nextAudit returns the place among n that is read back after another one. It counts with reversed bits, so that a few
+// rounds sample the whole range. Damage to neighbouring partitions would otherwise go unnoticed for hundreds of rounds.
+func nextAudit(place, n int) int {
+	step := uint32(1) << bits.LeadingZeros32(uint32(n))
+	place %= n // the node may have owned more partitions before
+	for {
+		place = int(bits.Reverse32(bits.Reverse32(uint32(place)) + step))
+		if place < n {
+			return place
+		}
+	}
 }
 
 // tendRows tends the partitions that need it and have no chunk that waits, several at a time.
