@@ -158,9 +158,9 @@ func snapshotCost(b *testing.B, place string, keys int, measured func()) {
 	measured()
 
 	process.Stop(syscall.SIGKILL, with, without)
+	began := time.Now() // the replay may end before the node is ready
 	start(with)
 	sharing(with)
-	began := time.Now()
 	poll.Eventually(b, "the replay", poll.True(func() bool { return with.metric(`weir_cold_rows{state="half"}`) == 0 }))
 	b.ReportMetric(time.Since(began).Seconds(), "s-replay")
 }
