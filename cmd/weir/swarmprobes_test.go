@@ -161,6 +161,7 @@ func (s *swarm) requireSpentKeysDenied(places []int) {
 			v, _ := s.probe(place, spentKey(i), 1) // a failed check allows nothing
 			if v.GetAllowed() {
 				allowed[i] = true
+				s.t.Logf("%s answers for %s: %v", s.configs[place].NodeID, spentKey(i), v)
 			}
 		}
 	}
