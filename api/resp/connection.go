@@ -171,9 +171,13 @@ func (c *connection) answer() error {
 	turn, refused := c.client.Enter(c.server.ctx, c.reader.end, func() string { return c.domain })
 	c.turn, c.overloaded = turn, refused != nil
 	defer c.turn.Leave()
+	if c.overloaded {
+		c.client.HoldBack(c.server.ctx)
+	}
 	p := pipelines.Get().(*pipeline)
 	defer p.release()
 	p.hold = c.client.Hold()
+	recorded := false // recording an error for each command would make refusals costly
 	for more := true; more && !c.quit; {
 		for more = true; more && !c.quit && len(p.replies) < maxBatch && len(p.text) < writeChunk; {
 			args, ok, err := c.next(p.args[:0])
@@ -188,7 +192,9 @@ func (c *connection) answer() error {
 			if more = ok; ok {
 				said := len(p.text)
 				c.run(p, args)
-				c.recordError(args[0], p.text[said:])
+				if !recorded {
+					recorded = c.recordError(args[0], p.text[said:])
+				}
 			}
 		}
 		if err := c.send(p); err != nil {
@@ -248,14 +254,16 @@ func (c *connection) decide(p *pipeline, first int) {
 // anyCommand names the call in the list of troubles.
 const anyCommand = "Redis protocol"
 
-// recordError records a reply that is an error, if its command is a check or a login for checks.
-func (c *connection) recordError(command, reply []byte) {
+// recordError records a reply that is an error, if its command is a check or a login for checks. It reports whether it did.
+func (c *connection) recordError(command, reply []byte) bool {
 	if len(reply) == 0 || reply[0] != '-' {
-		return
+		return false
 	}
 	is := func(name string) bool { return strings.EqualFold(view(command), name) }
 	// Clients send HELLO to find out what a server can do. A failed login in HELLO is no such try.
 	if is("CL.THROTTLE") || is("WEIR.CHECK") || is("AUTH") || strings.HasPrefix(view(reply), "-WRONGPASS") {
 		c.client.NoVerdict(anyCommand, strings.TrimSpace(view(reply[1:])))
+		return true
 	}
+	return false
 }
