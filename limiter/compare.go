@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"time"
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/charge"
@@ -137,12 +136,7 @@ func (b *Batch) compare(ctx context.Context, l *Limiter, snapshot *policy.Snapsh
 	}
 	if len(d.Items) > 0 {
 		d.Statuses = slices.Grow(d.Statuses[:0], len(d.Charges))[:len(d.Charges)]
-		left := l.checkTimeout() // of CheckTimeout, which bounds both decisions together
-		if left > 0 {
-			left = max(left-time.Duration(l.clock.Now()-b.At), 1)
-		}
-		l.decider.Decide(b.bound(ctx, left), d)
-		b.unbound()
+		l.decider.Decide(ctx, d)
 	}
 	for i := range cs.requests {
 		if c := &cs.requests[i]; cs.judge(c, &b.Verdicts[c.request]) {

@@ -38,7 +38,8 @@ func (s *LimitStatus) wantsName(r *Request, v *Verdict) bool {
 }
 
 // sendNames tells the owners the names that they have asked for. If that fails, they ask again at the next check.
-func (b *Batch) sendNames(ctx context.Context, l *Limiter, snapshot *policy.Snapshot) {
+// ctx is the caller's context, and bounded also has the check's deadline.
+func (b *Batch) sendNames(ctx, bounded context.Context, l *Limiter, snapshot *policy.Snapshot) {
 	var charges []bucket.Charge
 	for i := range b.Verdicts {
 		r, v := &b.Requests[i], &b.Verdicts[i]
@@ -57,6 +58,11 @@ func (b *Batch) sendNames(ctx context.Context, l *Limiter, snapshot *policy.Snap
 		return
 	}
 	b.reader.Drop()
+	l.decider.Decide(bounded, eachAlone(charges))
+	if bounded.Err() == nil || ctx.Err() != nil {
+		return
+	}
+	// This process has stalled beyond the deadline. The caller still gets its verdict, so the hits need their payer.
 	ctx, cancel := l.withTimeout(ctx)
 	defer cancel()
 	l.decider.Decide(ctx, eachAlone(charges))

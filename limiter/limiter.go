@@ -162,11 +162,12 @@ func (l *Limiter) Check(ctx context.Context, b *Batch) {
 	if b.Shed != nil && !b.Partial {
 		return // not counted, like a message without memory: it may be decided yet
 	}
+	bounded := b.bound(ctx, l.checkTimeout()) // all steps that ask owners share one deadline
 	if b.keyedReports {
-		b.finishReports(ctx, l, snapshot)
+		b.finishReports(bounded, l, snapshot)
 	}
 	if len(b.decision.Items) > 0 {
-		b.decide(ctx, l)
+		b.decideBounded(bounded, l)
 	}
 	if b.scheduled {
 		for i := range b.Verdicts {
@@ -179,14 +180,15 @@ func (l *Limiter) Check(ctx context.Context, b *Batch) {
 	}
 	forwarded := b.compose()
 	if b.unnamed && l.namer != nil {
-		b.sendNames(ctx, l, snapshot)
+		b.sendNames(ctx, bounded, l, snapshot)
 	}
 	if b.permits {
 		b.signPermits(snapshot, limited || l.members.speak(format.SignedPermits, b.At))
 	}
 	if b.split {
-		b.compare(ctx, l, snapshot)
+		b.compare(bounded, l, snapshot)
 	}
+	b.unbound()
 	l.metrics.add(snapshot, b)
 	took := time.Duration(l.clock.Now() - began)
 	l.metrics.observe(took, forwarded)
@@ -368,18 +370,22 @@ func extended[T any](s []T) []T {
 
 // decide has the charges of b decided.
 func (b *Batch) decide(ctx context.Context, l *Limiter) {
+	b.decideBounded(b.bound(ctx, l.checkTimeout()), l)
+	b.unbound()
+}
+
+// decideBounded is decide for a context that has its deadline.
+func (b *Batch) decideBounded(ctx context.Context, l *Limiter) {
 	n := len(b.decision.Charges)
 	if cap(b.decision.Statuses) < n {
 		b.decision.Statuses = make([]bucket.Status, n, cap(b.decision.Charges))
 	}
 	b.decision.Statuses = b.decision.Statuses[:n]
-	ctx = b.bound(ctx, l.checkTimeout())
 	if b.borrows {
 		b.decideBorrowing(ctx, l.decider)
 	} else {
 		l.decider.Decide(ctx, &b.decision)
 	}
-	b.unbound()
 	behind := l.behind()
 	for i := range b.limits {
 		s := &b.limits[i]

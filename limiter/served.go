@@ -132,8 +132,6 @@ func (b *Batch) dropRepetitions(ctx context.Context, l *Limiter, probes []probe)
 	for i := range asked.Items {
 		asked.Items[i].Peek = true
 	}
-	ctx, cancel := l.withTimeout(ctx)
-	defer cancel()
 	l.decider.Decide(ctx, asked)
 	ownersTell := l.greetedMembers.speak(format.Subscriptions, b.At)
 	for i, p := range probes {
