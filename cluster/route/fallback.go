@@ -43,6 +43,12 @@ func (b *Batch) fallBack(i int) {
 			p.kind = wire.Peek
 		}
 	}
+	if checks {
+		if followed := b.followNewOwner(i); followed {
+			return
+		}
+		p = &b.portions[i]
+	}
 	charges, next := b.chargesOf(p), p.nextStep()
 	member, via := ring.None, wire.OnRights
 	switch next {
@@ -87,6 +93,28 @@ func (b *Batch) fallBack(i int) {
 		return
 	}
 	b.turn(p, member, via)
+}
+
+// followNewOwner starts the i-th portion over if its partition has got another owner while it waited, and reports whether
+// it did. A slow owner that hands over becomes the replica, so the further steps would miss the node that has the count.
+func (b *Batch) followNewOwner(i int) (followed bool) {
+	p, v := &b.portions[i], b.m.View
+	if p.step == byOwner {
+		p.missedOwner = p.peer
+	}
+	hasNewerTable := v.Table.Epoch > max(b.routed.Table.Epoch, p.epoch)
+	if !hasNewerTable || p.step > byReplica || p.redirects >= maxRedirects {
+		return false
+	}
+	missedOwner := p.missedOwner
+	moved := func(c *bucket.Charge) bool { return v.peerAt(v.ownerOf(c)) != missedOwner }
+	p = b.separate(i, moved)
+	if !moved(&b.charges[b.order[p.first]]) {
+		return false
+	}
+	p.step = byOwner
+	b.follow(i)
+	return true
 }
 
 // nextStep returns the step to try, exhausted if there is none.

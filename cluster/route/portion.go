@@ -74,6 +74,8 @@ type portion struct {
 	peer       Peer // that is asked, or was asked last
 	epoch      ring.Epoch
 
+	missedOwner Peer // the owner that did not decide; nil if that is this node, or cannot be dialled
+
 	told      string     // id of the owner that the last answer named
 	toldEpoch ring.Epoch // of the table by which it did
 

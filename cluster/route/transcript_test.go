@@ -328,6 +328,10 @@ func (w *world) send(t *testing.T, c *Call) {
 	if m.mute {
 		w.now, c.End = c.Patience, Abandoned
 		w.out.WriteString(" no answer\n")
+		if w.soon != nil {
+			w.soon()
+			w.soon = nil
+		}
 		return
 	}
 	if m.stuck && c.Items[0].Kind != wire.Take {
