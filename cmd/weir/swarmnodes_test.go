@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -49,6 +50,8 @@ type swarm struct {
 	turnsGivenBack atomic.Int64
 	// bills has the closed periods that were exported, by their accounts and the oldest first.
 	bills map[string][]billRow
+	// lastNetworkFault is when the cluster had last recovered from a fault of the network between members.
+	lastNetworkFault time.Time
 	// slowTraffic is set during events that last for minutes, to save processor time.
 	slowTraffic atomic.Bool
 	gate        gate
@@ -251,6 +254,9 @@ func (s *swarm) play(e *event) {
 	if s.subscribed.Load() {
 		s.fillWallets()
 	}
+	if e.name == "split" || e.name == "borrow-in-split" { // their node returns without a restart, and must settle in time
+		s.awaitRestsReset()
+	}
 	time.Sleep(time.Second) // for traffic before the event
 	if e.damage == lossy {
 		time.Sleep(2 * time.Second) // a loss reaches back to the last sign of life in a copy, which must be of this day
@@ -258,6 +264,9 @@ func (s *swarm) play(e *event) {
 	s.beginIncident(e.damage)
 	e.run(s)
 	s.settle()
+	if e.damage == lossy && slices.Contains(namesOf(networkEvents), e.name) {
+		s.lastNetworkFault = time.Now()
+	}
 	time.Sleep(time.Second / 2) // for traffic after it
 	s.gate.close()
 	defer s.gate.open()

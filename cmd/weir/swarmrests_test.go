@@ -1,0 +1,63 @@
+//go:build slow
+
+package main_test
+
+import (
+	"net/netip"
+	"testing"
+	"time"
+
+	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/memnet"
+)
+
+// restsReset is how long a node must work for its next rest to be the shortest again.
+const restsReset = 10*time.Minute + time.Second
+
+// awaitRestsReset waits until no node's next rest is longer for an earlier event. Events are a day apart by the calendar,
+// but the leader times rests by the monotonic clock, which skips no days.
+func (s *swarm) awaitRestsReset() {
+	s.gate.close()
+	defer s.gate.open()
+	time.Sleep(time.Until(s.lastNetworkFault.Add(restsReset)))
+}
+
+// TestSwarmRests holds the rests of a node that is cut off again and again to their promised lengths.
+func TestSwarmRests(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		s := stoppedSwarm(t, 1)
+		s.start(usualNodes...)
+		s.settle()
+		faulty, healthy := s.chooseFaulty(false)
+		leader := healthy[len(healthy)-1]
+		cutOff := func() {
+			mend := s.isolate(faulty)
+			time.Sleep(8 * time.Second)
+			mend()
+		}
+		requireRest := func(want time.Duration) {
+			t.Helper()
+			const reconnect = 5 * time.Second
+			time.Sleep(want - time.Second)
+			before := s.owned(leader, faulty)
+			time.Sleep(time.Second + reconnect)
+			if after := s.owned(leader, faulty); before != 0 || after == 0 {
+				t.Errorf("around the end of a rest of %v, the node owns %d and then %d partitions; want none and then some", want, before, after)
+			}
+			s.settle()
+		}
+		for _, rest := range []time.Duration{10 * time.Second, 40 * time.Second, 160 * time.Second} {
+			cutOff()
+			requireRest(rest)
+		}
+
+		time.Sleep(restsReset)
+		cutOff()
+		// The node renews its lease on a connection of its own, while the leader's pings are lost.
+		noPings := partialFault{accepted: &memnet.Fault{Drop: true, Port: peerPort}}
+		mend := noPings.begin(hostOf(faulty), []netip.Addr{hostOf(leader)})
+		time.Sleep(7 * time.Second)
+		mend()
+		requireRest(10 * time.Second)
+	})
+}
