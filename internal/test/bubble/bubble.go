@@ -37,6 +37,12 @@ func Run(t *testing.T, test func(*testing.T)) {
 	t.Helper()
 	t.Setenv("TEST_IN_BUBBLE", t.Name()) // package testing refuses this in a parallel test
 	initGlobals()
+	if raceDetector {
+		// The runtime gives all timers of a bubble one state of the race detector. If two threads run timers at once, the
+		// detector aborts. It still finds races on one thread, because it compares the order of synchronization.
+		procs := runtime.GOMAXPROCS(1)
+		defer runtime.GOMAXPROCS(procs)
+	}
 	defer replaceNetwork(memnet.New())()
 	emptyPools()
 	defer emptyPools()

@@ -6,8 +6,10 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/weir-io/weir/internal/base/netstack"
 )
@@ -54,4 +56,21 @@ func TestClockStoppers(t *testing.T) {
 			t.Errorf("clockStoppers(%q) = %q, want %q", tt.stacks, got, tt.want)
 		}
 	}
+}
+
+// With the race detector, this aborts the process if the bubble has several threads.
+func TestDueTimersFireInManyGoroutines(t *testing.T) {
+	Run(t, func(t *testing.T) {
+		var wg sync.WaitGroup
+		for range 8 {
+			wg.Go(func() {
+				for range 20_000 {
+					if fired := <-time.After(0); !fired.Equal(Start) {
+						t.Errorf("a timer fired at %v, want %v", fired, Start)
+					}
+				}
+			})
+		}
+		wg.Wait()
+	})
 }
