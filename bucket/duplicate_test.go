@@ -119,6 +119,66 @@ func TestMergeMovesARepeatedLateReportToTheNextBillOnce(t *testing.T) {
 	}
 }
 
+// A bill has shown an estimate of 30 hits as unsettled. Both owners close that reservation on the next day.
+func TestMergeKeepsTheEstimateOfARepeatedLateSettlementOnce(t *testing.T) {
+	const number, id = 77, 0xfedc_ba98_7654_3210
+	settlement := &Extra{Once: number, Reservation: id, Issued: newBooks(t).now}
+	for name, tt := range map[string]struct {
+		intent   Intent // Ask stands for a refund by the receipt
+		hits     int64
+		extra    *Extra
+		wantLate int64
+	}{
+		"settlement for more":     {Report, 11, settlement, 11},
+		"settlement for the same": {Report, 0, settlement, 0},
+		"settlement for less":     {Ask, 11, settlement, -11},
+		"cancel":                  {Return, 30, &Extra{Once: id, Reservation: id}, -30},
+	} {
+		for _, next := range []string{"warm replica", "cold replica", "node that gets the base afterwards"} {
+			t.Run(name+" at a "+next, func(t *testing.T) {
+				former := newBooks(t)
+				former.do(Ask, 5, nil)
+				receipt := former.do(Ask, 30, &Extra{Reservation: id}).Receipt
+				call := former.chargeOf(tt.intent, tt.hits, tt.extra)
+				former.now += dayLength
+				base, live := former.successor(), former.takeOver()
+				lacksBase := next == "node that gets the base afterwards"
+				if lacksBase {
+					live.Store = newBooks(t).Store
+				}
+				if next != "warm replica" {
+					live.SetHeader(0, Header{Time: live.now, ColdSince: live.now})
+				}
+				for _, b := range []*testBooks{former, live} {
+					if tt.intent == Ask {
+						b.Refund(b.now, call, receipt)
+					} else {
+						b.Take(b.now, []Charge{*call}, make([]Status, 1))
+					}
+				}
+				if lacksBase {
+					live.merge(Merge{From: base.Store, Provisional: 1})
+				}
+				query := LedgerQuery{Domain: 9, To: MaxDay, Late: true, Match: func(string) bool { return true }}
+				for i, older := range []*Store{base.Store, former.Store} {
+					live.merge(Merge{From: former.Store, Base: older})
+					entries, _, _ := live.Ledger(live.now, 0, query)
+					var late, unsettled int64
+					for _, e := range entries {
+						unsettled += e.Unsettled
+						if e.LateDay != 0 {
+							late += e.Used
+						}
+					}
+					if late != tt.wantLate || unsettled != 30 {
+						t.Errorf("after merge %d, %d hits are late and %d unsettled; want %d and 30", i+1, late, unsettled, tt.wantLate)
+					}
+				}
+			})
+		}
+	}
+}
+
 // The former owner has counted a sender's first chunks. The sender repeats the second one if it got no acknowledgement.
 func TestMergeCountsARepeatedChunkOnce(t *testing.T) {
 	deliver := func(b *testBooks, number int64) {

@@ -56,6 +56,9 @@ type Duplicate struct {
 // UnbookDuplicates takes the calls out of the ledger that the merge of a copy would add a second time, and returns them.
 // It finds each of them only once. base is nil if it is not known, and the merge then adds only to records that began cold.
 func (b *Books) UnbookDuplicates(now int64, base, newer *slots.Table) (duplicates []Duplicate) {
+	if base != nil {
+		b.unbookLateEstimates(now, base, newer)
+	}
 	for r := range record.All(newer, now) {
 		first, ok := r.Applied()
 		if !ok {
@@ -77,6 +80,35 @@ func (b *Books) UnbookDuplicates(now int64, base, newer *slots.Table) (duplicate
 		duplicates = append(duplicates, Duplicate{e, at})
 	}
 	return duplicates
+}
+
+// closedLate returns the number under which the store remembers how many days late it has closed a reservation.
+func closedLate(r *record.Reservation) uint64 {
+	const salt = 0x6c61_7465_6c61_7465 // keeps it apart from the numbers of a cancel
+	return r.ID() ^ salt
+}
+
+// unbookLateEstimates undoes settledLate for the reservations of base that the copy newer has closed too.
+func (b *Books) unbookLateEstimates(now int64, base, newer *slots.Table) {
+	for r := range record.All(base, now) {
+		was, ok := r.Reservation()
+		if !ok {
+			continue
+		}
+		e, wasOpen := was.Estimate(now)
+		later := was.In(newer)
+		if _, open := later.Estimate(now); open || !wasOpen || newer.Cold().Lost() >= e.At {
+			continue
+		}
+		repeat := record.AppliedOf(b.table, e.Account.Bucket, closedLate(&was))
+		first, delay := repeat.In(newer), repeat.Effect().Delay
+		if sameCall := first.Time() == repeat.Time(); sameCall || delay == 0 {
+			continue
+		}
+		late := record.LateOf(b.table, e.Account, e.Day, e.Day+delay)
+		late.RemoveEstimate(e.Hits)
+		repeat.SetEffect(record.Effect{})
+	}
 }
 
 // openHits returns the estimate that a copy, which may be nil, has of the reservation that a cancel has closed.

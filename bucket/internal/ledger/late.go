@@ -40,12 +40,20 @@ func (b *Books) delay(now int64, k *Booking, a record.Account) int32 {
 }
 
 // settledLate keeps the estimate of a reservation that was closed, if a bill may have shown it as unsettled.
-func (b *Books) settledLate(now int64, k *Booking, e *record.Estimate) {
+func (b *Books) settledLate(now int64, k *Booking, r *record.Reservation, e *record.Estimate) {
 	if e.Day == 0 || e.Hits == 0 {
 		return
 	}
 	reserved := Booking{Bucket: k.Bucket, Rule: k.Rule, Day: e.Day, Admitted: e.At}
-	b.bookLate(now, &reserved, e.Account, 0, e.Hits) // without room, only the column unsettled changes
+	room := b.bookLate(now, &reserved, e.Account, 0, e.Hits) // without room, only the column unsettled changes
+	if !room || !b.MayLackCalls(now) {
+		return
+	}
+	if delay := b.delay(now, &reserved, e.Account); delay != 0 {
+		reserved.Once = closedLate(r)
+		b.apply(now, &reserved, reserved.Once)
+		b.editEffect(now, &reserved, func(effect *record.Effect) { effect.Delay = delay })
+	}
 }
 
 func (b *Books) appendLate(parts []LedgerEntry, l *record.Late, q *LedgerQuery) []LedgerEntry {

@@ -137,7 +137,7 @@ func (b *Books) Cancel(now int64, k *Booking, id uint64) record.Estimate {
 		return record.Estimate{}
 	}
 	b.close(&r, now)
-	b.settledLate(now, k, &e)
+	b.settledLate(now, k, &r, &e)
 	b.apply(now, k, givenBack(id))
 	if e.Day != 0 {
 		taken := Booking{Bucket: k.Bucket, Rule: k.Rule.With(k.Rule.Limit), Day: e.Day, Admitted: e.At}
@@ -262,7 +262,7 @@ func (b *Books) settle(now int64, k *Booking, c Claim) (first, sure bool) {
 	r := record.ReservationOf(b.table, k.Bucket, c.Reservation)
 	if e, open := r.Estimate(now); open {
 		b.close(&r, now)
-		b.settledLate(now, k, &e)
+		b.settledLate(now, k, &r, &e)
 		return true, true
 	}
 	if b.table.Cold().Lost() >= c.Issued-lossMargin && !r.Holds(now) {

@@ -46,3 +46,6 @@ func (l *Late) Add(rule *rules.Rule, now, hits, estimates int64) (room bool) {
 		s.Last = max(s.Last, now)
 	})
 }
+
+// RemoveEstimate subtracts the hits of a settled estimate, if the record exists.
+func (l *Late) RemoveEstimate(hits int64) { l.edit(func(s *slots.Slot) { count(&s.State.B, -hits) }) }

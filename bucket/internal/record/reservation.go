@@ -37,6 +37,9 @@ func (a Any) Reservation() (Reservation, bool) {
 // IsReservation reports whether the slots of a rule are reservations.
 func IsReservation(rule *rules.Rule) bool { return kindOf(rule) == &kinds[reservationKind] }
 
+// ID returns the reservation's id, which is at most [MaxReservationID].
+func (r *Reservation) ID() uint64 { return r.id }
+
 // In returns the same reservation in another table.
 func (r *Reservation) In(t *slots.Table) Reservation {
 	other := *r
