@@ -43,7 +43,7 @@ func (b *Batch) fallBack(i int) {
 			p.kind = wire.Peek
 		}
 	}
-	if checks {
+	if checks || p.kind == wire.Release {
 		if followed := b.followNewOwner(i); followed {
 			return
 		}

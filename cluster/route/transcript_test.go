@@ -42,6 +42,7 @@ import (
 //	peek CHARGE…                   after colons "open" or "closed" is its fail mode, "shadow" what it is,
 //	                               "strict" or "whole" its partition mode strict or open, "return" its intent,
 //	                               and "metered" books it
+//	release CHARGE                 return a permit
 func TestTranscripts(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		w := &world{nodes: map[string]*member{}, now: time.Hour, leased: true, rules: map[string]*bucket.Rule{}}
@@ -99,6 +100,8 @@ func TestTranscripts(t *testing.T) {
 				w.ended = errGone
 			case "check", "peek":
 				w.check(t, words, d.Cmd == "peek")
+			case "release":
+				w.release(t, words[0])
 			default:
 				d.Fatalf(t, "there is no command %s", d.Cmd)
 			}
@@ -314,10 +317,31 @@ func (w *world) check(t *testing.T, words []string, peek bool) {
 	w.out.WriteString("\n")
 }
 
+// release returns one permit through the first node and writes down each step.
+func (w *world) release(t *testing.T, word string) {
+	asked := w.nodes[w.ids[0]]
+	todo := w.batch.Each(asked.cfg, *asked.moment(), wire.Release, []bucket.Charge{w.charge(t, word)}, []bucket.Receipt{1})
+	for steps := 0; !todo.Done; steps, todo = steps+1, w.batch.Step(*asked.moment()) {
+		if steps > 20 {
+			t.Fatal("the release has not ended after 20 steps")
+		}
+		for _, c := range todo.Calls {
+			w.send(t, c)
+		}
+	}
+	if _, err := w.batch.Released(); err != nil {
+		fmt.Fprintf(&w.out, "error: %v\n", err)
+		return
+	}
+	w.out.WriteString("done\n")
+}
+
 // send has a peer answer a call, or the caller wait in vain.
 func (w *world) send(t *testing.T, c *Call) {
 	m := c.To.(*member)
-	kinds := map[wire.Kind]string{wire.Take: "takes", wire.Peek: "peeks", wire.Refund: "gives back", wire.Withdraw: "withdraws"}
+	kinds := map[wire.Kind]string{
+		wire.Take: "takes", wire.Peek: "peeks", wire.Refund: "gives back", wire.Withdraw: "withdraws", wire.Release: "releases",
+	}
 	outcomes := map[wire.Outcome]string{wire.Decided: "decided", wire.NotOwner: "not the owner", wire.Behind: "behind", wire.NoRight: "no right", wire.Silent: "cannot decide"}
 	fmt.Fprintf(&w.out, "%s %s %d", m.id, kinds[c.Items[0].Kind], len(c.Charges))
 	if c.Items[0].Via == wire.OnRights {
