@@ -181,6 +181,9 @@ func (s *Store) addHits(p *partition, now, shift int64, t *Tally) (room bool) {
 		room = l.Add(&rule.Limit, &sl.State, &limit.Place{Heap: p.Heap()}, at, shift, t.Tally)
 		return true
 	})
+	if rule.Limit.Algorithm == Concurrency {
+		s.applyEarlyReleases(p, now, name, t.Cells)
+	}
 	p.redeem(now, name, rule)
 	return room && shared
 }

@@ -2,6 +2,7 @@ package bucket
 
 import (
 	"github.com/weir-io/weir/bucket/internal/slots"
+	"github.com/weir-io/weir/bucket/internal/takes"
 	"github.com/weir-io/weir/bucket/limit"
 )
 
@@ -102,7 +103,27 @@ func (s *Store) Release(now int64, c *Charge, receipt Receipt) (n int64, in Part
 	if p.State() != Serving {
 		return 0, p.State()
 	}
-	return p.release(p.Time(now), c.Bucket(), c.Intent, receipt), Serving
+	n = p.release(p.Time(now), c.Bucket(), c.Intent, receipt)
+	if n == 0 && c.Intent != Renew { // another node may have given the permit, and deliver it later
+		s.takes.Add(releaseKey(c.Bucket(), receipt), takes.Take{At: now})
+	}
+	return n, Serving
+}
+
+// releaseKey returns the key under which the store remembers a release that has found no permit. The bucket's name is
+// changed, so that the key differs from that of a check whose id equals the receipt.
+func releaseKey(name Hash, receipt Receipt) takes.Key {
+	return takes.KeyOf(Hash{Hi: ^name.Hi, Lo: name.Lo}, uint64(receipt))
+}
+
+// applyEarlyReleases frees the delivered permits whose releases have arrived before them.
+func (s *Store) applyEarlyReleases(p *partition, now int64, name Hash, permits []limit.Cell) {
+	for _, permit := range permits {
+		receipt := Receipt(permit.Val)
+		if _, released := s.takes.Find(releaseKey(name, receipt), false); released {
+			p.release(now, name, Ask, receipt)
+		}
+	}
 }
 
 // releaseReserve frees permits of the reserve, of one of the limits with the same upper
