@@ -53,10 +53,11 @@ func TestSwarmRests(t *testing.T) {
 
 		time.Sleep(restsReset)
 		cutOff()
-		// The node renews its lease on a connection of its own, while the leader's pings are lost.
+		time.Sleep(4 * time.Second)
+		// The node misses the leader's pings during its rest, but too briefly to lose its lease again.
 		noPings := partialFault{accepted: &memnet.Fault{Drop: true, Port: peerPort}}
 		mend := noPings.begin(hostOf(faulty), []netip.Addr{hostOf(leader)})
-		time.Sleep(7 * time.Second)
+		time.Sleep(3 * time.Second)
 		mend()
 		requireRest(10 * time.Second)
 	})
