@@ -96,8 +96,7 @@ func (b *Books) unbookLateEstimates(now int64, base, newer *slots.Table) {
 			continue
 		}
 		e, wasOpen := was.Estimate(now)
-		later := was.In(newer)
-		if _, open := later.Estimate(now); open || !wasOpen || newer.Cold().Lost() >= e.At {
+		if !wasOpen || !closedIn(newer, &was, e.At, now) {
 			continue
 		}
 		repeat := record.AppliedOf(b.table, e.Account.Bucket, closedLate(&was))

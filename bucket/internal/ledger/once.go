@@ -169,6 +169,14 @@ func (b *Books) apply(now int64, k *Booking, number uint64) (room bool) {
 	return room
 }
 
+// closedIn reports whether a newer copy has closed a reservation that was made at a time. A copy that has lost records
+// since then cannot tell.
+func closedIn(newer *slots.Table, r *record.Reservation, made, now int64) bool {
+	later := r.In(newer)
+	_, open := later.Estimate(now)
+	return !open && newer.Cold().Lost() < made
+}
+
 // CloseSettled closes the reservations of a copy that a newer one has settled. Their records are gone there, so a merge
 // would not see that.
 func (b *Books) CloseSettled(now int64, older, newer *slots.Table) {
@@ -178,8 +186,7 @@ func (b *Books) CloseSettled(now int64, older, newer *slots.Table) {
 			continue
 		}
 		e, _ := was.Estimate(now)
-		later, live := was.In(newer), was.In(b.table)
-		if _, open := later.Estimate(now); !open && newer.Cold().Lost() < e.At {
+		if live := was.In(b.table); closedIn(newer, &was, e.At, now) {
 			b.close(&live, now)
 		}
 	}
