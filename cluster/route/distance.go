@@ -1,6 +1,10 @@
 package route
 
-import "time"
+import (
+	"time"
+
+	"github.com/weir-io/weir/cluster/wire"
+)
 
 // How many round trips between nodes are added to each wait.
 const (
@@ -27,3 +31,21 @@ func (m *Moment) stoppedWait(hop time.Duration) time.Duration {
 
 // catchUpWait returns how long an item waits at most for a table that another node has.
 func (m *Moment) catchUpWait() time.Duration { return CatchUpTime + catchUpTrips*m.RoundTrip }
+
+// handOverWait returns how long another node's item waits for a partition that is being handed over. A check gives up early,
+// because other nodes can decide it. Only the owner can apply a refund, so that waits as long as its hop allows.
+func (m *Moment) handOverWait(it *wire.Item) time.Duration {
+	if it.Kind == wire.Refund {
+		return time.Duration(stoppedShare * float64(it.Hop))
+	}
+	return m.stoppedWait(it.Hop)
+}
+
+// tableWait returns how long another node's item waits for its sender's table. A refund waits longer, as in handOverWait.
+func (m *Moment) tableWait(it *wire.Item) time.Duration {
+	most := time.Duration(catchUpShare * float64(it.Hop))
+	if it.Kind == wire.Refund {
+		return most
+	}
+	return min(m.catchUpWait(), most)
+}

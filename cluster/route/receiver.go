@@ -92,7 +92,7 @@ func (r *Receiver) decide(m *Moment, place uint32) {
 	case d.Outcome != wire.NotOwner:
 		r.answer(place, &d.Answer, d.basis)
 	case r.epoch < f.Epoch:
-		r.wait(m, place, min(m.catchUpWait(), time.Duration(catchUpShare*float64(it.Hop))), wire.Behind)
+		r.wait(m, place, m.tableWait(it), wire.Behind)
 	default:
 		r.elsewhere(m, place, charges)
 	}
@@ -103,7 +103,7 @@ const maxParked = 1000
 
 // park has an item wait for a hand-over, unless too many do.
 func (r *Receiver) park(m *Moment, place uint32, partition int) {
-	most := m.stoppedWait(r.frame.Items[place].Hop)
+	most := m.handOverWait(&r.frame.Items[place])
 	if r.cfg.parked[partition].Add(1) > maxParked {
 		most = 0
 	}

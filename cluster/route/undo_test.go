@@ -35,9 +35,10 @@ func (o *lapsingOwner) ask(t *testing.T, kind wire.Kind, receipt bucket.Receipt)
 	t.Helper()
 	ask := wire.Ask{Kind: kind}
 	if kind == wire.Refund {
-		ask.Cancels = wire.Ref{Frame: 1} // it was a cancel
+		ask.Cancels, ask.Via = wire.Ref{Frame: 1}, wire.PassOn // it was a cancel
 	}
 	o.Begin(&o.config, &wire.Frame{
+		Header:  wire.Header{Epoch: 1},
 		Charges: []bucket.Charge{o.charge}, Receipts: []bucket.Receipt{receipt}, Items: []wire.Item{{Ask: ask, Hop: 3 * time.Second, End: 1}},
 	}, o.Since, 0, true)
 	return o.round(t)
@@ -67,6 +68,39 @@ func TestCancelWaitsForTheLease(t *testing.T) {
 	o.Leased, o.Since = true, 2*time.Second
 	if got := o.round(t); got == nil || got.Remaining != 10 {
 		t.Errorf("with the next lease: %+v, want 10 remaining", got)
+	}
+}
+
+// An owner whose takes are cancelled is slow, so its hand-overs take longer than a check may wait.
+func TestCancelOutlastsASlowHandOver(t *testing.T) {
+	old := newLapsingOwner(true)
+	taken := old.ask(t, wire.Take, 0)
+	old.config.Own.SetState(0, bucket.Cut)
+	old.ask(t, wire.Refund, taken.Receipt)
+	old.Since = time.Second
+	if got := old.round(t); got != nil {
+		t.Fatalf("during the hand-over: %+v, want the refund to wait", got)
+	}
+	moved := &ring.Table{Epoch: 2, Members: []ring.Member{{ID: "b"}, {ID: "a"}}}
+	old.View = &View{Table: moved, Self: 1, Peers: []Peer{new(slowPeer), nil}}
+	old.Decide(&old.Moment, nil)
+	if _, todo := old.Confirm(&old.Moment); len(todo.Calls) != 1 || todo.Calls[0].Items[0].Kind != wire.Refund {
+		t.Errorf("after the hand-over: %+v, want a refund for the new owner", todo)
+	}
+}
+
+func TestRefundWaitsForALateTable(t *testing.T) {
+	o := newLapsingOwner(true)
+	taken, owning := o.ask(t, wire.Take, 0), o.View
+	o.View = &View{Table: &ring.Table{Members: []ring.Member{{ID: "b"}, {ID: "a"}}}, Self: 1}
+	o.ask(t, wire.Refund, taken.Receipt)
+	o.Since = time.Second
+	if got := o.round(t); got != nil {
+		t.Fatalf("with an old table: %+v, want the refund to wait", got)
+	}
+	o.View = owning
+	if got := o.round(t); got == nil || got.Remaining != 10 {
+		t.Errorf("with the sender's table: %+v, want 10 remaining", got)
 	}
 }
 
