@@ -18,6 +18,7 @@ type Receiver struct {
 	frame     *wire.Frame
 	came, age time.Duration // when the frame arrived, and how much later than the quickest one
 	mayWait   bool
+	asked     int      // how many items the sender sent; further ones are pieces of refunds
 	first     bool     // no part has been confirmed
 	open      []uint32 // places of the items that wait
 	parked    []int    // the partition of each of them that waits for a hand-over
@@ -40,6 +41,7 @@ type answered struct {
 // the first round answers every item. The Receiver uses the frame until it is done.
 func (r *Receiver) Begin(cfg *Config, f *wire.Frame, came, age time.Duration, mayWait bool) {
 	r.cfg, r.frame, r.came, r.age, r.mayWait, r.first, r.open = cfg, f, came, age, mayWait, true, r.open[:0]
+	r.asked = len(f.Items)
 	for place := range f.Items {
 		r.open = append(r.open, uint32(place))
 	}
@@ -56,11 +58,14 @@ func (r *Receiver) Decide(m *Moment, memory []byte) {
 	}
 	r.parked = r.parked[:0]
 	var ahead bucket.Lookahead
-	open := r.open
+	open, items := r.open, len(f.Items)
 	r.open = r.open[:0]
 	for _, place := range open {
 		ahead.Before(r.cfg.Own, f.Charges, int(f.Items[place].End))
 		r.decide(m, place)
+	}
+	for piece := items; piece < len(f.Items); piece++ {
+		r.decide(m, uint32(piece))
 	}
 	for _, c := range r.calls.open {
 		c.Epoch = max(r.epoch, f.Epoch)
@@ -80,6 +85,8 @@ func (r *Receiver) decide(m *Moment, place uint32) {
 	r.statuses = slices.Grow(r.statuses[:0], len(charges))[:len(charges)]
 	d := r.cfg.decide(m, request{kind: it.Kind, via: it.Via, remote: true, charges: charges, receipts: f.Receipts[it.First:it.End], statuses: r.statuses})
 	switch {
+	case d.wait && d.refunded > 0 && maySplit(it):
+		r.splitRefund(place, it.First+d.refunded)
 	case d.wait && d.Outcome == wire.Silent:
 		// Hits were given back. If the item waited, it could end as Late or Behind and be sent again.
 		r.outcome(place, wire.Silent)
@@ -93,6 +100,8 @@ func (r *Receiver) decide(m *Moment, place uint32) {
 		r.answer(place, &d.Answer, d.basis)
 	case r.epoch < f.Epoch:
 		r.wait(m, place, m.tableWait(it), wire.Behind)
+	case maySplit(it) && m.View.severalOwners(charges):
+		r.splitRefund(place, it.First)
 	default:
 		r.elsewhere(m, place, charges)
 	}
@@ -214,6 +223,9 @@ func (r *Receiver) outcome(place uint32, o wire.Outcome) {
 }
 
 func (r *Receiver) answer(place uint32, a *wire.Answer, on basis) {
+	if int(place) >= r.asked {
+		return
+	}
 	a.Place = place
 	r.part, r.answered = wire.AppendAnswer(r.part, a), append(r.answered, answered{place, on})
 }

@@ -74,6 +74,8 @@ type decision struct {
 	// wait says that the request is to be tried again after a hand-over or with a lease. Receipts that
 	// were used are 0, and the outcome is Silent if there are such.
 	wait bool
+	// refunded is how many leading charges of a refund need no further attempt.
+	refunded int32
 }
 
 // A basis is what a take or a peek was decided on. The zero basis always holds.
@@ -154,7 +156,7 @@ func (s *Stores) asOwner(m *Moment, r *request) (d decision) {
 				continue
 			}
 			if _, at = s.Own.Refund(now, &r.charges[i], r.receipts[i]); at == bucket.Serving {
-				r.receipts[i], d.Outcome = 0, wire.Silent
+				r.receipts[i], d.Outcome, d.refunded = 0, wire.Silent, int32(i+1)
 			}
 		}
 		if at != bucket.Serving {
