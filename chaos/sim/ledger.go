@@ -113,7 +113,7 @@ func (l *ledger) takeOver(n *node, partition int) {
 		count := k.countAt(n)
 		if k.lost += max(k.left-count, 0); cold {
 			k.supposed, k.wiped = k.supposed+count, k.wiped+k.left
-			k.loss = loss{left: k.left, lost: max(k.left-count, 0), supposed: count, stale: k.heldBy(n)}
+			k.loss = loss{left: k.left, lost: max(k.left-count, 0), supposed: count, stale: k.heldBy(n), kept: count - k.supposedBy(n)}
 		} else {
 			k.unsure += max(count-k.left, 0) // refunds that the replica missed
 		}

@@ -8,6 +8,14 @@ type loss struct {
 	lost     int
 	supposed int
 	stale    bool // the new owner was a replica out of sync and had the key: a copy adds what it missed
+	kept     int  // how far the new owner's count exceeded what it supposes of an unknown key
+}
+
+// supposedBy returns how many hits a node supposes of an unknown key with the same rule and partition.
+func (k *key) supposedBy(n *node) int {
+	unknown := key{charge: k.charge}
+	unknown.charge.Hash.Hi++
+	return unknown.countAt(n)
 }
 
 // heldBy reports whether a node's store has hits of the key. A rule that supposes nothing shows that.
@@ -35,6 +43,10 @@ func (s *store) Merge(now int64, p int, m bucket.Merge) (buckets int, err error)
 			change := k.countAt(n) - before[i]
 			k.lost, k.supposed = k.lost+max(-change, 0), k.supposed+max(change, 0)
 			continue
+		}
+		if replaced := k.countAt(n) < before[i]; replaced && k.loss.stale && k.loss.kept > 0 {
+			// The replica had missed a replay, so it held a supposition and some later hits. The copy replaces only the former.
+			k.loss.stale, k.loss.left = false, k.loss.left-k.loss.kept
 		}
 		if k.loss.stale || k.loss == (loss{}) && m.Base != nil {
 			k.mend(k.countAt(n) - before[i])
