@@ -8,13 +8,15 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/proxy"
 )
 
 // A response keeps its permit beyond the ttl, and frees it when it ends.
-func TestResponseOutlastsItsPermit(t *testing.T) {
-	t.Parallel()
+func TestResponseOutlastsItsPermit(t *testing.T) { bubble.Run(t, testResponseOutlastsItsPermit) }
+
+func testResponseOutlastsItsPermit(t *testing.T) {
 	const ttl = 2 * time.Second
 	began, end := make(chan struct{}), make(chan struct{})
 	s := start(t, 1, func(w http.ResponseWriter, r *http.Request) {

@@ -7,7 +7,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"net/url"
 	"slices"
 	"strings"
@@ -17,6 +16,8 @@ import (
 
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/internal/test/suite"
 	"github.com/weir-io/weir/listen"
@@ -75,7 +76,7 @@ func start(t *testing.T, nodes int, service http.HandlerFunc, change func(*proxy
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = weir.Close() })
-	upstream := httptest.NewServer(service)
+	upstream := bubble.NewServer(service)
 	t.Cleanup(upstream.Close)
 	target, err := url.Parse(upstream.URL)
 	if err != nil {
@@ -102,7 +103,7 @@ func start(t *testing.T, nodes int, service http.HandlerFunc, change func(*proxy
 		cancel()
 		return <-served
 	})
-	transport := &http.Transport{MaxIdleConnsPerHost: 64}
+	transport := &http.Transport{MaxIdleConnsPerHost: 64, DialContext: netstack.Dialer()}
 	s.client = &http.Client{Transport: transport, Timeout: 30 * time.Second}
 	t.Cleanup(func() {
 		transport.CloseIdleConnections()
