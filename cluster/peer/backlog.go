@@ -18,6 +18,7 @@ const (
 func (o *outbox) timeAnswerLocked() {
 	now := o.now()
 	o.answeredAt.Store(int64(now))
+	o.unansweredSince = 0
 	if o.sentAt != 0 {
 		o.frameTime += (now - o.sentAt - o.frameTime) / 4
 		o.sentAt = 0

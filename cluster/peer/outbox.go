@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -33,10 +34,16 @@ type outbox struct {
 	sentAt     time.Duration // guarded by mu; when the newest frame left, 0 once an answer has come
 	frameTime  time.Duration // guarded by mu; the moving average of the time from a frame to its answer
 	answeredAt atomic.Int64  // when the newest answer came
+
+	unansweredSince time.Duration // guarded by mu; when the stream's first frame after its newest answer left, 0 if none has
 }
 
 // lookEvery is the longest time between two looks of the sender while frames are sent.
 const lookEvery = 20 * time.Millisecond
+
+// stallTime is after how long a stream without answers is replaced. It exceeds [exchange.UndoTime], so the cancels of the
+// first frame that was held up have had their time to arrive.
+const stallTime = 5 * time.Second
 
 func newOutbox(began time.Time, last wire.Number, sent func(items int)) *outbox {
 	return &outbox{began: began, wake: make(chan struct{}, 1), sent: sent, box: exchange.NewOutbox(last)}
@@ -51,7 +58,15 @@ func (o *outbox) notify() { broadcast.Notify(o.wake) }
 func (o *outbox) use(stream *Stream) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.stream = stream
+	o.stream, o.unansweredSince = stream, 0
+}
+
+// stalled reports whether the stream has brought no answer for stallTime after a frame. A receiver sends the first part of
+// every answer at once.
+func (o *outbox) stalled() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.unansweredSince != 0 && o.now()-o.unansweredSince >= stallTime
 }
 
 // send sends the next frame if one is due. If small is set, a frame that may block is left to the
@@ -81,6 +96,7 @@ func (o *outbox) send(small bool) (wait time.Duration, err error) {
 	}
 	stream := o.stream
 	o.sending, o.sentAt = true, now
+	o.unansweredSince = cmp.Or(o.unansweredSince, now)
 	o.mu.Unlock()
 	o.sent(items)
 	err = stream.Send(frame)

@@ -289,6 +289,8 @@ func (p *Peer) pingAll(ctx context.Context) {
 				p.outages = p.State().Outages + 1
 				p.redial()
 			}
+		} else if p.out.stalled() { // pings have another connection, so they do not show this
+			p.sender.cut()
 		}
 		select {
 		case <-next:
