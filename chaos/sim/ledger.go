@@ -106,6 +106,7 @@ func (l *ledger) takeOver(n *node, partition int) {
 	}
 	header := n.store.Header(0, partition)
 	cold := startedCold(row.header, header)
+	missedReplay := row.header.Replayed && !header.Replayed
 	if row.header = header; cold {
 		n.w.reach(partitionCold)
 	}
@@ -113,7 +114,10 @@ func (l *ledger) takeOver(n *node, partition int) {
 		count := k.countAt(n)
 		if k.lost += max(k.left-count, 0); cold {
 			k.supposed, k.wiped = k.supposed+count, k.wiped+k.left
-			k.loss = loss{left: k.left, lost: max(k.left-count, 0), supposed: count, stale: k.heldBy(n), kept: count - k.supposedBy(n)}
+			k.loss = loss{left: k.left, lost: max(k.left-count, 0), supposed: count, stale: k.heldBy(n)}
+			if missedReplay && k.loss.stale {
+				k.loss.kept = max(count-k.supposedBy(n), 0)
+			}
 		} else {
 			k.unsure += max(count-k.left, 0) // refunds that the replica missed
 		}

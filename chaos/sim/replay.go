@@ -8,7 +8,7 @@ type loss struct {
 	lost     int
 	supposed int
 	stale    bool // the new owner was a replica out of sync and had the key: a copy adds what it missed
-	kept     int  // how far the new owner's count exceeded what it supposes of an unknown key
+	kept     int  // hits beyond the supposition, if the new owner was a replica that had missed a replay
 }
 
 // supposedBy returns how many hits a node supposes of an unknown key with the same rule and partition.
@@ -44,9 +44,9 @@ func (s *store) Merge(now int64, p int, m bucket.Merge) (buckets int, err error)
 			k.lost, k.supposed = k.lost+max(-change, 0), k.supposed+max(change, 0)
 			continue
 		}
-		if replaced := k.countAt(n) < before[i]; replaced && k.loss.stale && k.loss.kept > 0 {
+		if replaced := k.countAt(n) < before[i]; replaced && k.loss.kept > 0 {
 			// The replica had missed a replay, so it held a supposition and some later hits. The copy replaces only the former.
-			k.loss.stale, k.loss.left = false, k.loss.left-k.loss.kept
+			k.loss.stale = false
 		}
 		if k.loss.stale || k.loss == (loss{}) && m.Base != nil {
 			k.mend(k.countAt(n) - before[i])
@@ -77,7 +77,7 @@ func (k *key) mend(hits int) {
 func (k *key) replay(copied int, supposes bool) {
 	was, allowed := k.loss, k.ceiling()
 	k.loss = loss{}
-	k.lost += max(was.left-copied, 0) - was.lost
+	k.lost += max(was.left-was.kept-copied, 0) - was.lost
 	k.overdrawn += max(min(len(k.exact)+k.open, allowed)-k.ceiling(), 0)
 	if copied > 0 { // the keys of the load distrust copies: one that a copy lacks stays as it was supposed
 		k.supposed -= was.supposed
