@@ -91,6 +91,22 @@ func TestSettlementOfAnUntrackedReservationActsOnce(t *testing.T) {
 	}
 }
 
+func TestOpenReservationsLeaveRoomForSettlements(t *testing.T) {
+	b := newBooks(t)
+	taken := b.do(Ask, 20, nil)
+	for id, tracked := uint64(2), true; tracked; id++ { // until open reservations have filled their share of the memory
+		tracked = b.do(Ask, 0, &Extra{Reservation: id}).Tracked
+	}
+	settlement := b.chargeOf(Ask, 5, &Extra{Once: 1, Issued: b.now})
+	for range 2 {
+		b.Refund(b.now, settlement, taken.Receipt)
+		if entries, _ := b.read(true); entries[0].Used != 15 {
+			t.Errorf("got %+v, want 15 used", entries[0])
+		}
+		b.now += 2 * dayLength
+	}
+}
+
 func TestNoCopyOpensASettledReservation(t *testing.T) {
 	for _, cold := range []bool{false, true} {
 		lost := newBooks(t)

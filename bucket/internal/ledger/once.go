@@ -16,6 +16,8 @@ const (
 	// meteredReservations and otherReservations have the reservations that are open.
 	meteredReservations uint64 = 4
 	otherReservations   uint64 = 5
+	// untrackedSettlements has the settlements of metered reservations that had no record when they were made.
+	untrackedSettlements uint64 = 6
 )
 
 const (
@@ -234,14 +236,14 @@ func (b *Books) copyMayHave(now int64, c Claim) bool {
 }
 
 // applyUntracked remembers a metered settlement whose reservation has no record, for as long as one that has can be
-// settled. It reports false for other charges, and once such records would take the room of open reservations.
+// settled. It reports false for other charges, and once such records fill their share of the memory.
 func (b *Books) applyUntracked(now int64, k *Booking, c Claim) bool {
 	if k.Day == 0 || (c.Reservation != 0 && !c.Deferred) || c.Issued == 0 {
 		return false
 	}
 	a := record.AppliedOf(b.table, k.Bucket, c.Number)
-	bytes, memory := b.table.Share(meteredReservations)
-	kept := bytes < memory/32 && a.Keep(meteredReservations, now, now+record.ReservationTime)
+	bytes, memory := b.table.Share(untrackedSettlements)
+	kept := bytes < memory/32 && a.Keep(untrackedSettlements, now, now+record.ReservationTime)
 	if !kept {
 		b.recent.crowded.Store(now)
 	}
