@@ -33,7 +33,7 @@ type partition struct {
 	turns turns.Schedule
 	// remembersSince is the caller's time since which no other store has served the partition, or 0 if that is not known yet.
 	remembersSince int64
-	_              [48]byte
+	_              [40]byte
 }
 
 // A Store keeps buckets in 1024 partitions. It is safe for concurrent use.

@@ -63,7 +63,7 @@ func (b *Books) HandOver() {
 func (b *Books) Leave() { b.owner = owner{copiedUntil: b.copiedUntil, tookOver: b.tookOver} }
 
 // Merged tells the ledger that a copy has brought records, among which may be open tenures and notices.
-func (b *Books) Merged() { b.examined, b.notified = false, false }
+func (b *Books) Merged() { b.merged, b.examined, b.notified = true, false, false }
 
 // TakeOver tells the ledger of a new owner that its records have all changes of the last owner until a time. That is 0 if
 // it is not known.
@@ -109,9 +109,12 @@ func (b *Books) Tend(now int64) {
 	b.copiedUntil = 0
 }
 
-// copyMayCome reports whether the partition has lost its records a short time ago, and may get them back.
+// copyMayCome reports whether the partition has lost its records a short time ago, and may get them back. The time
+// begins again if the owner has loaded a copy, because a restart may bring missing nodes back. A move does not renew it.
 func (b *Books) copyMayCome(now int64) bool {
-	return b.table.AwaitsCopy() && (b.tenure == 0 || now-b.tenure < int64(time.Hour))
+	newOwner := b.tenure == 0 || now-b.tenure < int64(time.Hour)
+	recentLoss := b.merged || now-b.table.Cold().Since < int64(time.Hour)
+	return b.table.AwaitsCopy() && newOwner && recentLoss
 }
 
 // Lost records that hits of any domain may be missing between two times. until is 0 if they may be missing until now.
