@@ -151,6 +151,21 @@ func TestNothingIsBorrowedWhileDegraded(t *testing.T) {
 	}
 }
 
+func TestNothingIsBorrowedUnderAColdQuota(t *testing.T) {
+	w := newWorld(t, sharedCap)
+	cold := true
+	w.Limiter = limiter.New(limiter.Config{
+		Policies: w.snapshot.Load, Clock: w.local,
+		Decider: scripted{answer: func(ctx context.Context, b *charge.Batch) {
+			w.local.Decide(ctx, b)
+			b.Statuses[2].Cold = cold
+		}},
+	})
+	w.wantAnswers(t, "while the quota is cold", ofTenant("a", "user", "u"), "ooT")
+	cold = false
+	w.wantAnswers(t, "when it is warm", ofTenant("a", "user", "u"), "b")
+}
+
 func TestBorrowingDoesNotAllocate(t *testing.T) {
 	w := newWorld(t, sharedCap)
 	b := limiter.Batch{Requests: []limiter.Request{ofTenant("a")}}

@@ -53,6 +53,8 @@ var tours = []string{
 	"outbound-lost-at-leader,cannot-dial-at-leader,one-link-at-leader",
 	"large-writes-at-leader,short-stalls-at-follower,late-responses-at-leader,some-loss-at-follower,heavy-loss-at-leader",
 	"large-writes-at-follower,short-stalls-at-leader,late-responses-at-follower,some-loss-at-leader,heavy-loss-at-follower",
+	// A move of partitions that had lost all copies a day before marked exact rows.
+	"recover,borrow,scale",
 }
 
 // shortTours are the numbers of the tours that -short plays, as CI does: crashes, the upgrade, and partial failures.
@@ -162,7 +164,6 @@ var excused = map[string]string{
 	"Limiter/CheckStream":        "it decides the batches of CheckBatch",
 	"Limiter/ReportSignal":       "it scales a limit, as an edit of its rate does",
 	"Admin/ApplyPoliciesInParts": "it commits what ApplyPolicies commits",
-	"Admin/Warm":                 "it removes assumed hits, which the ledger never has",
 	"Admin/AddCounts":            "it adds hits to quotas on purpose, and says that it leaves the ledger out",
 	"Admin/RotateGossipKeys":     "gossip carries no counts",
 	"Watch/AcceptLosses":         "it changes only what the doctor says",

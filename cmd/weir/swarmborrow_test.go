@@ -17,7 +17,7 @@ const (
 )
 
 // borrowPolicies are added to domain other, whose quota is metered and so is held to the books. The limits are named by
-// the day, since those that are older than a loss of counts are cold, and lend nothing.
+// the day, so each event begins with new ones.
 const borrowPolicies = `  - name: tenant
     key: [client, pool]
     limits: [{name: d%[1]s, algorithm: token_bucket, rate: %[2]d/366d, cost: {attribute: tokens}, borrow: pool}]
@@ -49,7 +49,10 @@ func (s *swarm) askPool(place, customer int) *weirv1.CheckResponse {
 	return v
 }
 
+// openPool applies the day's limits. It also declares their domain warm: a customer whose monthly count was lost in an
+// earlier event gets degraded verdicts until then, and those never borrow.
 func (s *swarm) openPool() {
+	s.run("cluster", "warm", "--domain", "other")
 	s.run("policy", "apply", "--yes", s.file(otherDomain+fmt.Sprintf(borrowPolicies, s.today(), guaranteed, capBurst)))
 	s.settle()
 }
