@@ -54,7 +54,7 @@ var tours = []string{
 	"large-writes-at-leader,short-stalls-at-follower,late-responses-at-leader,some-loss-at-follower,heavy-loss-at-leader",
 	"large-writes-at-follower,short-stalls-at-leader,late-responses-at-follower,some-loss-at-leader,heavy-loss-at-follower",
 	// A move of partitions that had lost all copies a day before marked exact rows.
-	"recover,borrow,scale",
+	"edit,recover,borrow,scale,late-settlements",
 }
 
 // shortTours are the numbers of the tours that -short plays, as CI does: crashes, the upgrade, and partial failures.

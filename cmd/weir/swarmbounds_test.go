@@ -191,6 +191,14 @@ func (i *incident) explains(l loss) bool {
 	return i.damage == lossy && begins && l.overlaps(i.span) && l.to.Before(end.Add(afterFault))
 }
 
+// continuesAfterTotalLoss reports whether a deal has a call after a total loss that may have taken its earlier ones.
+// The owner cannot tell whether that call is a repeat. mu is held.
+func (b *books) continuesAfterTotalLoss(d *deal, losses []loss) bool {
+	return b.mayBeLost(d, losses) && slices.ContainsFunc(b.incidents, func(i *incident) bool {
+		return i.total && d.calls[0].from.Before(i.from) && d.calls[len(d.calls)-1].from.After(i.from)
+	})
+}
+
 // needlessMark says which mark of a row has no reason, or returns "". mu is held.
 func (b *books) needlessMark(a account, r row, losses []loss) string {
 	for _, l := range losses {
@@ -199,7 +207,8 @@ func (b *books) needlessMark(a account, r row, losses []loss) string {
 		}
 	}
 	disturbed := func(d *deal) bool {
-		return d.troubled || slices.ContainsFunc(b.incidents, func(i *incident) bool { return i.damage != calm && d.during(i.span) })
+		duringIncident := slices.ContainsFunc(b.incidents, func(i *incident) bool { return i.damage != calm && d.during(i.span) })
+		return d.troubled || duringIncident || b.continuesAfterTotalLoss(d, losses)
 	}
 	for mark := range strings.FieldsSeq(r.marks) {
 		var explained bool
