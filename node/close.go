@@ -24,6 +24,7 @@ func (n *Node) Close(ctx context.Context) error {
 		if leaveErr := n.member.Leave(drain); leaveErr != nil {
 			n.log.Warn("drain failed: the table still names this node", "err", leaveErr, trouble.Event)
 		}
+		n.watching.FinishNotices(drain)
 		cancel()
 		err = n.shutdown(ctx)
 		n.log.Info("stopped")

@@ -24,6 +24,8 @@ type Notice struct {
 	Told int64
 	// Settled is set if the notice repeats one whose share only open reservations had reached.
 	Settled bool
+	// InheritedAt is when this owner took the partition over, if the notice was due by then. Otherwise it is 0.
+	InheritedAt int64
 }
 
 // ToldAll is the bit of [Notice.Told] that closes a notice.
@@ -230,10 +232,14 @@ func (b *Books) Notices(now int64, age time.Duration) (due []Notice) {
 			continue
 		}
 		b.markEstimate(&n, open())
+		var inheritedAt int64
+		if at < b.tenure {
+			inheritedAt = b.tenure
+		}
 		due = append(due, Notice{
 			Bucket: n.Bucket(), Name: b.nameOf(n.Account()), Domain: n.Domain(), Percent: n.Percent(),
 			Used: used, Limit: of, Told: n.Receivers() &^ (byEstimate | deniedSince | bySettledUse), At: at, Ends: n.Ends(),
-			Settled: n.Receivers()&bySettledUse != 0,
+			Settled: n.Receivers()&bySettledUse != 0, InheritedAt: inheritedAt,
 		})
 	}
 	return due

@@ -60,6 +60,8 @@ type Ledger struct {
 	cfg     Config
 	asker   *ask.Asker
 	readers chan struct{}
+	// recent holds the notices that were sent lately, newest first. Whoever sends notices takes them out meanwhile.
+	recent chan []sentNotice
 }
 
 var readTopic = ask.NewTopic[*weirv1.GetLedgerRequest, *weirv1.LedgerPart]("ledger.read")
@@ -67,6 +69,8 @@ var readTopic = ask.NewTopic[*weirv1.GetLedgerRequest, *weirv1.LedgerPart]("ledg
 // New returns a Ledger, and has it answer other members.
 func New(cfg Config) *Ledger {
 	l := &Ledger{cfg: cfg, asker: ask.NewAsker(cfg.Members, cfg.Logger), readers: make(chan struct{}, maxReaders)}
+	l.recent = make(chan []sentNotice, 1)
+	l.recent <- nil
 	readTopic.Handle(cfg.Members, l.readOwn)
 	purgeTopic.Handle(cfg.Members, l.purgeOwn)
 	acceptTopic.Handle(cfg.Members, l.acceptOwn)

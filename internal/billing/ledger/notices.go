@@ -19,8 +19,11 @@ import (
 const (
 	// noticeEvery is the time between two messages to a receiver.
 	noticeEvery = time.Second
-	// noticeWait is how long a notice waits for its name, its replica, and word from its partition's previous owner.
+	// noticeWait is how long a notice waits for its name and its replica.
 	noticeWait = 2 * noticeEvery
+	// inheritedWait is how long a new owner holds back a notice that was already due. The previous owner may have sent it,
+	// and says so when the receiver has answered.
+	inheritedWait = notify.SendTime + noticeWait
 	// noticesAtOnce is the most notices that a receiver is offered at a time.
 	noticesAtOnce = 100
 	// maxRecent is how many sent notices a node remembers for the next owners of their partitions.
@@ -39,30 +42,51 @@ type notice struct {
 // Announce sends the notices of this node's partitions until ctx ends. audience returns the receivers that want them,
 // in the same order at all nodes.
 func (l *Ledger) Announce(ctx context.Context, audience func() []*notify.Listener) {
-	var recent []sentNotice
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(noticeEvery):
 		}
-		if !l.cfg.Policies().Metered() || !l.cfg.InSync() {
-			continue
-		}
-		recent = l.passOn(ctx, recent)
-		receivers := audience()
-		due := l.due(len(receivers))
-		var wg sync.WaitGroup
-		for i, r := range receivers {
-			wg.Go(func() { due[i] = due[i][:r.Tell(ctx, l.alertsOf(due[i]))] })
-		}
-		wg.Wait()
-		for i := range due {
-			for _, n := range due[i] {
-				recent = append(recent, sentNotice{n, 1 << i, time.Now()})
+		select {
+		case <-ctx.Done():
+			return
+		case recent := <-l.recent:
+			recent = l.passOn(ctx, recent)
+			if l.cfg.Policies().Metered() && l.cfg.InSync() {
+				recent = append(l.sendDue(ctx, audience()), recent...)
+				recent = l.passOn(ctx, recent[:min(len(recent), maxRecent)])
 			}
+			l.recent <- recent
 		}
-		recent = l.passOn(ctx, recent[max(len(recent)-maxRecent, 0):])
+	}
+}
+
+// sendDue offers each receiver its next notices, and returns those that were taken.
+func (l *Ledger) sendDue(ctx context.Context, receivers []*notify.Listener) (sent []sentNotice) {
+	due := l.due(len(receivers))
+	var wg sync.WaitGroup
+	for i, r := range receivers {
+		wg.Go(func() { due[i] = due[i][:r.Tell(ctx, l.alertsOf(due[i]))] })
+	}
+	wg.Wait()
+	for i := range due {
+		for _, n := range due[i] {
+			sent = append(sent, sentNotice{n, 1 << i, time.Now()})
+		}
+	}
+	return sent
+}
+
+// FinishNotices waits for the receivers' open answers, and tells the present owners which notices were sent. The node
+// sends no further notice. It is called once, after the node has handed its partitions over.
+func (l *Ledger) FinishNotices(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, inheritedWait)
+	defer cancel()
+	select {
+	case <-ctx.Done():
+	case recent := <-l.recent:
+		l.passOn(ctx, recent)
 	}
 }
 
@@ -97,6 +121,9 @@ func (l *Ledger) due(receivers int) [][]notice {
 	due, now, all := make([][]notice, receivers), l.cfg.Clock.Now(), int64(1)<<receivers-1
 	for p := range bucket.Partitions {
 		for _, n := range l.cfg.Buckets.Notices(now, p, noticeWait) {
+			if n.InheritedAt != 0 && now-n.InheritedAt < int64(inheritedWait) {
+				continue
+			}
 			if n.Told&all == all {
 				l.cfg.Buckets.NoticeSent(p, &n, bucket.ToldAll)
 			}

@@ -207,6 +207,9 @@ func (w *Watching) Run(ctx context.Context) {
 	wg.Wait()
 }
 
+// FinishNotices waits for the quota notices that are being sent, so that the next owners do not repeat them.
+func (w *Watching) FinishNotices(ctx context.Context) { w.ledger.FinishNotices(ctx) }
+
 // EndStreams ends the streams that clients follow, so that the servers can stop.
 func (w *Watching) EndStreams() {
 	if w.API != nil {

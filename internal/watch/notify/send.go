@@ -23,7 +23,9 @@ import (
 )
 
 const (
-	sendTime      = 10 * time.Second // bounds one request
+	// SendTime bounds one request.
+	SendTime = 10 * time.Second
+
 	maxRetryAfter = time.Hour
 	maxAnswer     = 16 << 10 // bytes that are read of a refusal
 	maxReason     = 200      // characters that are shown of it
@@ -88,7 +90,7 @@ func (n *Notifier) post(ctx context.Context, m message, key []byte) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, sendTime)
+	ctx, cancel := context.WithTimeout(ctx, SendTime)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, m.to.url, bytes.NewReader(body))
 	if err != nil {
@@ -104,7 +106,7 @@ func (n *Notifier) post(ctx context.Context, m message, key []byte) error {
 	}
 	answer, err := n.client.Do(request)
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("the receiver did not answer within %v", sendTime)
+		return fmt.Errorf("the receiver did not answer within %v", SendTime)
 	}
 	if err != nil {
 		return withoutAddress(err)
