@@ -187,6 +187,9 @@ func (s *Store) endReplay(now int64, p *partition, gap int64, still []coldBucket
 	for _, b := range still {
 		p.Assume(b.bucket, b.assumed)
 	}
+	if !end.provisional {
+		p.repeatCancels(at)
+	}
 	return nil
 }
 

@@ -41,7 +41,7 @@ func (b *Books) accountOf(now int64, k *Booking) record.Account {
 	switch {
 	case own == first, ownName.Holds(now), ownMonth.Holds(now):
 		return own
-	case !firstName.Holds(now) && b.copyMayCome(now):
+	case !firstName.Holds(now) && b.table.AwaitsCopy():
 		return own
 	case !firstName.Holds(now):
 		return first

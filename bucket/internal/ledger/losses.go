@@ -109,12 +109,16 @@ func (b *Books) Tend(now int64) {
 	b.copiedUntil = 0
 }
 
-// copyMayCome reports whether the partition has lost its records a short time ago, and may get them back. The time
-// begins again if the owner has loaded a copy, because a restart may bring missing nodes back. A move does not renew it.
+// copyMayCome reports whether the partition has lost its records, and this owner has not waited long for them.
 func (b *Books) copyMayCome(now int64) bool {
-	newOwner := b.tenure == 0 || now-b.tenure < int64(time.Hour)
-	recentLoss := b.merged || now-b.table.Cold().Since < int64(time.Hour)
-	return b.table.AwaitsCopy() && newOwner && recentLoss
+	return b.table.AwaitsCopy() && (b.tenure == 0 || now-b.tenure < int64(time.Hour))
+}
+
+// copyIsLikely is copyMayCome, but false for an owner that has got the partition by a move long after the loss. An owner
+// that has loaded a copy has restarted, and missing nodes may start with it.
+func (b *Books) copyIsLikely(now int64) bool {
+	recentLoss := now-b.table.Cold().Since < int64(time.Hour)
+	return b.copyMayCome(now) && (recentLoss || b.merged)
 }
 
 // Lost records that hits of any domain may be missing between two times. until is 0 if they may be missing until now.

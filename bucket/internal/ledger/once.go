@@ -133,7 +133,7 @@ func (b *Books) Cancel(now int64, k *Booking, id uint64) record.Estimate {
 	r := record.ReservationOf(b.table, k.Bucket, id)
 	e, open := r.Estimate(now)
 	if !open {
-		if k.Day != 0 && b.copyMayCome(now) { // the copy may have the estimate
+		if k.Day != 0 && b.copyIsLikely(now) { // the copy may have the estimate
 			b.Doubt(now, k)
 		}
 		return record.Estimate{}
@@ -232,7 +232,7 @@ func (b *Books) Once(now int64, k *Booking, c Claim) (first bool) {
 
 // copyMayHave reports whether a copy may yet come in which an earlier call with the same claim has had its effect.
 func (b *Books) copyMayHave(now int64, c Claim) bool {
-	return c.Reservation == 0 && b.copyMayCome(now) && c.Issued <= b.table.Cold().Since+lossMargin
+	return c.Reservation == 0 && b.copyIsLikely(now) && c.Issued <= b.table.Cold().Since+lossMargin
 }
 
 // applyUntracked remembers a metered settlement whose reservation has no record, for as long as one that has can be

@@ -89,6 +89,37 @@ func (r *Reservation) CloseAhead(domain uint64, now int64) {
 	}
 }
 
+// A PendingCancel is a cancel whose reservation is open.
+type PendingCancel struct {
+	Estimate
+	// ID is the id of the reservation, with all its bits.
+	ID uint64
+}
+
+// PendingCancels returns the open reservations whose ids are also the numbers of applied records. A reservation's own record
+// lacks the highest bits of its id, so the names are compared without those.
+func PendingCancels(t *slots.Table, now int64) (cancels []PendingCancel) {
+	masked := func(h rules.Hash) rules.Hash { return rules.Hash{Hi: h.Hi, Lo: h.Lo & MaxReservationID} }
+	estimates := map[rules.Hash]Estimate{}
+	for r := range All(t, now) {
+		if reservation, ok := r.Reservation(); ok {
+			if e, open := reservation.Estimate(now); open {
+				estimates[masked(r.of)] = e
+			}
+		}
+	}
+	if len(estimates) == 0 {
+		return nil
+	}
+	for r := range All(t, now) {
+		_, applied := r.Applied()
+		if e, open := estimates[masked(r.of)]; applied && open {
+			cancels = append(cancels, PendingCancel{e, r.of.Lo ^ e.Account.Bucket.Lo})
+		}
+	}
+	return cancels
+}
+
 // A Credit is hits that were given back to a bucket before they had arrived there. It has the time at which the latest of
 // them were taken in A, and their number in B.
 type Credit struct{ record }
