@@ -4,6 +4,7 @@ package main_test
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -49,10 +50,15 @@ func (s *swarm) askPool(place, customer int) *weirv1.CheckResponse {
 	return v
 }
 
-// openPool applies the day's limits. It also declares their domain warm: a customer whose monthly count was lost in an
-// earlier event gets degraded verdicts until then, and those never borrow.
+// openPool applies the day's limits. After a loss of all copies it declares their domain warm. Until then a customer whose
+// monthly count was lost gets degraded verdicts, and those never borrow.
 func (s *swarm) openPool() {
-	s.run("cluster", "warm", "--domain", "other")
+	s.mu.Lock()
+	countsLost := slices.ContainsFunc(s.incidents, func(i *incident) bool { return i.total })
+	s.mu.Unlock()
+	if countsLost {
+		s.run("cluster", "warm", "--domain", "other")
+	}
 	s.run("policy", "apply", "--yes", s.file(otherDomain+fmt.Sprintf(borrowPolicies, s.today(), guaranteed, capBurst)))
 	s.settle()
 }

@@ -191,12 +191,16 @@ func (i *incident) explains(l loss) bool {
 	return i.damage == lossy && begins && l.overlaps(i.span) && l.to.Before(end.Add(afterFault))
 }
 
-// continuesAfterTotalLoss reports whether a deal has a call after a total loss that may have taken its earlier ones.
+// continuesAfterTotalLoss reports whether a deal began before its partition lost all copies, and has a call after that.
 // The owner cannot tell whether that call is a repeat. mu is held.
 func (b *books) continuesAfterTotalLoss(d *deal, losses []loss) bool {
-	return b.mayBeLost(d, losses) && slices.ContainsFunc(b.incidents, func(i *incident) bool {
-		return i.total && d.calls[0].from.Before(i.from) && d.calls[len(d.calls)-1].from.After(i.from)
-	})
+	for _, i := range b.incidents {
+		named := slices.ContainsFunc(losses, func(l loss) bool { return l.reachesBack() && i.explains(l) && d.during(l.span) })
+		if i.total && named && d.calls[0].from.Before(i.from) && d.calls[len(d.calls)-1].from.After(i.from) {
+			return true
+		}
+	}
+	return false
 }
 
 // needlessMark says which mark of a row has no reason, or returns "". mu is held.
