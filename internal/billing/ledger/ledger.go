@@ -60,7 +60,7 @@ type Ledger struct {
 	cfg     Config
 	asker   *ask.Asker
 	readers chan struct{}
-	// recent holds the notices that were sent lately, newest first. Whoever sends notices takes them out meanwhile.
+	// recent holds the notices that were sent lately, newest first. It also acts as the lock for sending notices.
 	recent chan []sentNotice
 }
 

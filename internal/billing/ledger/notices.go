@@ -78,7 +78,7 @@ func (l *Ledger) sendDue(ctx context.Context, receivers []*notify.Listener) (sen
 	return sent
 }
 
-// FinishNotices waits for the receivers' open answers, and tells the present owners which notices were sent. The node
+// FinishNotices waits for the receivers' pending responses, and tells the present owners which notices were sent. The node
 // sends no further notice. It is called once, after the node has handed its partitions over.
 func (l *Ledger) FinishNotices(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, inheritedWait)
