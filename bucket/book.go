@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket/internal/ledger"
-	"github.com/weir-io/weir/bucket/internal/record"
 	"github.com/weir-io/weir/bucket/internal/slots"
 	"github.com/weir-io/weir/bucket/limit"
 	"github.com/weir-io/weir/internal/base/chargekind"
@@ -154,16 +153,6 @@ func (p *partition) cancel(now int64, k *ledger.Booking, id uint64) {
 	e := p.books.Cancel(now, k, id)
 	if sl, _ := p.Get(k.Bucket); Generation(e.Generation) == generation(&sl) {
 		p.recordChange(now, k.Cancelling(id), e.Hits, func() { p.giveBackOrCredit(now, k.Bucket, k.Rule, e.Hits, e.At) })
-	}
-}
-
-// repeatCancels cancels the reservations that a copy has brought after their cancels. One whose bucket has expired stays
-// unsettled, because its rule is not known.
-func (p *partition) repeatCancels(now int64) {
-	for _, c := range record.PendingCancels(&p.Table, now) {
-		if _, rule := p.Get(c.Account.Bucket); rule != nil {
-			p.cancel(now, &ledger.Booking{Bucket: c.Account.Bucket, Rule: rule, Day: c.Day}, c.ID)
-		}
 	}
 }
 

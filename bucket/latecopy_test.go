@@ -63,17 +63,10 @@ func TestCancelActsOnTheReservationThatALateCopyBrings(t *testing.T) {
 	old.do(Ask, 7, &Extra{Reservation: 6})
 	b := old.coldForHours()
 	b.do(Return, 0, &Extra{Once: id, Reservation: id})
-	if _, err := b.Merge(b.now, 0, Merge{From: old.Store}); err != nil {
-		t.Fatal(err)
-	}
-	for _, after := range []string{"the merge", "a repeated cancel"} {
-		b.want(after, "8/0 | 8/0")
-		entries, _ := b.read(false)
-		if left := b.do(Ask, 0, nil).Remaining; left != 92 || entries[0].Unsettled != 7 {
-			t.Errorf("after %s: %d hits are left and %d unsettled, want 92 and 7", after, left, entries[0].Unsettled)
-		}
-		b.do(Return, 0, &Extra{Once: id, Reservation: id})
-	}
+	b.mergeCopy(Merge{From: old.Store})
+	b.wantCounted("the merge", 8, 7)
+	b.do(Return, 0, &Extra{Once: id, Reservation: id})
+	b.wantCounted("a repeated cancel", 8, 7)
 }
 
 func TestLateCopyKeepsItsUnitApart(t *testing.T) {
@@ -81,8 +74,84 @@ func TestLateCopyKeepsItsUnitApart(t *testing.T) {
 	b := old.coldForHours()
 	b.rule.Series, b.rule.Version = 77, 2
 	b.do(Ask, 30, nil)
-	if _, err := b.Merge(b.now, 0, Merge{From: old.Store}); err != nil {
-		t.Fatal(err)
-	}
+	b.mergeCopy(Merge{From: old.Store})
 	b.want("the merge", "1/0 30/0 | 1/0 30/0")
+}
+
+func (b *testBooks) mergeCopy(m Merge) {
+	b.t.Helper()
+	if _, err := b.Merge(b.now, 0, m); err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+// wantCounted compares both the quota and the ledger with some hits.
+func (b *testBooks) wantCounted(after string, hits, unsettled int64) {
+	b.t.Helper()
+	entries, _ := b.read(false)
+	counted := b.rule.Limit.Count - b.do(Ask, 0, nil).Remaining
+	if e := entries[0]; counted != hits || e.Used != hits || e.Unsettled != unsettled {
+		b.t.Errorf("after %s: %d counted, %d billed and %d unsettled, want %d hits and %d unsettled",
+			after, counted, e.Used, e.Unsettled, hits, unsettled)
+	}
+}
+
+func TestCancelActsOnceWithTwoCopiesAndARestart(t *testing.T) {
+	old := newBooks(t).named()
+	old.do(Ask, 69, nil)
+	old.do(Ask, 20, &Extra{Reservation: 5})
+	base := old.successor()
+	b := old.coldForHours()
+	b.do(Return, 0, &Extra{Once: 5, Reservation: 5})
+	b.mergeCopy(Merge{From: base.Store})
+	b.mergeCopy(Merge{From: old.Store, Base: base.Store})
+	b.wantCounted("the second copy", 70, 0)
+	if entries, _ := b.read(false); !entries[0].Degraded {
+		t.Error("the row has no mark, although a newer copy might have closed the reservation")
+	}
+
+	b.mergeCopy(Merge{From: old.Store}) // without its base, a copy brings the reservation again
+	before, _ := b.read(false)
+	restarted := b.coldForHours()
+	restarted.mergeCopy(Merge{From: b.Store})
+	if after, _ := restarted.read(false); after[0].Used != before[0].Used {
+		t.Errorf("a restart has changed the row from %d to %d", before[0].Used, after[0].Used)
+	}
+}
+
+func TestSettlementInAColdPartitionReachesTheQuotaOfALateCopy(t *testing.T) {
+	for name, tt := range map[string]struct {
+		usedMeanwhile       int64
+		repeated, olderCopy bool
+	}{
+		"an idle key":                       {},
+		"fewer new hits than the refund":    {usedMeanwhile: 10},
+		"more new hits than the refund":     {usedMeanwhile: 35},
+		"a repeat of a settlement":          {repeated: true},
+		"a repeat after new hits":           {repeated: true, usedMeanwhile: 10},
+		"an older copy before the last one": {olderCopy: true},
+	} {
+		old := newBooks(t).named()
+		old.do(Ask, 39, nil)
+		taken := old.do(Ask, 50, &Extra{Reservation: 5})
+		settlement, base := old.chargeOf(Ask, 30, &Extra{Once: 9, Reservation: 5, Issued: old.now}), old.successor()
+		if tt.repeated {
+			old.Refund(old.now, settlement, taken.Receipt)
+		}
+		b := old.coldForHours()
+		b.do(Ask, tt.usedMeanwhile, nil)
+		b.Refund(b.now, settlement, taken.Receipt)
+		last := Merge{From: old.Store}
+		if tt.olderCopy {
+			b.mergeCopy(Merge{From: base.Store, Provisional: old.now})
+			last.Base = base.Store
+		}
+		b.mergeCopy(last)
+		b.wantCounted(name, 60+tt.usedMeanwhile, 0)
+
+		restarted := b.coldForHours()
+		restarted.mergeCopy(Merge{From: b.Store})
+		restarted.Refund(restarted.now, settlement, taken.Receipt)
+		restarted.wantCounted(name+" and a restart", 60+tt.usedMeanwhile, 0)
+	}
 }

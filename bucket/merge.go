@@ -175,8 +175,9 @@ func (s *Store) mendRecord(live, base, newer *version, at int64) (room bool) {
 		return true
 	}
 	p.books.Merged()
+	freed := live.missing() || live.Until <= at // a freed record keeps its slot until the next sweep
 	switch {
-	case live.missing() && base.in != p && !base.missing() && record.IsReservation(newer.rule):
+	case freed && base.in != p && !base.missing() && record.IsReservation(newer.rule):
 		return true // it was settled here
 	case live.missing():
 		return s.copyInto(p, newer, at)

@@ -47,6 +47,9 @@ func (s *Store) giveBack(p *partition, now int64, c *Charge, by *Limit, receipt 
 	if receipt == 0 || c.Hits <= 0 {
 		return false
 	}
+	if receipt&ofReserve == 0 && p.AwaitsCopy() {
+		return p.refundOrOwe(p.Time(now), c, by, receipt)
+	}
 	if receipt&ofReserve == 0 {
 		return p.refund(p.Time(now), c.Bucket(), c, by, receipt)
 	}

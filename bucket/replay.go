@@ -82,7 +82,7 @@ func (s *Store) addIfRoom(now int64, partition int, from *Store, end replayEnd) 
 			return buckets, fmt.Errorf("replay partition %d: %w", partition, err)
 		}
 	}
-	return buckets, s.endReplay(now, p, gap, still, end)
+	return buckets, s.endReplay(now, p, source, gap, still, end)
 }
 
 // A coldBucket is a bucket that had begun cold when it was copied.
@@ -160,7 +160,7 @@ func (p *partition) recall(live *version, e *slots.Entry, cells []limit.Cell, at
 // endReplay makes the partition one that knows its buckets, if the copy is the last. Those that began cold and are
 // not in the copy had used nothing, unless their rule distrusts copies or the copy lacks keys that
 // were lost at gap. The buckets in still keep the assumptions that they have from the copy.
-func (s *Store) endReplay(now int64, p *partition, gap int64, still []coldBucket, end replayEnd) error {
+func (s *Store) endReplay(now int64, p, source *partition, gap int64, still []coldBucket, end replayEnd) error {
 	p.Lock()
 	defer p.Unlock()
 	if err := p.replayable(); err != nil {
@@ -189,6 +189,7 @@ func (s *Store) endReplay(now int64, p *partition, gap int64, still []coldBucket
 	}
 	if !end.provisional {
 		p.repeatCancels(at)
+		p.refundOwed(at, &source.Table)
 	}
 	return nil
 }

@@ -152,6 +152,11 @@ func (b *Books) Cancel(now int64, k *Booking, id uint64) record.Estimate {
 // Cancelled reports whether Cancel was called with an id.
 func (b *Books) Cancelled(now int64, k *Booking, id uint64) bool { return b.applied(now, k, id) }
 
+// GivenBack reports whether Cancel has closed the reservation with an id.
+func (b *Books) GivenBack(now int64, k *Booking, id uint64) bool {
+	return b.applied(now, k, givenBack(id))
+}
+
 // Applied reports whether Once was called with a number, as far as the store remembers that.
 func (b *Books) Applied(now int64, k *Booking, number uint64) bool { return b.applied(now, k, number) }
 

@@ -8,7 +8,7 @@ import (
 
 // A Reservation exists from the take of an estimate until its settlement. It has its id in A and the estimate in B. C
 // is 0 once it is closed, and otherwise has a bit, the day of its booking, and the series of that account. Its
-// generation is that of the estimate.
+// generation is that of the estimate. A closed one has [Reservation.Owed] in B, which earlier releases do not read.
 type Reservation struct {
 	record
 	id uint64
@@ -86,6 +86,21 @@ func (r *Reservation) Close() { r.edit((*slots.Slot).Discard) }
 func (r *Reservation) CloseAhead(domain uint64, now int64) {
 	if room := r.open(domain, now, now); room {
 		r.edit(func(s *slots.Slot) { rewrite(s, now, limit.State{A: int64(r.id)}) })
+	}
+}
+
+// Owed returns the hits that the settlement of a closed reservation could not give back, because the bucket lacked them.
+func (r *Reservation) Owed() int64 {
+	if s := r.read(); s.State.C == 0 {
+		return s.State.B
+	}
+	return 0
+}
+
+// SetOwed replaces those hits. It does nothing unless CloseAhead has closed the reservation.
+func (r *Reservation) SetOwed(now, hits int64) {
+	if s := r.read(); s.Until > now && s.State.C == 0 {
+		r.edit(func(s *slots.Slot) { rewrite(s, now, limit.State{A: int64(r.id), B: hits}) })
 	}
 }
 

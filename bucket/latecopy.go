@@ -1,0 +1,72 @@
+package bucket
+
+// This file completes the cancels and settlements that a cold partition got before a copy brought their reservations.
+
+import (
+	"github.com/weir-io/weir/bucket/internal/ledger"
+	"github.com/weir-io/weir/bucket/internal/record"
+	"github.com/weir-io/weir/bucket/internal/slots"
+)
+
+// repeatCancels cancels the reservations that a copy has brought after their cancels. It marks their rows, because a newer
+// copy may show that they were closed before. One whose bucket has expired stays unsettled, since its rule is not known.
+func (p *partition) repeatCancels(now int64) {
+	for _, c := range record.PendingCancels(&p.Table, now) {
+		_, rule := p.Get(c.Account.Bucket)
+		if rule == nil {
+			continue
+		}
+		k := ledger.Booking{Bucket: c.Account.Bucket, Rule: rule.With(rule.Limit), Day: c.Day}
+		k.Rule.Series = c.Account.Series
+		if !p.books.GivenBack(now, &k, c.ID) {
+			p.cancel(now, &k, c.ID)
+		}
+		if k.Day != 0 {
+			p.books.Doubt(now, &k)
+		}
+	}
+}
+
+// refundOrOwe is refund for a partition that awaits a copy. If a quota or a balance lacks hits that a settlement gives
+// back, the closed reservation records them.
+func (p *partition) refundOrOwe(now int64, c *Charge, by *Limit, receipt Receipt) (back bool) {
+	before := p.heldHits(c.Bucket(), now)
+	back = p.refund(now, c.Bucket(), c, by, receipt)
+	owed := c.Hits - (before - p.heldHits(c.Bucket(), now))
+	settles := c.once() && c.Extra.Reservation != 0
+	if settles && owed > 0 && c.Rule.Limit.Algorithm == FixedWindow {
+		r := record.ReservationOf(&p.Table, c.Bucket(), c.Extra.Reservation)
+		r.SetOwed(now, owed)
+	}
+	return back
+}
+
+// heldHits returns the hits of a bucket, with those that a cold start has assumed.
+func (p *partition) heldHits(name Hash, now int64) int64 {
+	sl, rule := p.Get(name)
+	if rule == nil {
+		return 0
+	}
+	return p.Hits(&sl, max(now, sl.Last))
+}
+
+// refundOwed gives back what refundOrOwe has recorded, after the merge of a copy. Only a copy that has the reservation
+// open has brought those hits.
+func (p *partition) refundOwed(now int64, merged *slots.Table) {
+	var owing []record.Reservation
+	for r := range record.All(&p.Table, now) {
+		if reservation, ok := r.Reservation(); ok && reservation.Owed() > 0 {
+			owing = append(owing, reservation)
+		}
+	}
+	for _, r := range owing {
+		copied := r.In(merged)
+		e, open := copied.Estimate(now)
+		sl, rule := p.Get(e.Account.Bucket)
+		if !open || rule == nil || Generation(e.Generation) != generation(&sl) {
+			continue
+		}
+		p.giveBackHeld(now, e.Account.Bucket, stillCounted(&rule.Limit, min(r.Owed(), e.Hits), e.At, now), e.At)
+		r.SetOwed(now, 0)
+	}
+}
