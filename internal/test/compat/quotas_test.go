@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -239,6 +240,8 @@ func TestNoticesAreNotRepeated(t *testing.T) {
 		p := c.server(0)
 		poll.Eventually(t, "the recorded usage", func() error { return p.hasUsed("notified", 850) })
 		p.check(spending("notified", 1))
+		time.Sleep(12 * time.Second) // a new owner holds back earlier notices for that long
+
 		for _, client := range []string{"first", "second"} { // the second comes after all that was due before the first
 			p.check(spending(client, 850))
 			notices.await(t, client)
