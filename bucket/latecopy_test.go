@@ -155,3 +155,21 @@ func TestSettlementInAColdPartitionReachesTheQuotaOfALateCopy(t *testing.T) {
 		restarted.wantCounted(name+" and a restart", 60+tt.usedMeanwhile, 0)
 	}
 }
+
+func TestOwedSettlementLeavesLaterHitsAlone(t *testing.T) {
+	for name, forgetEstimate := range map[string]func(*testBooks){
+		"a new month": func(b *testBooks) { b.now += dayLength },
+		"a reset":     func(b *testBooks) { b.Reset(b.now, b.chargeOf(Ask, 0, nil)) },
+	} {
+		old := newBooks(t).named()
+		taken := old.do(Ask, 50, &Extra{Reservation: 5})
+		b := old.coldForHours()
+		b.Refund(b.now, old.chargeOf(Ask, 30, &Extra{Once: 9, Reservation: 5, Issued: old.now}), taken.Receipt)
+		forgetEstimate(b)
+		b.do(Ask, 40, nil)
+		b.mergeCopy(Merge{From: old.Store})
+		if left := b.do(Ask, 0, nil).Remaining; left != 60 {
+			t.Errorf("after %s: %d hits are left, want 60", name, left)
+		}
+	}
+}
