@@ -151,8 +151,21 @@ func (m *Machine) actsFor(member int16, unleased bool) (rows ring.Set) {
 	return rows
 }
 
+// replicated returns the partitions whose replica is this node.
+func (m *Machine) replicated() (rows ring.Set) {
+	for p := range m.table.Rows {
+		if int(m.table.Rows[p].Replica) == m.held.place {
+			rows.Add(p)
+		}
+	}
+	return rows
+}
+
 // Lend answers a request, with nil if nothing is lent. A node lends its right only to the process that
 // it sends the partition's checks to, so its own clients keep the use of it.
+//
+// A replica keeps its right while it has a lease. An owner that gets none from the same leader probably has a bad link,
+// and the replica decides the checks which that owner misses.
 func (m *Machine) Lend(now event.Time, s *event.Situation, to event.Process, b *Borrow) *Lent {
 	m.follow(s)
 	place := s.Place(to)
@@ -165,6 +178,9 @@ func (m *Machine) Lend(now event.Time, s *event.Situation, to event.Process, b *
 		return nil
 	}
 	deserved := b.Rows.And(m.actsFor(place, true))
+	if s.Leased {
+		deserved = deserved.Without(m.replicated())
+	}
 	rows := deserved
 	for _, l := range m.held.lent {
 		if l.to != to && now.Mono < l.until {

@@ -180,3 +180,21 @@ func TestRepeatedRequestLendsNothing(t *testing.T) {
 		t.Error("the first request of the node's next process is not answered")
 	}
 }
+
+// An owner that has lost its lease alone often misses checks too. Those go to the replica, which needs a right for them.
+func TestReplicaWithLeaseKeepsItsRight(t *testing.T) {
+	owner, replica, _ := three()
+	owner.Leased = false
+	replica.Table.Rows[1].Replica = 2
+	lent := owner.borrow(at(0), replica)
+	if lent == nil || !lent.Rows.Has(1) {
+		t.Error("a member kept its right for a partition that it does not replicate")
+	}
+	owner.wantHeld(t, at(0), 10)
+	replica.wantHeld(t, at(0), 10)
+
+	replica.Leased = false
+	owner.borrow(at(250), replica)
+	owner.wantHeld(t, at(250), 20)
+	replica.wantHeld(t, at(250), 0)
+}

@@ -33,8 +33,8 @@ import (
 //	mute ID                        a node that is sent items, and answers none
 //	shaky ID                       a node that has lately missed an item
 //	overloaded ID                  a node whose silence overload explains
-//	unleased ID                    another node that may not decide for what it owns
-//	lend ID                        all that are reached lend their rights to a node
+//	unleased ID, leased ID         whether another node may decide for what it owns
+//	lend ID                        all that are reached are asked to lend their rights to a node
 //	stuck ID…                      nodes that decide takes, and answer nothing else
 //	lease on, lease off            whether the asked node may decide for what it owns
 //	over                           the caller has gone
@@ -84,8 +84,8 @@ func TestTranscripts(t *testing.T) {
 				w.nodes[words[0]].shaky = true
 			case "overloaded":
 				w.nodes[words[0]].overloaded = true
-			case "unleased":
-				w.nodes[words[0]].unleased = true
+			case "unleased", "leased":
+				w.nodes[words[0]].unleased = d.Cmd == "unleased"
 			case "replica":
 				w.replica = words[0]
 			case "lend":
@@ -258,7 +258,10 @@ func (w *world) lend(to *member) {
 	borrow := to.rights.Step(w.clock(), s)
 	for _, p := range s.Alive {
 		from := w.nodes[p.ID]
-		to.rights.Borrowed(s, p.ID, from.rights.Lend(w.clock(), from.situation(), s.Self, borrow))
+		lent := from.rights.Lend(w.clock(), from.situation(), s.Self, borrow)
+		if lent != nil {
+			to.rights.Borrowed(s, p.ID, lent)
+		}
 	}
 }
 
