@@ -99,6 +99,7 @@ func (h halfFailure) play(t *testing.T) {
 	s.requirePolicyChange(healthy, probeLimit-1)
 
 	endFault()
+	time.Sleep(lastDrain)
 	rests := func(place int) bool { return s.owned(healthy[0], place) == 0 }
 	for ended := time.Now(); slices.ContainsFunc(s.members(), rests); time.Sleep(5 * time.Second) {
 		if time.Since(ended) > longestRest+time.Minute {

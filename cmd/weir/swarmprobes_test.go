@@ -92,6 +92,7 @@ func (s *swarm) evaluateFault(healthy []int, adapt time.Duration, begin func() (
 	s.requirePolicyChange(healthy, lowerLimit)
 	endFault()
 	s.extendFault()
+	time.Sleep(lastDrain)
 	s.settleWithin(longestRest + time.Minute)
 	s.applyProbeLimit(lowerLimit) // the change may have failed
 	s.awaitExact("spent keys after the fault", spentKey, lowerLimit, false)
