@@ -39,8 +39,8 @@ const (
 	grayReporters = 2                // so many peers report a member as slow,
 	grayWait      = 3 * time.Second  // for so long, before it is gray
 	fenceWait     = 10 * time.Second // a gray member has so long to hand its rows over
-	reportLasts   = 2 * time.Second  // a report counts for so long, unless the next renewal replaces it
-	renewalLasts  = 4 * time.Second  // a member whose last renewal is older is about to be silent, and not gray
+	reportLasts   = 2 * time.Second  // a report of a broken link counts for so long, unless the next renewal replaces it
+	renewalLasts  = 4 * time.Second  // a member whose last renewal is older is about to be silent: it is neither gray nor a reporter
 
 	// A member without rows gets no checks, so only new rows show whether it has recovered. It gets them
 	// after a rest. The first rest of a gray member is grayRest, and that of a silent one returnWait.
@@ -183,18 +183,20 @@ func (f *fitness) extendRests(now event.Time, leader event.Process, alive []even
 func (f *fitness) accuse(now event.Time, r *record) {
 	reporters, taken := 0, false
 	for _, o := range f.records {
-		if o != r && now.Mono-o.reported < int64(reportLasts) && slices.Contains(o.slow, r.who) {
+		if o != r && o.renews(now) && slices.Contains(o.slow, r.who) {
 			reporters++
 		}
 		taken = taken || now.Mono < o.grayUntil
 	}
-	renews := now.Mono-r.reported < int64(renewalLasts)
-	accused := r.accused.lasted(now, r.owned && renews && reporters >= grayReporters, grayWait)
-	if accused && !taken {
+	accused := r.accused.lasted(now, r.owned && reporters >= grayReporters, grayWait)
+	if accused && r.renews(now) && !taken {
 		r.lengthenRest(grayRest)
 		r.grayUntil = now.Mono + int64(r.rest)
 	}
 }
+
+// renews reports whether the member has lately renewed a lease that it held.
+func (r *record) renews(now event.Time) bool { return now.Mono-r.reported < int64(renewalLasts) }
 
 func (r *record) judged() Judged {
 	j := Judged{Member: r.who, Standing: r.standing}

@@ -89,6 +89,26 @@ func TestStandingOfAGrayOwner(t *testing.T) {
 	p.relapse(30)
 }
 
+// A leader with bad links gets the reports about itself over those links.
+func TestReportCountsWhileRenewalsAreLate(t *testing.T) {
+	p := newPanel(t)
+	p.says[3].Slow, p.says[4].Slow = p.who[:1], p.who[:1]
+	p.after(1)
+	p.says[4].Leased = false // the leader ignores these renewals
+	p.after(3, Gray)
+}
+
+// A former leader with bad links needs seconds for its first lease from the new one.
+func TestReportsCountBeforeTheMemberRenews(t *testing.T) {
+	p := newPanel(t)
+	p.says[0].Leased = false
+	p.after(4)
+	p.says[3].Slow, p.says[4].Slow = p.who[:1], p.who[:1]
+	p.after(4)
+	p.says[0].Leased = true
+	p.after(1, Gray)
+}
+
 // relapse gives the first member rows, has it reported, and expects it to rest for some seconds.
 func (p *panel) relapse(seconds int) {
 	p.t.Helper()

@@ -14,9 +14,10 @@ import (
 // restsReset is how long a node must work for its next rest to be the shortest again.
 const restsReset = 10*time.Minute + time.Second
 
-// lastDrain is how long after the end of a fault the leader may still drain a node for it. Peers report a node for up to 6 s
-// after its last missed check, and a report counts for 2 s. Until then, a cluster that looks settled may begin a rest.
-const lastDrain = 8 * time.Second
+// lastDrain is how long after the end of a fault the leader may still drain a node for it. Delayed packets cost checks for
+// about 2 s more, peers report the node for 6 s after that, and a report counts for 4 s. Until then, a cluster that looks
+// settled may begin a rest.
+const lastDrain = 12 * time.Second
 
 // awaitRestsReset waits until no node's next rest is longer for an earlier event. Events are a day apart by the calendar,
 // but the leader times rests by the monotonic clock, which skips no days.
