@@ -86,7 +86,7 @@ func (h halfFailure) play(t *testing.T) {
 	if seen.spentAllowed > 0 {
 		t.Errorf("%d checks of spent keys passed, want none", seen.spentAllowed)
 	}
-	// In the first seconds of a relapse, the share that a key needs may be lent to the faulty node.
+	// In the first seconds of a relapse, a key's new replica may still have its share lent to another node.
 	if 1000*seen.unusedDenied >= seen.checks {
 		t.Errorf("%d of %d checks were denied for an unused key, want less than 0.1 %%", seen.unusedDenied, seen.checks)
 	}
