@@ -33,12 +33,33 @@ func (p *partition) refundOrOwe(now int64, c *Charge, by *Limit, receipt Receipt
 	before := p.heldHits(c.Bucket(), now)
 	back = p.refund(now, c.Bucket(), c, by, receipt)
 	owed := c.Hits - (before - p.heldHits(c.Bucket(), now))
-	settles := c.once() && c.Extra.Reservation != 0
-	if settles && owed > 0 && c.Rule.Limit.Algorithm == FixedWindow {
-		r := record.ReservationOf(&p.Table, c.Bucket(), c.Extra.Reservation)
-		r.SetOwed(now, owed)
+	if c.mayOwe() && owed > 0 {
+		p.owe(now, c, owed)
 	}
 	return back
+}
+
+// mayOwe reports whether a charge settles a tracked reservation of a quota or a balance, whose hits an owner has taken.
+func (c *Charge) mayOwe() bool {
+	return c.once() && c.Extra.Reservation != 0 && !c.Extra.OnShare && c.Rule.Limit.Algorithm == FixedWindow
+}
+
+// owe records hits for refundOwed in the reservation that a settlement has closed.
+func (p *partition) owe(now int64, c *Charge, hits int64) {
+	r := record.ReservationOf(&p.Table, c.Bucket(), c.Extra.Reservation)
+	r.SetOwed(now, hits)
+}
+
+// lacksEstimate reports whether the bucket of a settlement began after the loss of its reservation. A refund would free
+// the hits of other requests, or those that a cold start has assumed.
+func (p *partition) lacksEstimate(now int64, c *Charge) bool {
+	if !p.AwaitsCopy() || !c.mayOwe() {
+		return false
+	}
+	sl, _ := p.Get(c.Bucket())
+	r := record.ReservationOf(&p.Table, c.Bucket(), c.Extra.Reservation)
+	_, open := r.Estimate(now)
+	return !open && p.LacksCopy(&sl)
 }
 
 // heldHits returns the hits of a bucket, with those that a cold start has assumed.
@@ -50,7 +71,7 @@ func (p *partition) heldHits(name Hash, now int64) int64 {
 	return p.Hits(&sl, max(now, sl.Last))
 }
 
-// refundOwed gives back what refundOrOwe has recorded, after the merge of a copy. Only a copy that has the reservation
+// refundOwed gives back what owe has recorded, after the merge of a copy. Only a copy that has the reservation
 // open has brought those hits.
 func (p *partition) refundOwed(now int64, merged *slots.Table) {
 	var owing []record.Reservation

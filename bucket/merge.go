@@ -57,10 +57,12 @@ func (s *Store) rebase(now int64, partition int, m Merge) (cold bool, err error)
 	}
 	base, at := p, p.Time(now)
 	var baseTable *slots.Table
+	var settled map[Hash]int64
 	if m.Base != nil {
 		base = &m.Base.partitions[partition]
 		baseTable = &base.Table
 		s.addResentToBase(at, partition, m)
+		settled = p.books.SettledElsewhere(at, baseTable, &from.Table)
 	}
 	duplicated := p.undoDuplicates(at, baseTable, &from.Table)
 	for sl, rule := range from.All() {
@@ -73,7 +75,7 @@ func (s *Store) rebase(now int64, partition int, m Merge) (cold bool, err error)
 		if record.Is(rule) {
 			room = s.mendRecord(&live, &older, &newer, at)
 		} else {
-			room = s.mend(&live, &older, &newer, duplicated[sl.Name()], at)
+			room = s.mend(&live, &older, &newer, duplicated[sl.Name()], settled[sl.Name()], at)
 		}
 		if !room {
 			err = fmt.Errorf("merge into partition %d: %w", partition, ErrNoRoom)
@@ -81,6 +83,10 @@ func (s *Store) rebase(now int64, partition int, m Merge) (cold bool, err error)
 	}
 	if m.Base != nil {
 		p.books.CloseSettled(at, &base.Table, &from.Table)
+	}
+	if m.Base != nil && !cold && err == nil { // a cold partition does this at the end of its replay
+		p.repeatCancels(at)
+		p.refundOwed(at, &from.Table)
 	}
 	return cold, err
 }
@@ -131,8 +137,9 @@ func (s *Store) copyInto(p *partition, v *version, at int64) bool {
 
 // mend gives the live bucket what has happened between its base and a newer version, and reports whether memory
 // has room for that. Permits are left out, because their holders may have released them since. duplicated is what
-// the live bucket has gained by calls that the newer version has too.
-func (s *Store) mend(live, base, newer *version, duplicated, at int64) (room bool) {
+// the live bucket has gained by calls that the newer version has too. settled is the most that the newer version has given
+// back by settlements and cancels that the live bucket lacks. A count that is lower for another reason may have lost hits.
+func (s *Store) mend(live, base, newer *version, duplicated, settled, at int64) (room bool) {
 	p, baseKnown := live.in, base.in != live.in
 	untouched := baseKnown && live.equals(base, at) && !live.BeganCold() && !newer.BeganCold()
 	switch {
@@ -158,6 +165,8 @@ func (s *Store) mend(live, base, newer *version, duplicated, at int64) (room boo
 		sl.Last, sl.Until = max(sl.Last, at), max(sl.Until, newer.Until)
 		if missed < 0 && baseKnown && newer.Resets() > base.Resets() {
 			rule.Limit.GiveBack(&sl.State, place, sl.Last, -missed)
+		} else if missed < 0 && settled > 0 && rule.Limit.Algorithm == FixedWindow {
+			rule.Limit.GiveBack(&sl.State, place, sl.Last, min(-missed, settled))
 		}
 		room = rule.Limit.Report(&sl.State, place, sl.Last, max(missed, 0))
 		return true

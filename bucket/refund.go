@@ -20,8 +20,13 @@ func (s *Store) Refund(now int64, c *Charge, receipt Receipt) (back bool, in Par
 		return false, p.State()
 	}
 	now = limit.Clamp(now)
+	owed := receipt != 0 && p.lacksEstimate(p.Time(now), c) // before applies closes the reservation
 	if !p.applies(p.Time(now), c) {
 		return false, Serving
+	}
+	if owed {
+		p.owe(p.Time(now), c, c.Hits)
+		receipt = 0 // only the ledger gets the hits back now
 	}
 	p.recordChange(p.Time(now), c.booking(), c.Hits, func() { back = s.giveBack(p, now, c, &s.adapted(c.Rule).Limit, receipt) })
 	return back, Serving

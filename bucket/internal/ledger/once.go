@@ -184,6 +184,29 @@ func closedIn(newer *slots.Table, r *record.Reservation, made, now int64) bool {
 	return !open && newer.Cold().Lost() < made
 }
 
+// SettledElsewhere returns for each bucket how many hits this store still counts for the reservations that are open in an
+// older copy and closed in a newer one.
+func (b *Books) SettledElsewhere(now int64, older, newer *slots.Table) map[rules.Hash]int64 {
+	hits := map[rules.Hash]int64{}
+	for r := range record.All(older, now) {
+		was, ok := r.Reservation()
+		if !ok {
+			continue
+		}
+		e, wasOpen := was.Estimate(now)
+		if !wasOpen || !closedIn(newer, &was, e.At, now) {
+			continue
+		}
+		live := was.In(b.table)
+		if _, open := live.Estimate(now); open {
+			hits[e.Account.Bucket] += e.Hits
+		} else {
+			hits[e.Account.Bucket] += live.Owed()
+		}
+	}
+	return hits
+}
+
 // CloseSettled closes the reservations of a copy that a newer one has settled. Their records are gone there, so a merge
 // would not see that.
 func (b *Books) CloseSettled(now int64, older, newer *slots.Table) {

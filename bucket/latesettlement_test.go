@@ -1,0 +1,106 @@
+package bucket
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+// A lostReservation is a key whose owner has counted 73 hits and was lost. 50 of them are an estimate, of which a
+// settlement gives back 30.
+type lostReservation struct {
+	former, owner *testBooks
+	// early is a copy from before the reservation, and open is one from just after it.
+	early, open *Store
+	// base is the copy that the owner has merged last.
+	base       *Store
+	settlement *Charge
+	receipt    Receipt
+}
+
+func newLostReservation(t *testing.T, edit func(*Rule)) *lostReservation {
+	former := newBooks(t)
+	edit(former.rule)
+	former.named().do(Ask, 9, nil)
+	l := &lostReservation{former: former, early: former.successor().Store}
+	former.do(Ask, 10, nil)
+	l.receipt = former.do(Ask, 50, &Extra{Reservation: 5}).Receipt
+	l.settlement = former.chargeOf(Ask, 30, &Extra{Once: 9, Reservation: 5, Issued: former.now})
+	l.open = former.successor().Store
+	former.do(Ask, 3, nil)
+	l.owner = former
+	return l
+}
+
+func (l *lostReservation) merge(from *Store, provisional int64) {
+	l.owner.mergeCopy(Merge{From: from, Base: l.base, Provisional: provisional})
+	l.base = from
+}
+
+func (l *lostReservation) play(step string) {
+	b := l.owner
+	b.now += int64(time.Second)
+	switch step {
+	case "loss":
+		l.owner = b.coldForHours()
+		l.owner.rule = b.rule
+	case "settle":
+		b.Refund(b.now, l.settlement, l.receipt)
+	case "cancel":
+		b.do(Return, 0, &Extra{Once: 5, Reservation: 5})
+	case "report 5":
+		b.do(Report, 5, nil)
+	case "early copy":
+		l.merge(l.early, l.former.now)
+	case "early copy as the newest":
+		l.merge(l.early, 0)
+	case "open copy":
+		l.merge(l.open, l.former.now)
+	case "open copy as the newest":
+		l.merge(l.open, 0)
+	default:
+		b.t.Fatalf("there is no step %q", step)
+	}
+}
+
+func TestSettlementAroundALossCountsOnce(t *testing.T) {
+	for steps, want := range map[string]int64{
+		"loss, settle":                                    43,
+		"loss, report 5, settle":                          48,
+		"loss, report 5, settle, early copy":              48,
+		"loss, settle, early copy as the newest":          43,
+		"loss, cancel, early copy as the newest":          23,
+		"settle, loss, report 5, settle":                  48,
+		"settle, loss, report 5, settle, open copy":       48,
+		"settle, loss, open copy, report 5":               48,
+		"settle, loss, open copy, report 5, settle":       48,
+		"settle, loss, open copy as the newest, report 5": 48,
+		"cancel, loss, open copy, report 5":               28,
+	} {
+		for _, start := range []ColdStart{ColdFresh, ColdHalf, ColdEmpty} {
+			for _, prepaid := range []bool{false, true} {
+				l := newLostReservation(t, func(r *Rule) {
+					r.ColdStart = start
+					if prepaid {
+						r.Limit.Calendar, r.Terms.Known = Prepaid, true
+					}
+				})
+				for step := range strings.SplitSeq(steps, ", ") {
+					l.play(step)
+				}
+				l.merge(l.former.Store, 0)
+				l.owner.wantCounted(fmt.Sprintf("%s (cold start %v, prepaid %t)", steps, start, prepaid), want, 0)
+			}
+		}
+	}
+}
+
+// The node that issues a reservation may have a clock that is behind the new owner's.
+func TestReservationOfAColdPartitionIsSettledAtOnce(t *testing.T) {
+	former := newBooks(t)
+	b := former.coldForHours().named()
+	taken := b.do(Ask, 50, &Extra{Reservation: 5})
+	b.Refund(b.now, b.chargeOf(Ask, 30, &Extra{Once: 9, Reservation: 5, Issued: former.now}), taken.Receipt)
+	b.wantCounted("the settlement", 21, 0)
+}
