@@ -1,6 +1,6 @@
 package bucket
 
-// This file completes the cancels and settlements that a cold partition got before a copy brought their reservations.
+// This file completes the cancels and settlements that a partition got before a copy brought their reservations.
 
 import (
 	"github.com/weir-io/weir/bucket/internal/ledger"
@@ -10,7 +10,7 @@ import (
 
 // repeatCancels cancels the reservations that a copy has brought after their cancels. It marks their rows, because a newer
 // copy may show that they were closed before. One whose bucket has expired stays unsettled, since its rule is not known.
-func (p *partition) repeatCancels(now int64) {
+func (p *partition) repeatCancels(now int64, merged *slots.Table) {
 	for _, c := range record.PendingCancels(&p.Table, now) {
 		_, rule := p.Get(c.Account.Bucket)
 		if rule == nil {
@@ -18,13 +18,23 @@ func (p *partition) repeatCancels(now int64) {
 		}
 		k := ledger.Booking{Bucket: c.Account.Bucket, Rule: rule.With(rule.Limit), Day: c.Day}
 		k.Rule.Series = c.Account.Series
-		if !p.books.GivenBack(now, &k, c.ID) {
+		switch {
+		case p.books.GivenBack(now, &k, c.ID):
+		case resetSince(&c.Estimate, merged): // the copy has brought the booking, but not the hits
+			p.books.Cancel(now, &k, c.ID)
+		default:
 			p.cancel(now, &k, c.ID)
 		}
 		if k.Day != 0 {
 			p.books.Doubt(now, &k)
 		}
 	}
+}
+
+// resetSince reports whether a table's bucket has been reset since it took an estimate.
+func resetSince(e *record.Estimate, in *slots.Table) bool {
+	sl, _ := in.Get(e.Account.Bucket)
+	return Generation(e.Generation) != generation(&sl)
 }
 
 // refundOrOwe is refund for a partition that awaits a copy. If a quota or a balance lacks hits that a settlement gives
@@ -83,11 +93,12 @@ func (p *partition) refundOwed(now int64, merged *slots.Table) {
 	for _, r := range owing {
 		copied := r.In(merged)
 		e, open := copied.Estimate(now)
-		sl, rule := p.Get(e.Account.Bucket)
-		if !open || rule == nil || Generation(e.Generation) != generation(&sl) {
+		_, rule := p.Get(e.Account.Bucket)
+		if !open || rule == nil || resetSince(&e, &p.Table) || resetSince(&e, merged) {
 			continue
 		}
-		p.giveBackHeld(now, e.Account.Bucket, stillCounted(&rule.Limit, min(r.Owed(), e.Hits), e.At, now), e.At)
-		r.SetOwed(now, 0)
+		hits := stillCounted(&rule.Limit, min(r.Owed(), e.Hits), e.At, now)
+		p.giveBackHeld(now, e.Account.Bucket, hits, e.At)
+		r.SetOwed(now, -hits)
 	}
 }

@@ -10,7 +10,7 @@ import (
 // A lostReservation is a key whose owner has counted 73 hits and was lost. 50 of them are an estimate, of which a
 // settlement gives back 30.
 type lostReservation struct {
-	former, owner *testBooks
+	former, replica, owner *testBooks
 	// early is a copy from before the reservation, and open is one from just after it.
 	early, open *Store
 	// base is the copy that the owner has merged last.
@@ -23,12 +23,11 @@ func newLostReservation(t *testing.T, edit func(*Rule)) *lostReservation {
 	former := newBooks(t)
 	edit(former.rule)
 	former.named().do(Ask, 9, nil)
-	l := &lostReservation{former: former, early: former.successor().Store}
-	former.do(Ask, 10, nil)
+	l := &lostReservation{former: former, replica: former.successor(), early: former.successor().Store}
+	former.do(Ask, 13, nil)
 	l.receipt = former.do(Ask, 50, &Extra{Reservation: 5}).Receipt
 	l.settlement = former.chargeOf(Ask, 30, &Extra{Once: 9, Reservation: 5, Issued: former.now})
 	l.open = former.successor().Store
-	former.do(Ask, 3, nil)
 	l.owner = former
 	return l
 }
@@ -38,6 +37,14 @@ func (l *lostReservation) merge(from *Store, provisional int64) {
 	l.base = from
 }
 
+// playAll plays a list of steps, and then merges the former owner's copy.
+func (l *lostReservation) playAll(steps string) {
+	for step := range strings.SplitSeq(steps, ", ") {
+		l.play(step)
+	}
+	l.merge(l.former.Store, 0)
+}
+
 func (l *lostReservation) play(step string) {
 	b := l.owner
 	b.now += int64(time.Second)
@@ -45,6 +52,12 @@ func (l *lostReservation) play(step string) {
 	case "loss":
 		l.owner = b.coldForHours()
 		l.owner.rule = b.rule
+	case "takeover with the early copy":
+		l.owner, l.base = l.replica, l.early
+		l.owner.now, l.owner.rule = b.now, b.rule
+		l.owner.TakeOverLedger(0, b.now)
+	case "reset":
+		b.Reset(b.now, b.chargeOf(Ask, 0, nil))
 	case "settle":
 		b.Refund(b.now, l.settlement, l.receipt)
 	case "cancel":
@@ -66,17 +79,19 @@ func (l *lostReservation) play(step string) {
 
 func TestSettlementAroundALossCountsOnce(t *testing.T) {
 	for steps, want := range map[string]int64{
-		"loss, settle":                                    43,
-		"loss, report 5, settle":                          48,
-		"loss, report 5, settle, early copy":              48,
-		"loss, settle, early copy as the newest":          43,
-		"loss, cancel, early copy as the newest":          23,
-		"settle, loss, report 5, settle":                  48,
-		"settle, loss, report 5, settle, open copy":       48,
-		"settle, loss, open copy, report 5":               48,
-		"settle, loss, open copy, report 5, settle":       48,
-		"settle, loss, open copy as the newest, report 5": 48,
-		"cancel, loss, open copy, report 5":               28,
+		"loss, settle":                                                      43,
+		"loss, report 5, settle":                                            48,
+		"loss, report 5, settle, early copy":                                48,
+		"loss, settle, early copy as the newest":                            43,
+		"takeover with the early copy, cancel":                              23,
+		"settle, report 5, loss, report 5, settle, open copy as the newest": 53,
+		"settle, report 5, loss, open copy, report 5":                       53,
+		"settle, loss, report 5, settle":                                    48,
+		"settle, loss, report 5, settle, open copy":                         48,
+		"settle, loss, open copy, report 5":                                 48,
+		"settle, loss, open copy, report 5, settle":                         48,
+		"settle, loss, open copy as the newest, report 5":                   48,
+		"cancel, loss, open copy, report 5":                                 28,
 	} {
 		for _, start := range []ColdStart{ColdFresh, ColdHalf, ColdEmpty} {
 			for _, prepaid := range []bool{false, true} {
@@ -86,12 +101,22 @@ func TestSettlementAroundALossCountsOnce(t *testing.T) {
 						r.Limit.Calendar, r.Terms.Known = Prepaid, true
 					}
 				})
-				for step := range strings.SplitSeq(steps, ", ") {
-					l.play(step)
-				}
-				l.merge(l.former.Store, 0)
+				l.playAll(steps)
 				l.owner.wantCounted(fmt.Sprintf("%s (cold start %v, prepaid %t)", steps, start, prepaid), want, 0)
 			}
+		}
+	}
+}
+
+func TestEstimateThatTheFormerOwnerHasResetFreesNoOtherHits(t *testing.T) {
+	for _, steps := range []string{
+		"reset, loss, report 5, settle, early copy as the newest",
+		"reset, takeover with the early copy, report 5, cancel",
+	} {
+		l := newLostReservation(t, func(*Rule) {})
+		l.playAll(steps)
+		if left := l.owner.do(Ask, 0, nil).Remaining; left != 95 {
+			t.Errorf("after %s: %d hits are left, want 95", steps, left)
 		}
 	}
 }

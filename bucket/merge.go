@@ -57,12 +57,12 @@ func (s *Store) rebase(now int64, partition int, m Merge) (cold bool, err error)
 	}
 	base, at := p, p.Time(now)
 	var baseTable *slots.Table
-	var settled map[Hash]int64
+	var settled, refundedTwice map[Hash]int64
 	if m.Base != nil {
 		base = &m.Base.partitions[partition]
 		baseTable = &base.Table
 		s.addResentToBase(at, partition, m)
-		settled = p.books.SettledElsewhere(at, baseTable, &from.Table)
+		settled, refundedTwice = p.books.SettledElsewhere(at, baseTable, &from.Table)
 	}
 	duplicated := p.undoDuplicates(at, baseTable, &from.Table)
 	for sl, rule := range from.All() {
@@ -75,7 +75,8 @@ func (s *Store) rebase(now int64, partition int, m Merge) (cold bool, err error)
 		if record.Is(rule) {
 			room = s.mendRecord(&live, &older, &newer, at)
 		} else {
-			room = s.mend(&live, &older, &newer, duplicated[sl.Name()], settled[sl.Name()], at)
+			refunded := min(refundedTwice[sl.Name()], older.hits(at)) // 0 in a later window
+			room = s.mend(&live, &older, &newer, duplicated[sl.Name()]-refunded, settled[sl.Name()], at)
 		}
 		if !room {
 			err = fmt.Errorf("merge into partition %d: %w", partition, ErrNoRoom)
@@ -85,7 +86,9 @@ func (s *Store) rebase(now int64, partition int, m Merge) (cold bool, err error)
 		p.books.CloseSettled(at, &base.Table, &from.Table)
 	}
 	if m.Base != nil && !cold && err == nil { // a cold partition does this at the end of its replay
-		p.repeatCancels(at)
+		if p.books.MayLackCalls(at) { // otherwise a further copy with the same cancel would give it back again
+			p.repeatCancels(at, &from.Table)
+		}
 		p.refundOwed(at, &from.Table)
 	}
 	return cold, err
@@ -138,14 +141,17 @@ func (s *Store) copyInto(p *partition, v *version, at int64) bool {
 // mend gives the live bucket what has happened between its base and a newer version, and reports whether memory
 // has room for that. Permits are left out, because their holders may have released them since. duplicated is what
 // the live bucket has gained by calls that the newer version has too. settled is the most that the newer version has given
-// back by settlements and cancels that the live bucket lacks. A count that is lower for another reason may have lost hits.
+// back by settlements and cancels that the live bucket lacks.
+//
+// A newer version that is below its base for another reason may have lost hits, so the live bucket keeps those.
 func (s *Store) mend(live, base, newer *version, duplicated, settled, at int64) (room bool) {
 	p, baseKnown := live.in, base.in != live.in
 	untouched := baseKnown && live.equals(base, at) && !live.BeganCold() && !newer.BeganCold()
+	changed := newer.Last > base.Last || (newer.Last == base.Last && settled > 0) // a refund does not advance Last
 	switch {
 	case newer.rule.Limit.Algorithm == Concurrency, live.equals(newer, at):
 		return true
-	case baseKnown && !base.missing() && newer.Last <= base.Last:
+	case baseKnown && !base.missing() && !changed:
 		return true
 	case live.missing(), untouched && !newer.in.Forgettable(&newer.Slot, at):
 		return s.copyInto(p, newer, at)

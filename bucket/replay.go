@@ -188,7 +188,7 @@ func (s *Store) endReplay(now int64, p, source *partition, gap int64, still []co
 		p.Assume(b.bucket, b.assumed)
 	}
 	if !end.provisional {
-		p.repeatCancels(at)
+		p.repeatCancels(at, &source.Table)
 		p.refundOwed(at, &source.Table)
 	}
 	return nil

@@ -184,10 +184,10 @@ func closedIn(newer *slots.Table, r *record.Reservation, made, now int64) bool {
 	return !open && newer.Cold().Lost() < made
 }
 
-// SettledElsewhere returns for each bucket how many hits this store still counts for the reservations that are open in an
-// older copy and closed in a newer one.
-func (b *Books) SettledElsewhere(now int64, older, newer *slots.Table) map[rules.Hash]int64 {
-	hits := map[rules.Hash]int64{}
+// SettledElsewhere sums up, by bucket, the reservations that are open in an older copy and closed in a newer one. counted
+// has the hits that this store still counts for them, and refunded the owed hits that it has given back.
+func (b *Books) SettledElsewhere(now int64, older, newer *slots.Table) (counted, refunded map[rules.Hash]int64) {
+	counted, refunded = map[rules.Hash]int64{}, map[rules.Hash]int64{}
 	for r := range record.All(older, now) {
 		was, ok := r.Reservation()
 		if !ok {
@@ -199,12 +199,13 @@ func (b *Books) SettledElsewhere(now int64, older, newer *slots.Table) map[rules
 		}
 		live := was.In(b.table)
 		if _, open := live.Estimate(now); open {
-			hits[e.Account.Bucket] += e.Hits
+			counted[e.Account.Bucket] += e.Hits
 		} else {
-			hits[e.Account.Bucket] += live.Owed()
+			counted[e.Account.Bucket] += max(live.Owed(), 0)
+			refunded[e.Account.Bucket] += max(-live.Owed(), 0)
 		}
 	}
-	return hits
+	return counted, refunded
 }
 
 // CloseSettled closes the reservations of a copy that a newer one has settled. Their records are gone there, so a merge

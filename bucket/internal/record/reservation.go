@@ -90,6 +90,7 @@ func (r *Reservation) CloseAhead(domain uint64, now int64) {
 }
 
 // Owed returns the hits that the settlement of a closed reservation could not give back, because the bucket lacked them.
+// They are negative once they have been given back.
 func (r *Reservation) Owed() int64 {
 	if s := r.read(); s.State.C == 0 {
 		return s.State.B
