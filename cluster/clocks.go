@@ -18,6 +18,7 @@ func (n *Node) observed() (o core.Observed) {
 	overloaded := n.cfg.Overloaded()
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	cutOff := n.isCutOff()
 	o.Leases = make(map[event.Process]bool, len(n.peers))
 	for _, p := range n.peers {
 		if s, ok := p.Clocks(); ok {
@@ -26,7 +27,8 @@ func (n *Node) observed() (o core.Observed) {
 		if p.Slow() {
 			o.Slow = append(o.Slow, p.Process())
 		}
-		if p.Delayed(overloaded) { // fewer owners would make an overload worse
+		// A node that is cut off misses healthy peers too, and fewer owners would make an overload worse.
+		if cutOff || p.Delayed(overloaded) {
 			p.ForgetMisses()
 		}
 		if p.Failing() {
@@ -42,6 +44,17 @@ func (n *Node) observed() (o core.Observed) {
 	slices.SortFunc(o.Recalls, func(a, b event.Process) int { return cmp.Compare(a.ID, b.ID) })
 	slices.SortFunc(o.Clocks, func(a, b skew.Sample) int { return cmp.Compare(a.Of.ID, b.Of.ID) })
 	return o
+}
+
+// isCutOff reports whether this node has no lease, and at least half of all nodes are silent. The caller holds n.mu.
+func (n *Node) isCutOff() bool {
+	silent := 0
+	for _, p := range n.peers {
+		if p.Silent() {
+			silent++
+		}
+	}
+	return !n.Leased() && 2*silent > len(n.peers)
 }
 
 // RoundTrip returns the round trip to the furthest peer, as waits follow it. It is 0 on a fast network.

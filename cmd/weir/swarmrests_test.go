@@ -3,10 +3,12 @@
 package main_test
 
 import (
+	"context"
 	"net/netip"
 	"testing"
 	"time"
 
+	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/memnet"
 )
@@ -65,5 +67,31 @@ func TestSwarmRests(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		mend()
 		requireRest(10 * time.Second)
+	})
+}
+
+// TestSwarmDrainsNobodyAfterASplit cuts all links for a while. The checks that fail meanwhile must not make a node count as slow.
+func TestSwarmDrainsNobodyAfterASplit(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		s := stoppedSwarm(t, 1)
+		s.start(usualNodes...)
+		s.settle()
+		s.applyProbeLimit(probeLimit)
+		for _, place := range usualNodes {
+			defer repeatUntilStopped(func(ctx context.Context) {
+				_, _ = s.probe(place, unusedKey(), 1) // it is only load
+				_ = await.Sleep(ctx, probePause)
+			})()
+		}
+		mendFirst, mendSecond := s.isolate(0), s.isolate(1)
+		time.Sleep(8 * time.Second)
+		mendFirst()
+		mendSecond()
+		time.Sleep(lastDrain)
+		for _, place := range usualNodes {
+			if s.owned(0, place) == 0 {
+				t.Errorf("%s was drained", s.configs[place].NodeID)
+			}
+		}
 	})
 }
