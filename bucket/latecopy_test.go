@@ -13,6 +13,11 @@ func TestColdPartitionMarksKeyedCallsOnlyWhileACopyMayCome(t *testing.T) {
 		next.SetHeader(0, b.Header(b.now, 0))
 		return next
 	}
+	moveWithBase := func(b *testBooks) *testBooks { // each new owner merges the outdated copy that the counts rest on
+		next := move(b)
+		next.mergeCopy(Merge{From: newBooks(t).Store, Provisional: 1})
+		return next
+	}
 	restart := func(b *testBooks) *testBooks {
 		b.CloseLedger()
 		next := newBooks(t)
@@ -30,6 +35,7 @@ func TestColdPartitionMarksKeyedCallsOnlyWhileACopyMayCome(t *testing.T) {
 	}{
 		"a move soon after the loss":             {time.Minute, move, true},
 		"a move long after the loss":             {2 * time.Hour, move, false},
+		"the same with an outdated copy":         {2 * time.Hour, moveWithBase, false},
 		"a restart, which may bring a node back": {2 * time.Hour, restart, true},
 	} {
 		b := newBooks(t)

@@ -171,6 +171,7 @@ func (s *Store) endReplay(now int64, p, source *partition, gap int64, still []co
 		p.SetCold(rules.Cold{Since: p.Cold().Since, Replayed: true, Gap: gap})
 	} else if gap != 0 && !end.provisional {
 		p.SetCold(rules.Cold{Since: min(p.Cold().Since, gap), Gap: end.base})
+		p.books.Resumed()
 	}
 	for sl, rule := range p.All() {
 		switch {

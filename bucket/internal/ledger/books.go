@@ -34,8 +34,8 @@ type owner struct {
 	copiedUntil uint32
 	// tookOver is set if this owner was the replica of one that has failed.
 	tookOver bool
-	// merged is set if a copy has brought records to this owner.
-	merged bool
+	// resumed is set once this owner has loaded a copy that was cold itself.
+	resumed bool
 	// unrecorded is set if a loss has found no memory since the last call of Tend.
 	unrecorded bool
 	// examined is set if no tenure of another owner is open.

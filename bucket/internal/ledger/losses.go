@@ -63,7 +63,10 @@ func (b *Books) HandOver() {
 func (b *Books) Leave() { b.owner = owner{copiedUntil: b.copiedUntil, tookOver: b.tookOver} }
 
 // Merged tells the ledger that a copy has brought records, among which may be open tenures and notices.
-func (b *Books) Merged() { b.merged, b.examined, b.notified = true, false, false }
+func (b *Books) Merged() { b.examined, b.notified = false, false }
+
+// Resumed tells the ledger that the partition has loaded a copy which was cold itself, and now counts from that copy's loss.
+func (b *Books) Resumed() { b.resumed = true }
 
 // TakeOver tells the ledger of a new owner that its records have all changes of the last owner until a time. That is 0 if
 // it is not known.
@@ -115,10 +118,10 @@ func (b *Books) copyMayCome(now int64) bool {
 }
 
 // copyIsLikely is copyMayCome, but false for an owner that has got the partition by a move long after the loss. An owner
-// that has loaded a copy has restarted, and missing nodes may start with it.
+// that has resumed a copy has restarted, and missing nodes may start with it.
 func (b *Books) copyIsLikely(now int64) bool {
 	recentLoss := now-b.table.Cold().Since < int64(time.Hour)
-	return b.copyMayCome(now) && (recentLoss || b.merged)
+	return b.copyMayCome(now) && (recentLoss || b.resumed)
 }
 
 // Lost records that hits of any domain may be missing between two times. until is 0 if they may be missing until now.
