@@ -99,6 +99,6 @@ func (p *partition) refundOwed(now int64, merged *slots.Table) {
 		}
 		hits := stillCounted(&rule.Limit, min(r.Owed(), e.Hits), e.At, now)
 		p.giveBackHeld(now, e.Account.Bucket, hits, e.At)
-		r.SetOwed(now, -hits)
+		r.SetRepaid(now, hits)
 	}
 }

@@ -35,6 +35,7 @@ func newLostReservation(t *testing.T, edit func(*Rule)) *lostReservation {
 func (l *lostReservation) merge(from *Store, provisional int64) {
 	l.owner.mergeCopy(Merge{From: from, Base: l.base, Provisional: provisional})
 	l.base = from
+	l.owner.successor() // fails the test if a replica cannot read the records
 }
 
 // playAll plays a list of steps, and then merges the former owner's copy.

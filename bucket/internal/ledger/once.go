@@ -201,8 +201,8 @@ func (b *Books) SettledElsewhere(now int64, older, newer *slots.Table) (counted,
 		if _, open := live.Estimate(now); open {
 			counted[e.Account.Bucket] += e.Hits
 		} else {
-			counted[e.Account.Bucket] += max(live.Owed(), 0)
-			refunded[e.Account.Bucket] += max(-live.Owed(), 0)
+			counted[e.Account.Bucket] += live.Owed()
+			refunded[e.Account.Bucket] += live.Repaid()
 		}
 	}
 	return counted, refunded

@@ -8,7 +8,8 @@ import (
 
 // A Reservation exists from the take of an estimate until its settlement. It has its id in A and the estimate in B. C
 // is 0 once it is closed, and otherwise has a bit, the day of its booking, and the series of that account. Its
-// generation is that of the estimate. A closed one has [Reservation.Owed] in B, which earlier releases do not read.
+// generation is that of the estimate. A closed one has [Reservation.Owed] in B, or [Reservation.Repaid] with repaidBit.
+// Earlier releases do not read those, but refuse a negative B.
 type Reservation struct {
 	record
 	id uint64
@@ -18,6 +19,7 @@ const (
 	// MaxReservationID is the highest id of a reservation.
 	MaxReservationID = 1<<NumberBits - 1
 	dayBits          = 20
+	repaidBit        = 1 << 62
 )
 
 // ReservationOf returns the reservation of a bucket that has an id.
@@ -90,9 +92,8 @@ func (r *Reservation) CloseAhead(domain uint64, now int64) {
 }
 
 // Owed returns the hits that the settlement of a closed reservation could not give back, because the bucket lacked them.
-// They are negative once they have been given back.
 func (r *Reservation) Owed() int64 {
-	if s := r.read(); s.State.C == 0 {
+	if s := r.read(); s.State.C == 0 && s.State.B&repaidBit == 0 {
 		return s.State.B
 	}
 	return 0
@@ -104,6 +105,17 @@ func (r *Reservation) SetOwed(now, hits int64) {
 		r.edit(func(s *slots.Slot) { rewrite(s, now, limit.State{A: int64(r.id), B: hits}) })
 	}
 }
+
+// Repaid returns the owed hits that have been given back.
+func (r *Reservation) Repaid() int64 {
+	if s := r.read(); s.State.C == 0 && s.State.B&repaidBit != 0 {
+		return s.State.B &^ repaidBit
+	}
+	return 0
+}
+
+// SetRepaid records that some hits were given back, and that none are owed any more.
+func (r *Reservation) SetRepaid(now, hits int64) { r.SetOwed(now, hits|repaidBit) }
 
 // A PendingCancel is a cancel whose reservation is open.
 type PendingCancel struct {
