@@ -90,15 +90,7 @@ func closedLate(r *record.Reservation) uint64 {
 
 // unbookLateEstimates undoes settledLate for the reservations of base that the copy newer has closed too.
 func (b *Books) unbookLateEstimates(now int64, base, newer *slots.Table) {
-	for r := range record.All(base, now) {
-		was, ok := r.Reservation()
-		if !ok {
-			continue
-		}
-		e, wasOpen := was.Estimate(now)
-		if !wasOpen || !closedIn(newer, &was, e.At, now) {
-			continue
-		}
+	for was, e := range closedBetween(now, base, newer) {
 		repeat := record.AppliedOf(b.table, e.Account.Bucket, closedLate(&was))
 		first, delay := repeat.In(newer), repeat.Effect().Delay
 		if sameCall := first.Time() == repeat.Time(); sameCall || delay == 0 {

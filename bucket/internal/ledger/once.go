@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"iter"
 	"time"
 
 	"github.com/weir-io/weir/bucket/internal/record"
@@ -184,19 +185,30 @@ func closedIn(newer *slots.Table, r *record.Reservation, made, now int64) bool {
 	return !open && newer.Cold().Lost() < made
 }
 
+// closedBetween yields the reservations that are open in an older copy and closed in a newer one, as the older one has them.
+func closedBetween(now int64, older, newer *slots.Table) iter.Seq2[record.Reservation, record.Estimate] {
+	return func(yield func(record.Reservation, record.Estimate) bool) {
+		for r := range record.All(older, now) {
+			was, ok := r.Reservation()
+			if !ok {
+				continue
+			}
+			e, wasOpen := was.Estimate(now)
+			if !wasOpen || !closedIn(newer, &was, e.At, now) {
+				continue
+			}
+			if !yield(was, e) {
+				return
+			}
+		}
+	}
+}
+
 // SettledElsewhere sums up, by bucket, the reservations that are open in an older copy and closed in a newer one. counted
 // has the hits that this store still counts for them, and refunded the owed hits that it has given back.
 func (b *Books) SettledElsewhere(now int64, older, newer *slots.Table) (counted, refunded map[rules.Hash]int64) {
 	counted, refunded = map[rules.Hash]int64{}, map[rules.Hash]int64{}
-	for r := range record.All(older, now) {
-		was, ok := r.Reservation()
-		if !ok {
-			continue
-		}
-		e, wasOpen := was.Estimate(now)
-		if !wasOpen || !closedIn(newer, &was, e.At, now) {
-			continue
-		}
+	for was, e := range closedBetween(now, older, newer) {
 		live := was.In(b.table)
 		if _, open := live.Estimate(now); open {
 			counted[e.Account.Bucket] += e.Hits
