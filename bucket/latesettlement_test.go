@@ -57,6 +57,8 @@ func (l *lostReservation) play(step string) {
 		l.owner, l.base = l.replica, l.early
 		l.owner.now, l.owner.rule = b.now, b.rule
 		l.owner.TakeOverLedger(0, b.now)
+	case "next month":
+		b.now += int64(12 * time.Hour)
 	case "reset":
 		b.Reset(b.now, b.chargeOf(Ask, 0, nil))
 	case "settle":
@@ -129,4 +131,27 @@ func TestReservationOfAColdPartitionIsSettledAtOnce(t *testing.T) {
 	taken := b.do(Ask, 50, &Extra{Reservation: 5})
 	b.Refund(b.now, b.chargeOf(Ask, 30, &Extra{Once: 9, Reservation: 5, Issued: former.now}), taken.Receipt)
 	b.wantCounted("the settlement", 21, 0)
+}
+
+func TestRepeatedSettlementAddsNothingToTheNextMonth(t *testing.T) {
+	l := newLostReservation(t, func(*Rule) {})
+	l.playAll("settle, report 5, loss, settle, open copy as the newest, next month, report 5")
+	if left := l.owner.do(Ask, 0, nil).Remaining; left != 95 {
+		t.Errorf("%d hits are left, want 95", left)
+	}
+}
+
+func TestRepeatedCancelCountsOnceWithThreeCopies(t *testing.T) {
+	l := newLostReservation(t, func(*Rule) {})
+	l.playAll("cancel, loss, report 5, cancel, early copy as the newest, open copy as the newest")
+	l.owner.wantCounted("the last copy", 28, 0)
+}
+
+func TestLowerCopyFreesAtMostItsSettledEstimates(t *testing.T) {
+	l := newLostReservation(t, func(*Rule) {})
+	l.former.do(Return, 20, nil) // a merge cannot tell these from lost hits
+	l.playAll("cancel, loss, open copy, report 5")
+	if left := l.owner.do(Ask, 0, nil).Remaining; left != 72 {
+		t.Errorf("%d hits are left, want 72", left)
+	}
 }
