@@ -16,6 +16,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/weir-io/weir/internal/test/reallog"
+	_ "github.com/weir-io/weir/internal/test/testenv"
 )
 
 const goodLine = `::1 - - [17/May/2015:10:05:03 +0000] "GET / HTTP/1.1" 200 1`

@@ -9,6 +9,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/bucket/limit"
+	_ "github.com/weir-io/weir/internal/test/testenv"
 )
 
 // adjust reports or returns hits of key(1) and says what the bucket answers.

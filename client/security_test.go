@@ -27,6 +27,7 @@ import (
 	"github.com/weir-io/weir/internal/security/certs"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/testenv"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -127,7 +128,7 @@ var patient = client.WithTimeout(poll.Patience)
 func TestTLSAndKeyCoverEveryPath(t *testing.T) {
 	t.Parallel()
 	g := startGuarded(t, listenLocally(), "weir.test")
-	socket := filepath.Join(t.TempDir(), "s")
+	socket := filepath.Join(testenv.SocketDir(t), "s")
 	startGuarded(t, must(net.Listen("unix", socket)))
 	_, port, _ := net.SplitHostPort(g.addr)
 	lookUp := client.WithLookUp(func(context.Context, string) ([]string, error) { return []string{"127.0.0.1"}, nil })

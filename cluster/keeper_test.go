@@ -17,6 +17,7 @@ import (
 	"github.com/weir-io/weir/cluster/core/event"
 	"github.com/weir-io/weir/cluster/nodeinfo"
 	"github.com/weir-io/weir/cluster/peer"
+	"github.com/weir-io/weir/internal/test/testenv"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -337,8 +338,9 @@ func TestDeadNodeIsGivenUp(t *testing.T) {
 // After random failures, restarts and changes of the leader, raft has one or three voters, and
 // each live node is a candidate.
 func TestKeeperAtRandom(t *testing.T) {
+	seeds := testenv.Rand(t)
 	for range 20 {
-		seed := rand.Uint64()
+		seed := seeds.Uint64()
 		r := rand.New(rand.NewPCG(seed, 0))
 		synctest.Test(t, func(t *testing.T) {
 			defer func() {

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"go.uber.org/goleak"
+
+	_ "github.com/weir-io/weir/internal/test/testenv"
 )
 
 // A check leaves no goroutine behind, whether its deadline passed or not.

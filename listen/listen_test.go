@@ -6,11 +6,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/weir-io/weir/internal/test/testenv"
 	"github.com/weir-io/weir/listen"
 )
 
 func TestSocket(t *testing.T) {
-	addr := "unix:" + filepath.Join(t.TempDir(), "s")
+	addr := "unix:" + filepath.Join(testenv.SocketDir(t), "s")
 	first, err := listen.Listen(addr)
 	if err != nil {
 		t.Fatal(err)

@@ -6,13 +6,13 @@ import (
 	"log/slog"
 	"net"
 	"net/url"
-	"os"
 	"strings"
 	"syscall"
 
 	"github.com/weir-io/weir/cluster/core/event"
 	"github.com/weir-io/weir/cluster/peer"
 	"github.com/weir-io/weir/collapse"
+	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/base/socket"
 	"github.com/weir-io/weir/internal/frontend/ui"
 	"github.com/weir-io/weir/listen"
@@ -130,7 +130,7 @@ func advertised(set, bound string) (string, error) {
 	if ip := net.ParseIP(host); ip != nil && !ip.IsUnspecified() {
 		return host, nil
 	}
-	addrs, err := net.InterfaceAddrs()
+	addrs, err := netstack.InterfaceAddrs()
 	if err != nil {
 		return "", fmt.Errorf("find the address that others dial: %w: give --advertise", err)
 	}
@@ -153,7 +153,7 @@ func dialled(host, bound string) string {
 
 // hostID makes a node id of the host name.
 func hostID() (string, error) {
-	name, err := os.Hostname()
+	name, err := netstack.Hostname()
 	if err != nil {
 		return "", fmt.Errorf("name the node after its host: %w: give --node-id", err)
 	}

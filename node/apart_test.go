@@ -241,6 +241,11 @@ func testFreshNodeAtAnAddressOfAnotherCluster(t *testing.T) {
 	ownID, otherID := savedCluster(t, own), savedCluster(t, other)
 	own.Kill(own.Nodes[1])
 	own.Kill(own.Nodes[2])
+	// A survivor that still leads would admit the fresh node.
+	nodetest.Eventually(t, "the survivor to stand for election", poll.True(func() bool {
+		candidate, _ := metric(own.Nodes[0], `weir_raft_state{state="candidate"}`)
+		return candidate == 1
+	}))
 	other.Kill(other.Nodes[1])
 	n, log := startFresh(t, other.Nodes[1], own.Nodes[0])
 	awaitLine(t, n, log, "cluster="+otherID) // gossip has found it

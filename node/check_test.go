@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/memnet"
+	"github.com/weir-io/weir/internal/test/testenv"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 )
@@ -14,7 +16,7 @@ import (
 func TestCheckRefusesWhatStopsAStart(t *testing.T) { bubble.Run(t, testCheckRefusesWhatStopsAStart) }
 
 func testCheckRefusesWhatStopsAStart(t *testing.T) {
-	folder := t.TempDir()
+	folder := testenv.SocketDir(t)
 	write := func(path, text string) string {
 		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 			t.Fatal(err)
@@ -26,38 +28,56 @@ func testCheckRefusesWhatStopsAStart(t *testing.T) {
 	}
 	file, missing := write(filepath.Join(folder, "file"), "no-port\n"), filepath.Join(folder, "no", "file")
 	for _, c := range []struct {
-		want   string
-		starts bool // the node starts, and fails later or on a real network
-		change func(*node.Config)
+		want string
+		// atStart is a part of the error of Start. It is "" if the node starts, and fails later or on a real network.
+		atStart string
+		change  func(*node.Config)
 	}{
-		{"not a directory", false, func(c *node.Config) { c.DataDir = filepath.Join(file, "data") }},
-		{"holds a raft log but no node.json", false, func(c *node.Config) { write(filepath.Join(c.DataDir, "raft", "raft.db"), "") }},
-		{"--http-addr", false, func(c *node.Config) { c.HTTPAddr = "127.0.0.1:99999" }},
-		{"gossip binds every address", false, func(c *node.Config) { c.GossipAddr, c.Insecure = ":0", true }},
-		{"give shorter ones", false, func(c *node.Config) { c.Zone = strings.Repeat("z", 600) }},
-		{"--decision-log", false, func(c *node.Config) { c.DecisionLog = folder }},
-		{"--expected-members", false, func(c *node.Config) { c.ExpectedMembers = missing }},
-		{"also the address of --grpc-addr", false, func(c *node.Config) { c.GRPCAddr, c.HTTPAddr, c.Insecure = "127.0.0.1:7070", ":7070", true }},
-		{"there is no folder", true, func(c *node.Config) { c.GRPCAddr = "unix:" + missing }},
-		{"no socket", true, func(c *node.Config) { c.GRPCAddr = "unix:" + file }},
-		{"not an address of this machine", true, func(c *node.Config) { c.HTTPAddr, c.Insecure = "203.0.113.9:0", true }},
-		{"--snapshot", true, func(c *node.Config) { c.Snapshot = "file:" + file }},
-		{"--join", true, func(c *node.Config) { c.Join = []string{"file:" + missing} }},
-		{file + ":1: ", true, func(c *node.Config) { c.Join = []string{"file:" + file} }},
+		{"not a directory", "not a directory", func(c *node.Config) { c.DataDir = filepath.Join(file, "data") }},
+		{"holds a raft log but no node.json", "holds a raft log but no node.json", func(c *node.Config) { write(filepath.Join(c.DataDir, "raft", "raft.db"), "") }},
+		{"--http-addr", "--http-addr", func(c *node.Config) { c.HTTPAddr = "127.0.0.1:99999" }},
+		{"gossip binds every address", "gossip binds every address", func(c *node.Config) { c.GossipAddr, c.Insecure = ":0", true }},
+		{"give shorter ones", "give shorter ones", func(c *node.Config) { c.Zone = strings.Repeat("z", 600) }},
+		{"--decision-log", "--decision-log", func(c *node.Config) { c.DecisionLog = folder }},
+		{"--expected-members", "--expected-members", func(c *node.Config) { c.ExpectedMembers = missing }},
+		{"also the address of --grpc-addr", "--http-addr: :7070 is taken", func(c *node.Config) { c.GRPCAddr, c.HTTPAddr, c.Insecure = "127.0.0.1:7070", ":7070", true }},
+		{"there is no folder", "", func(c *node.Config) { c.GRPCAddr = "unix:" + missing }},
+		{"no socket", "", func(c *node.Config) { c.GRPCAddr = "unix:" + file }},
+		{"not an address of this machine", "", func(c *node.Config) { c.HTTPAddr, c.Insecure = "203.0.113.9:0", true }},
+		{"--snapshot", "", func(c *node.Config) { c.Snapshot = "file:" + file }},
+		{"--join", "", func(c *node.Config) { c.Join = []string{"file:" + missing} }},
+		{file + ":1: ", "", func(c *node.Config) { c.Join = []string{"file:" + file} }},
 	} {
 		cfg := nodetest.Config(t, "n1")
 		c.change(&cfg)
 		if err := node.Check(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("Check = %v, want an error with %q", err, c.want)
 		}
-		if c.starts {
+		if c.atStart == "" {
 			continue
 		}
 		if n, err := node.Start(t.Context(), cfg); err == nil {
 			n.Kill()
 			t.Errorf("a node starts although Check reports %q", c.want)
+		} else if !strings.Contains(err.Error(), c.atStart) {
+			t.Errorf("Start = %v, want an error with %q", err, c.atStart)
 		}
 	}
+}
+
+func TestANodeInMemoryDoesNotSeeTheMachine(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		cfg := nodetest.Config(t, "")
+		cfg.HTTPAddr, cfg.Insecure = ":7072", true
+		n, err := node.Start(t.Context(), cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer n.Kill()
+		if want := "http://" + memnet.Private.String() + ":7072/ui/"; n.ID() != "localhost" || n.Dashboard() != want {
+			t.Errorf("the node is %s at %s, want localhost at %s", n.ID(), n.Dashboard(), want)
+		}
+	})
 }
 
 func TestCheckCreatesNothing(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/weir-io/weir/cluster/nodeinfo"
+	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/storage/dirfiles"
 	"github.com/weir-io/weir/listen"
 	"github.com/weir-io/weir/ring"
@@ -47,7 +48,7 @@ func (c *Config) checkBindable(addr string) error {
 	if err != nil || bindsAll(at) || at.IP.IsLoopback() || bindsForeign(at.IP) {
 		return err
 	}
-	own, err := net.InterfaceAddrs()
+	own, err := netstack.InterfaceAddrs()
 	if err != nil {
 		return err
 	}
@@ -61,6 +62,9 @@ func (c *Config) checkBindable(addr string) error {
 
 // bindsForeign reports whether Linux is set to bind addresses that the machine lacks, such as a floating one.
 func bindsForeign(ip net.IP) bool {
+	if netstack.Replaced() {
+		return false
+	}
 	family := "ipv6"
 	if ip.To4() != nil {
 		family = "ipv4"

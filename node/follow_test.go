@@ -105,7 +105,11 @@ func testPoliciesFollowFilesAtNodesThatDoNotLead(t *testing.T) {
 		t.Errorf("after the change a check gives %v, want 18 left", got)
 	}
 	history, err := c.Nodes[0].Admin.GetHistory(t.Context(), &weirv1.GetHistoryRequest{})
-	if all := history.GetChanges(); len(all) != 2 || all[0].GetActor() != "files:"+dir {
+	actor := "files:" + dir
+	if len(actor) > 128 { // a long TMPDIR exceeds the bound of an actor
+		actor = strings.ToValidUTF8(actor[:128], "") + "..."
+	}
+	if all := history.GetChanges(); len(all) != 2 || all[0].GetActor() != actor {
 		t.Errorf("the history is %v, %v; want two changes by the files", history, err)
 	}
 	c.Apply(followers[0], daily("other", 5))

@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/weir-io/weir/bucket"
+	_ "github.com/weir-io/weir/internal/test/testenv"
 	"github.com/weir-io/weir/policy/document"
 )
 

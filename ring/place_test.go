@@ -8,6 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	_ "github.com/weir-io/weir/internal/test/testenv"
 	"github.com/weir-io/weir/ring"
 )
 

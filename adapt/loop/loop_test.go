@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/weir-io/weir/adapt/loop"
+	_ "github.com/weir-io/weir/internal/test/testenv"
 )
 
 func settings(c loop.Control) *loop.Settings {

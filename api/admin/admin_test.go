@@ -13,6 +13,7 @@ import (
 
 	"github.com/weir-io/weir/api/admin"
 	"github.com/weir-io/weir/api/apitest"
+	_ "github.com/weir-io/weir/internal/test/testenv"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policystore"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"

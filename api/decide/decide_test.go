@@ -15,6 +15,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/charge"
 	"github.com/weir-io/weir/httpattr"
+	_ "github.com/weir-io/weir/internal/test/testenv"
 	"github.com/weir-io/weir/limiter"
 )
 

@@ -26,6 +26,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/charge"
 	"github.com/weir-io/weir/grpccodec"
+	_ "github.com/weir-io/weir/internal/test/testenv"
 	"github.com/weir-io/weir/limiter"
 )
 

@@ -8,6 +8,8 @@ import (
 	"unsafe"
 
 	"pgregory.net/rapid"
+
+	_ "github.com/weir-io/weir/internal/test/testenv"
 )
 
 func TestCellSize(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/bucket/limit"
 	"github.com/weir-io/weir/bucket/overlay"
+	_ "github.com/weir-io/weir/internal/test/testenv"
 )
 
 var (

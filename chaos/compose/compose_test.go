@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/chaos/rig"
+	_ "github.com/weir-io/weir/internal/test/testenv"
 )
 
 // A cut drops one direction between two containers on the network of peers, and nothing else.

@@ -15,6 +15,9 @@ import (
 	"github.com/weir-io/weir/chaos/network"
 )
 
+// These are not the default ports of weir, which a node of the user may hold on all addresses.
+const tcpPort, udpPort = 7471, 7472
+
 // soon is how long something may take that is to happen; briefly, how long a test waits for
 // something that is not.
 const (
@@ -38,13 +41,13 @@ func start(t *testing.T) (*network.Network, []*end) {
 		e := &end{got: make(chan string, 100)}
 		e.Node = network.Node{
 			Name: name, Bound: netip.AddrFrom4([4]byte{127, byte(os.Getpid()%200) + 20, 1, byte(i + 1)}),
-			Advertised: netip.AddrFrom4([4]byte{127, byte(os.Getpid()%200) + 20, 2, byte(i + 1)}), TCP: []uint16{7071}, UDP: []uint16{7946},
+			Advertised: netip.AddrFrom4([4]byte{127, byte(os.Getpid()%200) + 20, 2, byte(i + 1)}), TCP: []uint16{tcpPort}, UDP: []uint16{udpPort},
 		}
-		l, err := net.Listen("tcp", netip.AddrPortFrom(e.Bound, 7071).String())
+		l, err := net.Listen("tcp", netip.AddrPortFrom(e.Bound, tcpPort).String())
 		if err != nil {
 			t.Fatal(err)
 		}
-		if e.udp, err = net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(e.Bound, 7946))); err != nil {
+		if e.udp, err = net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(e.Bound, udpPort))); err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _, _ = l.Close(), e.udp.Close() })
@@ -85,7 +88,7 @@ func start(t *testing.T) (*network.Network, []*end) {
 func dial(t *testing.T, from, to *end) net.Conn {
 	t.Helper()
 	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: from.Bound.AsSlice()}, Timeout: soon}
-	c, err := d.Dial("tcp", netip.AddrPortFrom(to.Advertised, 7071).String())
+	c, err := d.Dial("tcp", netip.AddrPortFrom(to.Advertised, tcpPort).String())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -176,7 +179,7 @@ func TestDatagramsComeFromWhereTheirSenderIsThoughtToBe(t *testing.T) {
 	n, ends := start(t)
 	a, b, c := ends[0], ends[1], ends[2]
 	send := func(from *end, word string) {
-		if _, err := from.udp.WriteToUDPAddrPort([]byte(word), netip.AddrPortFrom(b.Advertised, 7946)); err != nil {
+		if _, err := from.udp.WriteToUDPAddrPort([]byte(word), netip.AddrPortFrom(b.Advertised, udpPort)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -184,7 +187,7 @@ func TestDatagramsComeFromWhereTheirSenderIsThoughtToBe(t *testing.T) {
 		t.Helper()
 		select {
 		case got := <-b.got:
-			if want = fmt.Sprintf("%s from %v", want, netip.AddrPortFrom(from.Advertised, 7946)); got != want {
+			if want = fmt.Sprintf("%s from %v", want, netip.AddrPortFrom(from.Advertised, udpPort)); got != want {
 				t.Errorf("got %q, want %q", got, want)
 			}
 		case <-time.After(soon):

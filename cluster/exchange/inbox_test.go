@@ -8,6 +8,7 @@ import (
 
 	"github.com/weir-io/weir/cluster/core/event"
 	"github.com/weir-io/weir/cluster/wire"
+	_ "github.com/weir-io/weir/internal/test/testenv"
 	"github.com/weir-io/weir/ring"
 )
 

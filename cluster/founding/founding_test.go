@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/weir-io/weir/cluster/nodeinfo"
+	_ "github.com/weir-io/weir/internal/test/testenv"
 	"github.com/weir-io/weir/ring"
 )
 

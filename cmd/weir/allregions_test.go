@@ -24,7 +24,7 @@ func inRegions(t *testing.T, addrs ...string) func(line, stdin string) result {
 	}
 	path := file(t, "regions.yaml", strings.Join(lines, "\n"))
 	return func(line, stdin string) result {
-		return weirIn(t.Context(), stdin, append(strings.Fields(line), "--all-regions", "--regions", path)...)
+		return weirIn(t.Context(), stdin, append(splitArgs(line), "--all-regions", "--regions", path)...)
 	}
 }
 
@@ -46,7 +46,7 @@ func testAllRegions(t *testing.T) {
 		}
 		return nil
 	})
-	weir(t, strings.Fields(usage+" --addr "+a)...).want(t, exitOK, "user=acme,,4,")
+	weir(t, splitArgs(usage+" --addr "+a)...).want(t, exitOK, "user=acme,,4,")
 	weir(t, "check", "shop", "user=acme", "--explain", "--addr", a).want(t, exitOK, "plan (global)")
 	if r := broken(usage, "").want(t, exitError, "r0: ", "would lack a region"); r.out != "" {
 		t.Errorf("a partial sum was printed: %s", r.out)

@@ -25,7 +25,7 @@ func TestAuthCommands(t *testing.T) { bubble.Run(t, testAuthCommands) }
 func testAuthCommands(t *testing.T) {
 	c := nodetest.Start(t, 3)
 	at := func(n int, line string) result {
-		return weir(t, append(strings.Fields("auth "+line), "--addr", c.Nodes[n].Addresses().GRPC)...)
+		return weir(t, append(splitArgs("auth "+line), "--addr", c.Nodes[n].Addresses().GRPC)...)
 	}
 	at(0, "list").want(t, exitOK, "no principals")
 	at(0, "matrix").want(t, exitOK, "auditor,admin", "GET /v1/audit")
@@ -129,7 +129,7 @@ func testCommandsTakeTheDomainFromTheKey(t *testing.T) {
 		cfg.SeedDocument = "domain: shop\npolicies: [{name: pace, key: [user], limits: [{algorithm: fixed_window, rate: 2/day}]}]"
 	}).Nodes[0]
 	with := func(key result, line string) result {
-		return weir(t, append(strings.Fields(line), "--addr", n.Addresses().GRPC, "--key-file", file(t, "key", key.out))...)
+		return weir(t, append(splitArgs(line), "--addr", n.Addresses().GRPC, "--key-file", file(t, "key", key.out))...)
 	}
 	admin := weir(t, "auth", "bootstrap", "--addr", n.Addresses().GRPC).want(t, exitOK)
 	shop := with(admin, "auth key create --name shop --role operator --domain shop").want(t, exitOK)
@@ -154,7 +154,7 @@ func testChangesOfPrincipalsAreAudited(t *testing.T) {
 	t.Cleanup(n.Kill)
 	nodetest.Eventually(t, "a ready node", n.Ready)
 	with := func(key map[string]string, line string) result {
-		args := append(strings.Fields(line), "--addr", n.Addresses().GRPC)
+		args := append(splitArgs(line), "--addr", n.Addresses().GRPC)
 		if key != nil {
 			args = append(args, "--key-file", file(t, "key", key["key"]))
 		}

@@ -35,7 +35,7 @@ func testBillingFailsIfBillsHaveExpired(t *testing.T) {
 	c := nodetest.Start(t, 1, func(c *node.Config) { c.Clock = clock })
 	c.Apply(c.Nodes[0], monthlyShop)
 	run := func(line string) result {
-		return weir(t, append(strings.Fields(line), "--addr", c.Nodes[0].Addresses().GRPC)...)
+		return weir(t, append(splitArgs(line), "--addr", c.Nodes[0].Addresses().GRPC)...)
 	}
 	run("check shop client=early").want(t, exitOK)
 	clock.skipTo(time.February, 2)
@@ -66,7 +66,7 @@ func testBillingOfAGlobalPolicyNeedsAllRegions(t *testing.T) {
 		at[i] = nodetest.Start(t, 1, func(c *node.Config) { c.Clock, c.RegionAddr = clock, "127.0.0.1:0" }).Nodes[0].Addresses()
 	}
 	in := func(region int, line string) result {
-		return weir(t, append(strings.Fields(line), "--addr", at[region].GRPC)...)
+		return weir(t, append(splitArgs(line), "--addr", at[region].GRPC)...)
 	}
 	token := in(0, "regions invite --name r0 --address "+at[0].Region).want(t, exitOK).out
 	in(1, "regions join "+token+" --name r1 --address "+at[1].Region).want(t, exitOK)

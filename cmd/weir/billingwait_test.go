@@ -36,7 +36,7 @@ func testBillingWaitsForAPeriodThatIsAboutToClose(t *testing.T) {
 	clock.skipTo(time.January, 20)
 	c := nodetest.Start(t, 1, func(c *node.Config) { c.Clock = clock })
 	c.Apply(c.Nodes[0], monthlyShop)
-	args := func(line string) []string { return append(strings.Fields(line), "--addr", c.Nodes[0].Addresses().GRPC) }
+	args := func(line string) []string { return append(splitArgs(line), "--addr", c.Nodes[0].Addresses().GRPC) }
 	export := func(flags string) result { return weir(t, args("billing --domain shop "+flags)...) }
 	weir(t, args("check shop client=acme --hits 11")...).want(t, exitOK)
 	clock.skipTo(time.February, 20)

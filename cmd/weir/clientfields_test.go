@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"regexp"
-	"strings"
 	"testing"
 
 	"github.com/weir-io/weir/internal/test/bubble"
@@ -41,7 +40,7 @@ func testClientFields(t *testing.T) {
 		{"grant api a v1.plan/l --id y", exitUsage, []string{"the amount"}},
 		{"grant api a v1.plan/l $5 --id y", exitUsage, []string{"not a whole number"}},
 	} {
-		weir(t, strings.Fields("clients "+step.command+" --addr "+c.Nodes[0].Addresses().GRPC)...).want(t, step.code, step.want...)
+		weir(t, splitArgs("clients "+step.command+" --addr "+c.Nodes[0].Addresses().GRPC)...).want(t, step.code, step.want...)
 	}
 }
 
@@ -56,7 +55,7 @@ func testReplaceKeepsAClientUnderItsOtherName(t *testing.T) {
 		"policies: [{name: p, key: [api_key], meter: true, limits: [{name: l, algorithm: fixed_window, rate: 9/month}]}]")
 	do := func(command string, want ...string) string {
 		t.Helper()
-		return weir(t, strings.Fields(command+" --addr "+c.Nodes[0].Addresses().GRPC)...).want(t, exitOK, want...).out
+		return weir(t, splitArgs(command+" --addr "+c.Nodes[0].Addresses().GRPC)...).want(t, exitOK, want...).out
 	}
 	hashOf := func(id string) string {
 		do("check api api_key=" + id)

@@ -27,7 +27,7 @@ policies:
 `)
 	run := func(code int, command string, want ...string) {
 		t.Helper()
-		weir(t, strings.Fields(command+" --addr "+c.Nodes[0].Addresses().GRPC)...).want(t, code, want...)
+		weir(t, splitArgs(command+" --addr "+c.Nodes[0].Addresses().GRPC)...).want(t, code, want...)
 	}
 	apply := func(text string) string { return "clients apply --domain api -f " + file(t, "customers.csv", text) }
 
@@ -85,7 +85,7 @@ policies:
 `)
 	run := func(t *testing.T, code int, command string, want ...string) {
 		t.Helper()
-		weir(t, strings.Fields(command+" --addr "+c.Nodes[0].Addresses().GRPC)...).want(t, code, want...)
+		weir(t, splitArgs(command+" --addr "+c.Nodes[0].Addresses().GRPC)...).want(t, code, want...)
 	}
 	apply := func(row string) string {
 		return "clients apply --domain api -f " + file(t, "customers.csv", "id,used.microusd\n"+row+"\n")
@@ -129,7 +129,7 @@ policies:
 `)
 		run := func(command string, want ...string) {
 			t.Helper()
-			weir(t, strings.Fields(command+" --addr "+c.Nodes[0].Addresses().GRPC)...).want(t, exitOK, want...)
+			weir(t, splitArgs(command+" --addr "+c.Nodes[0].Addresses().GRPC)...).want(t, exitOK, want...)
 		}
 		apply := "clients apply --domain api -f " + file(t, "customers.csv", "id,day,used\nacme,19,4000\nzed,19,4000\nearly,19,50\n")
 		run("check api client=early --hits 50") // as an earlier release has imported it
@@ -161,7 +161,7 @@ policies:
       {name: text, algorithm: fixed_window, rate: 9000/month, cost: {weights: {in: 2, out: 3}, unit: tokens}}]}
 `)
 		run := func(command string) result {
-			return weir(t, strings.Fields(command+" --addr "+c.Nodes[0].Addresses().GRPC)...)
+			return weir(t, splitArgs(command+" --addr "+c.Nodes[0].Addresses().GRPC)...)
 		}
 		sheet := file(t, "customers.csv", "id,used,used.cents,used.in\na,30,,\nb,7,500,\nc,,,12\n")
 		run("clients apply --domain api -f "+sheet).want(t, exitOK, "the use of 3 clients was imported")
@@ -184,7 +184,7 @@ func TestImportRemembersAnExpiredRecord(t *testing.T) {
 		c.Apply(c.Nodes[0], oneQuota)
 		run := func(command string, want ...string) {
 			t.Helper()
-			weir(t, strings.Fields(command+" --addr "+c.Nodes[0].Addresses().GRPC)...).want(t, exitOK, want...)
+			weir(t, splitArgs(command+" --addr "+c.Nodes[0].Addresses().GRPC)...).want(t, exitOK, want...)
 		}
 		apply := "clients apply --domain api -f " + file(t, "customers.csv", "id,expires,used\ntrial,2031-01-25,300\nformer,2031-01-10,40\n")
 		run(apply, "the use of 2 clients was imported")
@@ -200,7 +200,7 @@ func TestBillingFindsALabelInAnotherCase(t *testing.T) {
 		c.Apply(c.Nodes[0], oneQuota)
 		run := func(command string, want ...string) result {
 			t.Helper()
-			return weir(t, strings.Fields(command+" --addr "+c.Nodes[0].Addresses().GRPC)...).want(t, exitOK, want...)
+			return weir(t, splitArgs(command+" --addr "+c.Nodes[0].Addresses().GRPC)...).want(t, exitOK, want...)
 		}
 		run("clients apply --domain api -f " + file(t, "customers.csv", "ID,Label.Stripe,Used\nacme,cus_1,5\nzed,cus_2,6\n"))
 		run("clients set api zed --label stripe=cus_3")

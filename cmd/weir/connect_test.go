@@ -12,6 +12,7 @@ import (
 
 	"github.com/weir-io/weir/internal/base/freeaddr"
 	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/testenv"
 )
 
 // The commands and the proxy, which is the Go client, against a node that has TLS and credentials.
@@ -33,7 +34,7 @@ func TestCommandsReachASecureNode(t *testing.T) {
 	})
 	config := file(t, "node.yaml", fmt.Sprintf("grpc_addr: %s\nhttp_addr: %s\ntls_ca: %s\n", s.grpc, s.http, in("ca.crt")))
 	with := func(line string, more ...string) result {
-		return weir(t, append(append(strings.Fields(line), "--config", config), more...)...)
+		return weir(t, append(append(splitArgs(line), "--config", config), more...)...)
 	}
 	admin := file(t, "admin.json", with("auth bootstrap -o json").want(t, exitOK).out)
 	newKey := func(name, domain string) string {
@@ -94,9 +95,9 @@ func TestCommandsReachASecureNode(t *testing.T) {
 		{"--no-answer closed --key-file " + foreign, "/readyz", 503, "does not allow"},
 	} {
 		ctx, stop := context.WithCancel(t.Context())
-		status, done := in("s"), make(chan result, 1)
+		status, done := filepath.Join(testenv.SocketDir(t), "s"), make(chan result, 1)
 		go func() {
-			done <- weirIn(ctx, "", append(strings.Fields("proxy --listen 127.0.0.1:0 --domain demo "+tt.flags),
+			done <- weirIn(ctx, "", append(splitArgs("proxy --listen 127.0.0.1:0 --domain demo "+tt.flags),
 				"--status-listen", "unix:"+status, "--upstream", service.URL, "--config", config)...)
 		}()
 		poll.Eventually(t, tt.flags+tt.path, func() error { return socketAnswers(status, tt.path, tt.code, tt.want) })

@@ -13,6 +13,7 @@ import (
 	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/incidentstest"
+	"github.com/weir-io/weir/internal/test/testenv"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -75,7 +76,7 @@ func TestDoctorNamesAnAddressThatDoesNotAnswer(t *testing.T) {
 func testDoctorNamesAnAddressThatDoesNotAnswer(t *testing.T) {
 	n := nodetest.Start(t, 1).Nodes[0]
 	diagnosis(t, n, "all is well")
-	closed := "unix:" + filepath.Join(t.TempDir(), "s")
+	closed := "unix:" + filepath.Join(testenv.SocketDir(t), "s")
 	weir(t, "doctor", "--addr", n.Addresses().GRPC+","+closed).want(t, exitDenied, "warning: ", closed)
 }
 
@@ -98,7 +99,7 @@ func testDoctorTellsATeamOnlyOfAttacksOnItsDomains(t *testing.T) {
 	clock := incidentstest.NewClock()
 	n := nodetest.Start(t, 1, func(cfg *node.Config) { cfg.Clock, cfg.Auth = clock, "on" }).Nodes[0]
 	at := func(line string, args ...string) result {
-		return weir(t, slices.Concat(strings.Fields(line), args, []string{"--addr", n.Addresses().GRPC})...)
+		return weir(t, slices.Concat(splitArgs(line), args, []string{"--addr", n.Addresses().GRPC})...)
 	}
 	key := at("auth bootstrap").want(t, exitOK).out
 	admin := file(t, "admin.key", key)
@@ -141,7 +142,7 @@ func testBundleHasNoSecretAndNoCustomer(t *testing.T) {
 	c.Apply(n, `{domain: hush-shop, policies: [{name: hush-plan, key: [client],
   limits: [{name: hush-limit, algorithm: fixed_window, rate: 1/d}]}]}`)
 	at := func(line string) result {
-		return weir(t, append(strings.Fields(line), "--addr", n.Addresses().GRPC)...)
+		return weir(t, append(splitArgs(line), "--addr", n.Addresses().GRPC)...)
 	}
 	at("clients put hush-shop hush-customer --tier hush-tier").want(t, exitOK)
 	at("check hush-shop client=hush-customer --hits 2").want(t, exitDenied)

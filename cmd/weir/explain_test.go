@@ -36,7 +36,7 @@ func testCheckSaysWhyNoPolicyApplied(t *testing.T) {
 		{"shop-api cleint=a path=/v1/x", []string{`key names "client", which the request lacks`, `no policy names attribute "cleint": did you mean "client"?`}},
 		{"shop-api client=a path=/v1/x --explain", []string{"1 of the policies", "client-rate  wins"}},
 	} {
-		args := append([]string{"check", "--addr", f.addr}, strings.Fields(row.args)...)
+		args := append([]string{"check", "--addr", f.addr}, splitArgs(row.args)...)
 		weir(t, args...).want(t, exitOK, row.want...)
 	}
 	r := decode[struct{ Explain checkcmd.Explanation }](t, weir(t, "check", "shop-api", "client=a", "--explain", "-o", "json", "--addr", f.addr).want(t, exitOK))

@@ -58,7 +58,7 @@ func testOutputOfDrainAndRemove(t *testing.T) {
 		{"drain n1 --undo", "n1 gets partitions again", "map[epoch:5 node_id:n1 partitions_left:7 undo:true]"},
 		{"remove n2", "n2 is removed", "map[epoch:6 node_id:n2]"},
 	} {
-		args := strings.Fields("cluster " + tt.command + " --addr " + f.addr)
+		args := splitArgs("cluster " + tt.command + " --addr " + f.addr)
 		weir(t, args...).want(t, 0, tt.text)
 		if got := fmt.Sprint(decode[map[string]any](t, weir(t, append(args, "-o", "json")...).want(t, 0))); got != tt.fields {
 			t.Errorf("%s: %s, want %s", tt.command, got, tt.fields)

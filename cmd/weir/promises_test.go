@@ -71,7 +71,7 @@ func TestDoctorNamesWhatSwitchesLimitsOff(t *testing.T) {
 func testDoctorNamesWhatSwitchesLimitsOff(t *testing.T) {
 	n := nodetest.Start(t, 1, func(cfg *node.Config) { cfg.Auth = "on" }).Nodes[0]
 	as := func(key, line string, args ...string) result {
-		return weir(t, slices.Concat(strings.Fields(line), args, []string{"--addr", n.Addresses().GRPC, "--key-file", key})...)
+		return weir(t, slices.Concat(splitArgs(line), args, []string{"--addr", n.Addresses().GRPC, "--key-file", key})...)
 	}
 	admin := file(t, "admin.key", weir(t, "auth", "bootstrap", "--addr", n.Addresses().GRPC).want(t, exitOK).out)
 	says := func(text string) result { return mentions(t, n, text, "--key-file", admin) }

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/testenv"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -24,7 +25,7 @@ func TestProxy(t *testing.T) {
 	}
 	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "served") }))
 	defer service.Close()
-	socket := filepath.Join(t.TempDir(), "s")
+	socket := filepath.Join(testenv.SocketDir(t), "s")
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	done := make(chan result, 1)
@@ -88,8 +89,8 @@ func TestProxyFlags(t *testing.T) {
 		"--addr 127.0.0.1:1":                             200,
 		"--no-answer closed --addr 127.0.0.1:1":          503,
 	} {
-		socket := filepath.Join(t.TempDir(), "s")
-		args := append([]string{"proxy", "--listen", "unix:" + socket, "--upstream", service.URL, "--domain", "site", "--timeout", "1m"}, strings.Fields(flags)...)
+		socket := filepath.Join(testenv.SocketDir(t), "s")
+		args := append([]string{"proxy", "--listen", "unix:" + socket, "--upstream", service.URL, "--domain", "site", "--timeout", "1m"}, splitArgs(flags)...)
 		ctx, stop := context.WithCancel(t.Context())
 		done := make(chan result, 1)
 		go func() { done <- weirIn(ctx, "", args...) }()

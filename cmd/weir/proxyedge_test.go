@@ -15,6 +15,7 @@ import (
 	"github.com/weir-io/weir/internal/security/certs"
 	"github.com/weir-io/weir/internal/test/certstest"
 	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/testenv"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -29,7 +30,7 @@ func TestProxyServesTLS(t *testing.T) {
 	}))
 	defer service.Close()
 	ca := certstest.New(t)
-	files, front, status := ca.Node("www"), freeaddr.Free(t), filepath.Join(t.TempDir(), "s")
+	files, front, status := ca.Node("www"), freeaddr.Free(t), filepath.Join(testenv.SocketDir(t), "s")
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	done := make(chan result, 1)

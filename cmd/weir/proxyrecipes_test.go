@@ -17,6 +17,7 @@ import (
 
 	"github.com/weir-io/weir/internal/test/oidctest"
 	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/testenv"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 )
@@ -40,7 +41,7 @@ func runRecipe(t *testing.T, file, title string, replace ...string) *recipeProxy
 		t.Fatal(err)
 	}
 	recipe := regexp.MustCompile("(?s)# " + title + "\n.*?```yaml\n(.*?)```.*?\nweir (proxy .*?)(?: &\n|```)").FindStringSubmatch(string(page))
-	dir := t.TempDir()
+	dir := testenv.SocketDir(t)
 	p := &recipeProxy{t: t, document: strings.NewReplacer(replace...).Replace(recipe[1]), status: filepath.Join(dir, "s")}
 	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		p.served.Add(1)
@@ -260,7 +261,7 @@ func TestProxyRefusesSourcesThatCannotWork(t *testing.T) {
 		"--attribute a=form:a --read-body login":           "is not a route",
 		"--attribute a=json:a --read-body /login":          "not a JSON pointer",
 	} {
-		args := append([]string{"proxy", "--upstream", "http://127.0.0.1:8080", "--domain", "site"}, strings.Fields(flags)...)
+		args := append([]string{"proxy", "--upstream", "http://127.0.0.1:8080", "--domain", "site"}, splitArgs(flags)...)
 		weirIn(t.Context(), "", args...).want(t, exitUsage, want)
 	}
 }

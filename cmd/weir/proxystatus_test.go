@@ -14,6 +14,7 @@ import (
 
 	"github.com/weir-io/weir/internal/base/freeaddr"
 	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/testenv"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -46,7 +47,7 @@ func TestProxyStatus(t *testing.T) {
 	}))
 	defer service.Close()
 	defer release()
-	dir := t.TempDir()
+	dir := testenv.SocketDir(t)
 	front, status, log := filepath.Join(dir, "f"), filepath.Join(dir, "s"), filepath.Join(dir, "log")
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
@@ -90,7 +91,7 @@ func TestProxyStatus(t *testing.T) {
 
 func TestReadinessSaysWhatHappensWithoutAnAnswer(t *testing.T) {
 	for mode, want := range map[string]string{"open": "pass unlimited", "local": "limits by its last verdicts"} {
-		dir := t.TempDir()
+		dir := testenv.SocketDir(t)
 		status := filepath.Join(dir, "s")
 		ctx, stop := context.WithCancel(t.Context())
 		done := make(chan result, 1)

@@ -119,7 +119,7 @@ func testSecurityCommands(t *testing.T) {
 	n := c.Nodes[0]
 	c.Apply(n, watchedShop+"respond: apply\n")
 	at := func(line string) result {
-		return weir(t, append(strings.Fields(line), "--addr", n.Addresses().GRPC)...)
+		return weir(t, append(splitArgs(line), "--addr", n.Addresses().GRPC)...)
 	}
 	at("security list").want(t, exitOK, "no checks were evaluated yet")
 	flood := slices.Repeat([]*weirv1.CheckRequest{{Domain: "shop", Attributes: []*weirv1.Attribute{{Key: "client_ip", Value: flooder}}}}, 30)

@@ -21,6 +21,7 @@ import (
 	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/testenv"
 	"github.com/weir-io/weir/node/nodetest"
 )
 
@@ -162,7 +163,7 @@ func testServeAlone(t *testing.T) {
 }
 
 func TestServeAtSockets(t *testing.T) {
-	dir := t.TempDir()
+	dir := testenv.SocketDir(t)
 	grpc, http := "unix:"+filepath.Join(dir, "grpc"), "unix:"+filepath.Join(dir, "http")
 	s := serve(t, "--grpc-addr", grpc, "--http-addr", http)
 	if s.grpc != grpc || s.http != http {

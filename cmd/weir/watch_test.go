@@ -61,7 +61,7 @@ func testUsageByDayOrMonthReadsTheLedger(t *testing.T) {
 	})
 	c.Apply(c.Nodes[0], meteredShop)
 	at := func(line string) result {
-		return weir(t, append(strings.Fields(line), "--addr", c.Nodes[0].Addresses().GRPC)...)
+		return weir(t, append(splitArgs(line), "--addr", c.Nodes[0].Addresses().GRPC)...)
 	}
 	at("check shop user=acme month=june --hits 7").want(t, exitOK)
 	at("usage --domain shop --by day --format csv").want(t, exitOK, ",plan,1,user=acme,,7,")
@@ -81,7 +81,7 @@ func testCommandsFindAndNameCustomers(t *testing.T) {
 			"[{name: plan, key: [api_key], limits: [{name: pace, algorithm: token_bucket, rate: 1/h}]}]}")
 	}
 	at := func(line string) result {
-		return weir(t, append(strings.Fields(line), "--addr", c.Nodes[0].Addresses().GRPC)...)
+		return weir(t, append(splitArgs(line), "--addr", c.Nodes[0].Addresses().GRPC)...)
 	}
 	at("clients set llm sk-1 --label account=initech --label region=eu").want(t, exitOK)
 	at("clients set llm sk-2 --label account=initech").want(t, exitOK)
@@ -117,7 +117,7 @@ func TestWatchCommands(t *testing.T) { bubble.Run(t, testWatchCommands) }
 func testWatchCommands(t *testing.T) {
 	n := watched(t, 1).Nodes[0]
 	at := func(line string) result {
-		return weir(t, append(strings.Fields(line), "--addr", n.Addresses().GRPC)...)
+		return weir(t, append(splitArgs(line), "--addr", n.Addresses().GRPC)...)
 	}
 	for line, why := range map[string]string{
 		"stats": "no checks in the last 10m", "keys top --by denied": "no key was denied",
@@ -231,7 +231,7 @@ func TestWatchCommandsNameANodeThatCannotAnswer(t *testing.T) {
 func testWatchCommandsNameANodeThatCannotAnswer(t *testing.T) {
 	old, gone := startFake(t).addr, deadAddr(t)
 	for _, line := range []string{"stats", "keys top", "keys forget user=7", "usage", "violations", "violations --follow", "alerts"} {
-		weir(t, append(strings.Fields(line), "--addr", old)...).want(t, exitError, "earlier release")
+		weir(t, append(splitArgs(line), "--addr", old)...).want(t, exitError, "earlier release")
 	}
 	weir(t, "violations", "--follow", "--addr", gone).want(t, exitError, "no node answers")
 }

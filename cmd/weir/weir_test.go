@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"os"
@@ -117,4 +118,15 @@ func TestVersion(t *testing.T) {
 	if v["version"] == "" || v["go"] == "" || v["platform"] == "" {
 		t.Errorf("%v lacks version, go or platform", v)
 	}
+}
+
+// splitArgs splits a command line at its spaces, except those in the path of the folder for temporary files.
+func splitArgs(line string) []string {
+	const placeholder = "\x00"
+	temporary := filepath.Clean(cmp.Or(os.Getenv("GOTMPDIR"), os.TempDir())) // where t.TempDir makes its folders
+	args := strings.Fields(strings.ReplaceAll(line, temporary, placeholder))
+	for i := range args {
+		args[i] = strings.ReplaceAll(args[i], placeholder, temporary)
+	}
+	return args
 }

@@ -138,7 +138,11 @@ func testJobsAndSidecar(s *site) {
 	addr := "127.0.0.1:" + freePort()
 	serve(s.t, weirPath, "serve", "--data-dir", filepath.Join(s.dir, "lost"), "--grpc-addr", addr,
 		"--http-addr=127.0.0.1:0", "--peer-addr=127.0.0.1:0", "--gossip-addr=127.0.0.1:0")
-	await(s.t, func() error { return exec.Command(weirPath, "cluster", "wait", "--addr", addr).Run() })
+	await(s.t, func() error {
+		wait := exec.Command(weirPath, "cluster", "wait", "--addr", addr)
+		wait.Env = s.env
+		return wait.Run()
+	})
 	s.run(weirPath + " snapshot save --addr " + addr + " --to file:backups/monday")
 	s.run(upgrade + "--set replicas=0")
 

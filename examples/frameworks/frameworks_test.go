@@ -11,6 +11,7 @@ import (
 
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/internal/test/poll"
+	_ "github.com/weir-io/weir/internal/test/testenv"
 	"github.com/weir-io/weir/node/nodetest"
 )
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/envoyattr"
+	_ "github.com/weir-io/weir/internal/test/testenv"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/fromenvoy"

@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/weir-io/weir/bounds"
+	_ "github.com/weir-io/weir/internal/test/testenv"
 )
 
 func TestGlob(t *testing.T) {

@@ -5,6 +5,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	_ "github.com/weir-io/weir/internal/test/testenv"
 )
 
 // A backup is taken at index 5, and the log goes on to 9.

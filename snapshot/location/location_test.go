@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	_ "github.com/weir-io/weir/internal/test/testenv"
 	"github.com/weir-io/weir/snapshot/redis"
 )
 

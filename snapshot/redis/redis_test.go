@@ -11,6 +11,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	_ "github.com/weir-io/weir/internal/test/testenv"
 	"github.com/weir-io/weir/snapshot"
 	"github.com/weir-io/weir/snapshot/chunk"
 	"github.com/weir-io/weir/snapshot/redis"

@@ -4,7 +4,6 @@ import (
 	"maps"
 	"math"
 	"math/big"
-	"math/rand/v2"
 	"reflect"
 	"slices"
 	"testing"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/weir-io/weir/bucket/internal/rules"
 	"github.com/weir-io/weir/bucket/limit"
+	"github.com/weir-io/weir/internal/test/testenv"
 )
 
 func TestSlotIsACacheLineWithoutPointers(t *testing.T) {
@@ -96,6 +96,7 @@ func TestSlotsAgainstMap(t *testing.T) {
 
 // The sweep frees neutral buckets and no others.
 func TestSweepFreesNeutralOnly(t *testing.T) {
+	random := testenv.Rand(t)
 	for _, l := range []limit.Limit{
 		{Algorithm: limit.TokenBucket, Count: 10, Period: time.Second, Burst: 10},
 		{Algorithm: limit.FixedWindow, Count: 10, Period: time.Second},
@@ -106,7 +107,7 @@ func TestSweepFreesNeutralOnly(t *testing.T) {
 		p, r := newTable(16<<20), &rules.Rule{Limit: l}
 		const start = int64(1e18)
 		for i := range int64(100) {
-			name, now := rules.Hash{Hi: rand.Uint64()}, start+i*int64(10*time.Millisecond)
+			name, now := rules.Hash{Hi: random.Uint64()}, start+i*int64(10*time.Millisecond)
 			p.Ensure(name, r, now)
 			p.Change(name, func(s *Slot, _ *rules.Rule) bool {
 				return l.Step(new(limit.Status), &s.State, &limit.Place{Heap: p.Heap(), Permit: 5}, now, 5, true)

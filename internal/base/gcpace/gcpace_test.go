@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	_ "github.com/weir-io/weir/internal/test/testenv"
 )
 
 func TestPercent(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"context"
 	"net"
 	"net/netip"
+	"os"
 	"sync/atomic"
 
 	"google.golang.org/grpc"
@@ -20,6 +21,9 @@ type Stack interface {
 	ListenPacket(network, addr string) (net.PacketConn, error)
 	// Dial connects to addr. If from is the zero address, the stack chooses the source address.
 	Dial(ctx context.Context, network string, from netip.Addr, addr string) (net.Conn, error)
+	// InterfaceAddrs and Hostname describe the machine.
+	InterfaceAddrs() ([]net.Addr, error)
+	Hostname() (string, error)
 }
 
 // replacement is nil while the process uses the system's network.
@@ -33,6 +37,22 @@ func Replace(s Stack) (restore func()) {
 
 // Replaced reports whether a test has replaced the system's network.
 func Replaced() bool { return replacement.Load() != nil }
+
+// InterfaceAddrs is [net.InterfaceAddrs].
+func InterfaceAddrs() ([]net.Addr, error) {
+	if s := replacement.Load(); s != nil {
+		return (*s).InterfaceAddrs()
+	}
+	return net.InterfaceAddrs()
+}
+
+// Hostname is [os.Hostname].
+func Hostname() (string, error) {
+	if s := replacement.Load(); s != nil {
+		return (*s).Hostname()
+	}
+	return os.Hostname()
+}
 
 // Listen is [net.Listen].
 func Listen(network, addr string) (net.Listener, error) {

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	_ "github.com/weir-io/weir/internal/test/testenv"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/internal/security/auth"
+	_ "github.com/weir-io/weir/internal/test/testenv"
 )
 
 var quiet = slog.New(slog.DiscardHandler)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/weir-io/weir/accesslog"
 	"github.com/weir-io/weir/internal/attack/detect"
+	_ "github.com/weir-io/weir/internal/test/testenv"
 )
 
 var small = Options{Rate: 0.5, Length: 3 * time.Hour}

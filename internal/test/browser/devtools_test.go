@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/test/process"
+	_ "github.com/weir-io/weir/internal/test/testenv"
 )
 
 var enabled = flag.Bool("browser", false, "run the tests that need Chromium")

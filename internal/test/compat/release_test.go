@@ -19,6 +19,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/internal/test/process"
+	_ "github.com/weir-io/weir/internal/test/testenv"
 )
 
 var binaries process.Binaries

@@ -10,6 +10,7 @@ import (
 
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/internal/test/process"
+	_ "github.com/weir-io/weir/internal/test/testenv"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

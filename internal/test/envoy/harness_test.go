@@ -18,6 +18,7 @@ import (
 
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/internal/test/process"
+	_ "github.com/weir-io/weir/internal/test/testenv"
 	"github.com/weir-io/weir/internal/test/volume"
 )
 

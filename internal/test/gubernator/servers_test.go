@@ -12,6 +12,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/weir-io/weir/internal/test/process"
+	_ "github.com/weir-io/weir/internal/test/testenv"
 )
 
 const patience = time.Minute

@@ -13,6 +13,7 @@ import (
 	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/security/certs"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/testenv"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 )
@@ -61,7 +62,7 @@ func testAClientCertificateNeedsNoLogin(t *testing.T) {
 
 func TestAUnixSocketHasNoDashboardAddress(t *testing.T) {
 	t.Parallel()
-	socket := "unix:" + filepath.Join(t.TempDir(), "s")
+	socket := "unix:" + filepath.Join(testenv.SocketDir(t), "s")
 	if got := nodetest.Start(t, 1, func(c *node.Config) { c.HTTPAddr = socket }).Nodes[0].Dashboard(); got != "" {
 		t.Errorf("the address is %s", got)
 	}

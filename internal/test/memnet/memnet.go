@@ -32,6 +32,9 @@ const (
 // Loopback is the host of dials that name no source address.
 var Loopback = netip.MustParseAddr("127.0.0.1")
 
+// Private is the address that [Network.InterfaceAddrs] lists beside [Loopback].
+var Private = netip.MustParseAddr("10.0.0.1")
+
 var errNetwork = errors.New("the network in memory has only TCP connections and bound UDP sockets")
 
 // A Network connects hosts. One mutex guards it and all its sockets.
@@ -56,6 +59,22 @@ func New() *Network {
 		random:    rand.New(rand.NewPCG(1, 1)),
 	}
 }
+
+// Seed sets the seed from which the network draws its losses and delays. That of a new network is 1.
+func (n *Network) Seed(seed uint64) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.random = rand.New(rand.NewPCG(seed, 1))
+}
+
+// InterfaceAddrs returns [Loopback] and [Private], whatever addresses the real machine has.
+func (*Network) InterfaceAddrs() ([]net.Addr, error) {
+	mask := net.CIDRMask(8, 32)
+	return []net.Addr{&net.IPNet{IP: Loopback.AsSlice(), Mask: mask}, &net.IPNet{IP: Private.AsSlice(), Mask: mask}}, nil
+}
+
+// Hostname returns the only name of the network.
+func (*Network) Hostname() (string, error) { return "localhost", nil }
 
 // Listen binds a TCP address.
 func (n *Network) Listen(network, addr string) (net.Listener, error) {
@@ -156,14 +175,27 @@ func reserve[S any](n *Network, bound map[netip.AddrPort]*S, addr string) (netip
 	}
 	if at.Port() == 0 {
 		at = n.newPort(at.Addr())
-		for boundAt(bound, at) != nil {
+		for inUse(bound, at) {
 			at = n.newPort(at.Addr())
 		}
 	}
-	if boundAt(bound, at) != nil {
+	if inUse(bound, at) {
 		return at, syscall.EADDRINUSE
 	}
 	return at, nil
+}
+
+// inUse reports whether an address overlaps a bound one. The unspecified host overlaps all hosts.
+func inUse[S any](bound map[netip.AddrPort]*S, at netip.AddrPort) bool {
+	if !at.Addr().IsUnspecified() {
+		return boundAt(bound, at) != nil
+	}
+	for other := range bound {
+		if other.Port() == at.Port() {
+			return true
+		}
+	}
+	return false
 }
 
 // boundAt returns the socket that has bound an address, or its port on all hosts. It returns nil if there is none.

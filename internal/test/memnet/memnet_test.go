@@ -125,6 +125,47 @@ func TestAConnectionStallsAtItsFirstLargeWrite(t *testing.T) {
 	})
 }
 
+func TestOverlappingAddresses(t *testing.T) {
+	addresses := []string{":1", "127.0.1.1:1", "127.0.1.2:1"}
+	for _, first := range addresses {
+		for _, second := range addresses {
+			var want error
+			if first == second || first == ":1" || second == ":1" {
+				want = syscall.EADDRINUSE
+			}
+			n := memnet.New()
+			bind := func(addr string, want error) {
+				_, tcp := n.Listen("tcp", addr)
+				_, udp := n.ListenPacket("udp", addr)
+				if !errors.Is(tcp, want) || !errors.Is(udp, want) {
+					t.Errorf("binding %s and then %s: %s gives %v and %v, want %v", first, second, addr, tcp, udp, want)
+				}
+			}
+			bind(first, nil)
+			bind(second, want)
+		}
+	}
+}
+
+func TestTheSeedSetsTheLosses(t *testing.T) {
+	times := func(seed uint64) (all []time.Duration) {
+		synctest.Test(t, func(t *testing.T) {
+			n := memnet.New()
+			n.Seed(seed)
+			echo(t, n, "127.0.1.2:1")
+			c := dial(t, n, hostA, "127.0.1.2:1")
+			n.Add(memnet.Fault{Loss: 0.1, Direction: memnet.Requests})
+			for range 50 {
+				all = append(all, roundTrip(c, 1))
+			}
+		})
+		return all
+	}
+	if first, same, other := times(2), times(2), times(3); !slices.Equal(first, same) || slices.Equal(first, other) {
+		t.Errorf("the seeds 2, 2 and 3 give these round trips, want only the first two equal:\n%v\n%v\n%v", first, same, other)
+	}
+}
+
 func TestDials(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := memnet.New()

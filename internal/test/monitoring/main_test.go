@@ -4,6 +4,8 @@ import (
 	"log"
 	"os"
 	"testing"
+
+	_ "github.com/weir-io/weir/internal/test/testenv"
 )
 
 // TestMain runs the tests in the folder of the rules.

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/test/poll"
+	_ "github.com/weir-io/weir/internal/test/testenv"
 )
 
 func TestLogAndExitCode(t *testing.T) {

@@ -16,6 +16,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	_ "github.com/weir-io/weir/internal/test/testenv"
 )
 
 // zoned has a limit of one a day, and a policy that is invalid without time zone data.

@@ -54,7 +54,7 @@ var apart = []struct {
 type pkg struct {
 	Dir, ImportPath, Name, Export string
 	GoFiles, CgoFiles, Imports    []string
-	IgnoredGoFiles                []string
+	IgnoredGoFiles, Deps          []string
 }
 
 // folder returns where the package lies below the module.
@@ -120,7 +120,7 @@ func listPackages(t *testing.T) []pkg {
 // list returns what `go list` says with these arguments.
 func list(t *testing.T, args ...string) []pkg {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "go", append([]string{"list", "-json=Dir,ImportPath,Name,Export,GoFiles,CgoFiles,IgnoredGoFiles,Imports"}, args...)...)
+	cmd := exec.CommandContext(t.Context(), "go", append([]string{"list", "-json=Dir,ImportPath,Name,Export,GoFiles,CgoFiles,IgnoredGoFiles,Imports,Deps"}, args...)...)
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
 	if err != nil {

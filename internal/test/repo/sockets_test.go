@@ -10,9 +10,9 @@ import (
 	"testing"
 )
 
-// opensSockets matches the names of libraries that open sockets without package netstack.
+// opensSockets matches the names of libraries that open sockets or describe the machine without package netstack.
 var opensSockets = regexp.MustCompile(`^(net\.(Dial\w*|Listen(Config|IP|Packet|TCP|UDP|Unix\w*)?)|tls\.(Dial\w*|Listen)|` +
-	`grpc\.(Dial|DialContext|NewClient)|http\.ListenAndServe\w*)$`)
+	`grpc\.(Dial|DialContext|NewClient)|http\.ListenAndServe\w*|net\.Interface\w+|os\.Hostname)$`)
 
 // withOwnSockets are the folders that may do so: the seam, and tools that always run beside real processes.
 var withOwnSockets = []string{
@@ -35,7 +35,7 @@ func TestSocketsAreOpenedByNetstack(t *testing.T) {
 			}
 			for n := range ast.Preorder(f) {
 				if name := bareSocket(n); name != "" {
-					t.Errorf("%s: %s opens sockets without package netstack", fset.Position(n.Pos()), name)
+					t.Errorf("%s: %s uses the machine's network without package netstack", fset.Position(n.Pos()), name)
 				}
 			}
 		}
@@ -63,6 +63,7 @@ func TestBareSocketsAreSeen(t *testing.T) {
 	t.Parallel()
 	for code, want := range map[string]bool{
 		"net.Dial": true, "net.Dialer": true, "net.ListenUDP": true, "tls.Dial": true, "grpc.NewClient": true, "http.Transport{}": true,
+		"net.InterfaceAddrs": true, "os.Hostname": true,
 		"net.Listener": false, "grpc.DialOption": false, "netstack.Dial": false, "http.Transport{DialContext: netstack.Dialer()}": false,
 	} {
 		expr, err := parser.ParseExpr(code)

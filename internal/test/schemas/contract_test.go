@@ -15,6 +15,7 @@ import (
 
 	"github.com/weir-io/weir/api/openapi"
 	"github.com/weir-io/weir/internal/test/incidentstest"
+	_ "github.com/weir-io/weir/internal/test/testenv"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 )

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"go.uber.org/goleak"
+
+	_ "github.com/weir-io/weir/internal/test/testenv" // isolates the tests from the user's environment
 )
 
 // atOnce is how many parallel tests run at a time, also on a machine with fewer processors.

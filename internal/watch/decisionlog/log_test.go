@@ -18,6 +18,7 @@ import (
 
 	"github.com/weir-io/weir/charge/chargetest"
 	"github.com/weir-io/weir/internal/test/poll"
+	_ "github.com/weir-io/weir/internal/test/testenv"
 	"github.com/weir-io/weir/internal/watch/decisionlog"
 	"github.com/weir-io/weir/internal/watch/label"
 	"github.com/weir-io/weir/internal/watch/tap"

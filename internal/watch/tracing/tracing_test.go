@@ -26,6 +26,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-io/weir/internal/test/poll"
+	_ "github.com/weir-io/weir/internal/test/testenv"
 	"github.com/weir-io/weir/limiter"
 )
 

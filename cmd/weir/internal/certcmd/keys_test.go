@@ -11,6 +11,7 @@ import (
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/internal/security/keyring"
+	_ "github.com/weir-io/weir/internal/test/testenv"
 )
 
 // The commands of docker-compose.secure.yml run at every start.

@@ -3,6 +3,8 @@ package console
 import (
 	"bytes"
 	"testing"
+
+	_ "github.com/weir-io/weir/internal/test/testenv"
 )
 
 func TestTableAligns(t *testing.T) {

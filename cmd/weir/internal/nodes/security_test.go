@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/internal/test/poll"
+	_ "github.com/weir-io/weir/internal/test/testenv"
 )
 
 func write(t *testing.T, path, text string) {

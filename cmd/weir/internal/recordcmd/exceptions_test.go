@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	_ "github.com/weir-io/weir/internal/test/testenv"
 	"github.com/weir-io/weir/policy/records"
 )
 

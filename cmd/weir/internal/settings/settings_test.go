@@ -1,6 +1,10 @@
 package settings
 
-import "testing"
+import (
+	"testing"
+
+	_ "github.com/weir-io/weir/internal/test/testenv"
+)
 
 func TestSizes(t *testing.T) {
 	for text, want := range map[string]int64{"1GiB": 1 << 30, "512 MiB": 512 << 20, "10kB": 10_000, "1_000": 1000, "7B": 7, "0": 0,
