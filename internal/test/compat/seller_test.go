@@ -50,13 +50,19 @@ type seller struct {
 
 // newSeller starts a program that [release.clockedNode] has built.
 func newSeller(t *testing.T, r release, program string) *seller {
-	s := &seller{release: r, binary: r.binary(t), now: storyTime(t, storiesBegin)}
+	s := startSeller(t, r, program, volume.InMemory(t), storyTime(t, storiesBegin))
+	s.apply(change{Domain: "api", Text: plans})
+	return s
+}
+
+// startSeller starts the program on the data directory n1 in dir, and changes no policy.
+func startSeller(t *testing.T, r release, program, dir string, now time.Time) *seller {
+	s := &seller{release: r, binary: r.binary(t), now: now}
 	s.clock = &server{Node: &process.Node{HTTP: process.Addr(t)}, t: t, caller: new(caller)}
-	n := process.Cluster(t, volume.InMemory(t), 1, "--clock-addr", s.clock.HTTP, "--now", s.now.Format(time.RFC3339))[0]
+	n := process.Cluster(t, dir, 1, "--clock-addr", s.clock.HTTP, "--now", s.now.Format(time.RFC3339))[0]
 	s.server = &server{Node: n, t: t, caller: new(caller)}
 	start(program, s.server)
 	s.AwaitListener(t, s.clock.HTTP)
-	s.apply(change{Domain: "api", Text: plans})
 	return s
 }
 
