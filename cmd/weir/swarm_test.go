@@ -84,7 +84,7 @@ func TestSwarm(t *testing.T) {
 			if *swarmEvents != "" {
 				names = strings.Split(*swarmEvents, ",")
 			}
-			t.Logf("replay with: make swarm SWARM=%d EVENTS=%s OLD=%s", seed, strings.Join(names, ","), *swarmRelease)
+			t.Logf("the same events: make swarm SWARM=%d EVENTS=%s OLD=%s", seed, strings.Join(names, ","), *swarmRelease)
 			switch {
 			case last > first:
 				playInChild(t, seed, names)

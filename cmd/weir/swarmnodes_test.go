@@ -110,6 +110,9 @@ func stoppedSwarm(t *testing.T, seed uint64) *swarm {
 		bills: map[string][]billRow{}, gate: make(gate, workers),
 		snapshot: "file:" + volume.InMemory(t), plan: plan{name: "quota", unit: "tokens", limit: 10_000_000},
 	}
+	if network := bubble.Network(); network != nil {
+		network.Seed(seed)
+	}
 	s.configure()
 	return s
 }
@@ -118,8 +121,7 @@ func (s *swarm) configure() {
 	receiver := bubble.NewServer(&s.books)
 	s.t.Cleanup(receiver.Close)
 	receivers := s.file("receivers: [{type: webhook, secret: a-secret-of-enough-bytes-for-it, url: '" + receiver.URL + "'}]")
-	log, err := os.Create(filepath.Join(s.t.ArtifactDir(), "nodes.log"))
-	must(s.t, err)
+	log := createNodesLog(s.t)
 	var seeds []string
 	for i := range s.nodes {
 		cfg := nodetest.Config(s.t, fmt.Sprint("n", i+1))
@@ -134,10 +136,22 @@ func (s *swarm) configure() {
 		cfg := &s.configs[i]
 		cfg.Join, cfg.Notify, cfg.BootstrapExpect = seeds[:len(usualNodes)], receivers, len(usualNodes)
 	}
-	s.t.Cleanup(func() {
-		s.killAll()
-		must(s.t, log.Close())
+	s.t.Cleanup(s.killAll)
+}
+
+// createNodesLog creates the file for the logs of all nodes, which are too long for the test's output. It is removed only
+// if the test passes. Its path is logged at once, because a panic or a timeout runs no cleanup.
+func createNodesLog(t *testing.T) *os.File {
+	log, err := os.CreateTemp("", "weir-swarm-*.log") //nolint:usetesting // it must outlast a failed test
+	must(t, err)
+	t.Logf("if this run fails, the nodes' logs stay in %s", log.Name())
+	t.Cleanup(func() {
+		must(t, log.Close())
+		if !t.Failed() {
+			must(t, os.Remove(log.Name()))
+		}
 	})
+	return log
 }
 
 // file returns the path of a new file with a text.
