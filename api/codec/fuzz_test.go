@@ -1,80 +1,33 @@
 package codec
 
 import (
-	"math"
-	"slices"
 	"strings"
 	"testing"
 
 	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/weir-io/weir/bounds"
-	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/limiter"
-	"github.com/weir-io/weir/policy"
+	"github.com/weir-io/weir/internal/test/checkfields"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
-
-// decoded is a request as a frame has it.
-type decoded struct {
-	domain     string
-	attributes []policy.Attribute
-	hits       int64
-	peek       bool
-	reserve    bool
-	intent     bucket.Intent
-	inline     limiter.Inline
-	refused    bool // by its own fields
-}
-
-func (f *Frame) decoded(i int) decoded {
-	r := &f.Batch.Requests[i]
-	d := decoded{domain: r.Domain, attributes: slices.Clone(r.Attributes), hits: r.Hits, peek: r.Peek, reserve: r.Reserve, intent: r.Intent, refused: r.Err != nil}
-	if r.Inline != nil && r.Err == nil {
-		d.inline = *r.Inline
-	}
-	return d
-}
-
-func (d decoded) equal(o decoded) bool {
-	return d.domain == o.domain && slices.Equal(d.attributes, o.attributes) && d.hits == o.hits && d.peek == o.peek &&
-		d.reserve == o.reserve && d.intent == o.intent && d.inline == o.inline && d.refused == o.refused
-}
-
-// asDecoded returns what a frame should make of a message that the generated code read.
-func asDecoded(r *weirv1.CheckRequest) decoded {
-	d := decoded{domain: r.GetDomain(), hits: int64(r.GetHits()), peek: r.GetPeek(), reserve: r.GetReserve()}
-	for _, a := range r.GetAttributes() {
-		if len(d.attributes) <= bounds.MaxAttributes { // one too many is enough to refuse it
-			d.attributes = append(d.attributes, policy.Attribute{Key: a.GetKey(), Value: a.GetValue()})
-		}
-	}
-	if l := r.GetLimit(); l != nil {
-		limit, err := limiter.InlineLimit(bucket.Algorithm(min(uint32(l.GetAlgorithm()), math.MaxUint8)), l.GetCount(), l.GetPeriod(), l.GetBurst())
-		if d.refused = err != nil; !d.refused {
-			d.inline = limiter.Inline{Name: l.GetName(), Key: string(l.GetKey()), Limit: limit}
-		}
-	}
-	switch {
-	case r.GetReport() && r.GetRefund():
-		d.refused, d.inline = true, limiter.Inline{}
-	case r.GetReport():
-		d.intent = bucket.Report
-	case r.GetRefund():
-		d.intent = bucket.Return
-	}
-	return d
-}
 
 // A frame reads a request or a batch as the generated code does, or refuses it.
 func FuzzCheckRequest(f *testing.F) {
 	one := &weirv1.CheckRequest{Domain: "shop", Attributes: []*weirv1.Attribute{{Key: "client", Value: "acme"}, {Key: "path", Value: "/"}}, Hits: 3, Peek: true}
 	inline := &weirv1.InlineLimit{Name: "a", Key: []byte("\xff"), Algorithm: weirv1.Algorithm_ALGORITHM_TOKEN_BUCKET, Count: 30, Period: 60, Burst: 15}
-	for _, m := range []proto.Message{
+	seeds := []proto.Message{
 		one, &weirv1.CheckRequest{}, &weirv1.CheckRequest{Domain: "d", Limit: inline, Report: true}, &weirv1.CheckRequest{Reserve: true, Report: true, Refund: true},
 		&weirv1.CheckBatchRequest{Requests: []*weirv1.CheckRequest{one, {}, one, {Refund: true, Limit: &weirv1.InlineLimit{}}}, Together: true},
-	} {
+	}
+	for _, field := range checkfields.All() {
+		if value := checkfields.Sample(f, field); value != nil {
+			m := new(weirv1.CheckRequest)
+			m.ProtoReflect().Set(field, protoreflect.ValueOf(value))
+			seeds = append(seeds, m)
+		}
+	}
+	for _, m := range seeds {
 		b, err := proto.Marshal(m)
 		if err != nil {
 			f.Fatal(err)
@@ -122,13 +75,7 @@ func FuzzCheckRequest(f *testing.F) {
 			t.Fatalf("%x is read as %d requests, by the generated code as %d", b, len(ours.Batch.Requests), len(requests))
 		}
 		for i, r := range requests {
-			want := asDecoded(r)
-			if got := ours.decoded(i); !got.equal(want) {
-				t.Errorf("%x: request %d is read as %+v, by the generated code as %+v", b, i, got, want)
-			}
-			if want.hits > math.MaxUint32 {
-				t.Errorf("request %d has %d hits", i, want.hits)
-			}
+			checkfields.Compare(t, &ours.Batch.Requests[i], r)
 		}
 	})
 }
