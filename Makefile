@@ -111,9 +111,19 @@ COUNT ?= 1
 stalled: ## Tests: the tests of PKG, COUNT (1) times, while their processes are stopped for up to 5 s; needs Unix
 	$(GO) test -count=$(COUNT) -timeout=0 -exec='$(CURDIR)/tools/stall.sh' $(PKG)
 
+.PHONY: flaky
+flaky: ## Tests: repeat the tests of PKG in shuffled order with new seeds, and list those that fail; takes hours, NODE_RUNS=3 RUNS=1 for less
+	GO='$(GO)' tools/flaky.sh $(PKG)
+
+.PHONY: root-test
+root-test: ## Tests: the tests of go test ./... that skip or do less without root
+	$(GO) test -count=1 -run='FileTrouble|FrozenFileSystem|OnlyWeirsOwnFiles|RecoverKeepsTheOwner' \
+		./snapshot ./internal/storage/dirfiles ./cmd/weir
+
 .PHONY: long
+long: export RAPID_SEED ?= 0
 long: ## Tests: the long runs of which CI has only a short one; run it after a change of the cluster, the ledger or a format
-	$(MAKE) -j1 race stalled sim mistakes lives swarm-tours swarm compat
+	$(MAKE) -j1 race stalled fuzz sim mistakes lives swarm-tours swarm compat
 
 # In the order in which the steps of .ci/run need them. Those steps report the errors. The tools go to a
 # folder of their own, so that no step runs a file that is being written.

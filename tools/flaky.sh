@@ -1,0 +1,70 @@
+#!/usr/bin/env bash
+# Finds tests that fail only at times. It compiles the tests of some packages once, and repeats them beside a busy loop:
+# in shuffled order, with new seeds, and on 1, 2 and 8 threads in turn. At its end, or on Ctrl-C, it prints each test's
+# failures with their logs.
+#
+#   tools/flaky.sh ./node ./bucket/...
+#
+# A package that starts nodes runs NODE_RUNS (30) times, and any other one RUNS (5) times. RUN selects tests.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+go=${GO:-go} node_runs=${NODE_RUNS:-30} other_runs=${RUNS:-5} threads=(1 2 8)
+if ! [[ $node_runs,$other_runs =~ ^[0-9]+,[0-9]+$ ]]; then
+	echo "flaky.sh: NODE_RUNS is $node_runs and RUNS is $other_runs: give whole numbers" >&2
+	exit 2
+fi
+mkdir -p dist/flaky
+logs=$(mktemp -d "$PWD/dist/flaky/run.XXXXXX")
+failures=$logs/failures.tsv # a test and its log in each line
+finished=0 busy=""
+
+report() {
+	local code=$?
+	if [[ -n $busy ]]; then kill "$busy" 2>/dev/null || true; fi
+	rm -rf "$logs/tests"
+	if [[ ! -s $failures ]]; then
+		rm -rf "$logs"
+		echo "no failure in $finished runs of packages"
+		exit "$code"
+	fi
+	echo "failures in $finished runs of packages:"
+	awk -F '\t' '{ count[$1]++; logs[$1] = logs[$1] "\n    " $2 } END { for (t in count) print t ": " count[t] logs[t] }' "$failures"
+	exit 1
+}
+trap report EXIT
+trap 'exit 130' INT TERM
+
+# run_once runs the tests of a folder in a round, and keeps the log if they fail.
+run_once() {
+	local folder=$1 round=$2 seed=$((RANDOM * 32768 + RANDOM + 1))
+	local log=$logs/${folder//\//-}.$round.log cpu=${threads[round % 3]} tests test
+	echo "the same cases: RAPID_SEED=$seed go test ./$folder -count=1 -shuffle=$seed -cpu=$cpu -run='${RUN:-}'" >"$log"
+	if (cd "$folder" && RAPID_SEED=$seed RAPID_NOFAILFILE=1 "$logs/tests/$folder.test" \
+		-test.shuffle="$seed" -test.cpu="$cpu" -test.run="${RUN:-}" -test.timeout=1h) >>"$log" 2>&1; then
+		rm "$log"
+	else
+		tests=$(awk '/^--- FAIL: / { print $3 }' "$log" | sort -u)
+		for test in ${tests:-TestMain}; do printf '%s %s\t%s\n' "$folder" "$test" "$log" | tee -a "$failures"; done
+	fi
+	finished=$((finished + 1))
+}
+
+folders=() runs=()
+module=$("$go" list -m)
+packages=$("$go" list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' "${@:-./...}")
+for package in $packages; do
+	folder=${package#"$module"/}
+	"$go" test -c -vet=off -ldflags='-s -w' -o "$logs/tests/$folder.test" "$package"
+	folders+=("$folder")
+	# Tests start nodes and their parts in a bubble, or by nodetest, which imports that package.
+	if [[ $("$go" list -test -deps "$package") == *internal/test/bubble* ]]; then runs+=("$node_runs"); else runs+=("$other_runs"); fi
+done
+
+while kill -0 $$ 2>/dev/null; do :; done &
+busy=$!
+for ((round = 1; round <= node_runs || round <= other_runs; round++)); do
+	echo "round $round"
+	for i in "${!folders[@]}"; do
+		if ((round <= runs[i])); then run_once "${folders[i]}" "$round"; fi
+	done
+done
