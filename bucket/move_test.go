@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/test/errtest"
 )
 
 // A mover keeps a copy of a world's store and now and then puts it in the store's place,
@@ -190,8 +191,8 @@ func TestImportRefuses(t *testing.T) {
 	take(from, at, key(1), r, 3)
 	changes, _ := from.Changes(at, row, 0, nil, 1000)
 	to := newStore()
-	if err := to.Import(row, changes); err == nil {
-		t.Error("a partition that serves was written")
+	if err := to.Import(row, changes); !errtest.Contains(err, "it is serving, not a replica") {
+		t.Errorf("a partition that serves was written, or the error is wrong: %v", err)
 	}
 	to.SetState(row, bucket.Shadow)
 	for n := 1; n < len(changes); n++ {

@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/test/errtest"
 )
 
 // coldCopy returns a store that has what a cold copy of a partition says.
@@ -144,8 +145,8 @@ func TestReplayChangesNothingKnown(t *testing.T) {
 	}
 	warm.SetHeader(row, bucket.Header{ColdSince: at + 10})
 	warm.SetState(row, bucket.Cut)
-	if _, err := warm.Replay(at+30, row, copied); err == nil {
-		t.Error("a partition that is handed over was replayed")
+	if _, err := warm.Replay(at+30, row, copied); !errtest.Contains(err, "it is cut") {
+		t.Errorf("a partition that is handed over was replayed, or the error is wrong: %v", err)
 	}
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/internal/test/suite"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -342,11 +343,11 @@ func testLargeAnswer(t *testing.T) {
 func TestDial(t *testing.T) { bubble.Run(t, testDial) }
 
 func testDial(t *testing.T) {
-	if _, err := client.Dial(); err == nil {
-		t.Error("Dial without an address succeeded")
+	if _, err := client.Dial(); !errtest.Contains(err, "no address") {
+		t.Errorf("Dial without an address succeeded, or the error is wrong: %v", err)
 	}
-	if _, err := client.New([]string{"127.0.0.1:1"}, client.WithTimeout(0)); err == nil {
-		t.Error("New with a timeout of 0 succeeded")
+	if _, err := client.New([]string{"127.0.0.1:1"}, client.WithTimeout(0)); !errtest.Contains(err, "timeout 0s is not positive") {
+		t.Errorf("New with a timeout of 0 succeeded, or the error is wrong: %v", err)
 	}
 	s := startServer(t, allow)
 	c, err := client.DialContext(t.Context(), []string{deadAddr(t), s.addr}, client.WithTimeout(time.Second))
@@ -359,8 +360,8 @@ func testDial(t *testing.T) {
 	if err := c.Close(); err != nil {
 		t.Error(err)
 	}
-	if _, err := c.Allow(t.Context(), "d"); err == nil {
-		t.Error("Allow after Close succeeded")
+	if _, err := c.Allow(t.Context(), "d"); !errtest.Contains(err, "the client is closed") {
+		t.Errorf("Allow after Close succeeded, or the error is wrong: %v", err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()

@@ -6,6 +6,7 @@ import (
 
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/node/nodetest"
 )
 
@@ -35,8 +36,8 @@ policies:
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := r.Commit(t.Context(), 5); err == nil {
-		t.Error("one number settled two costs")
+	if err := r.Commit(t.Context(), 5); !errtest.Contains(err, "one number cannot settle") {
+		t.Errorf("one number settled two costs, or the error is wrong: %v", err)
 	}
 	if err := r.CommitCosts(t.Context(), map[string]uint32{"output": 5}); err != nil {
 		t.Fatal(err)

@@ -19,6 +19,7 @@ import (
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -438,7 +439,7 @@ func TestBatchesFollowTheFailMode(t *testing.T) {
 				t.Errorf("CheckTogether = %v, %v", allowed, err)
 			}
 			got, err := c.CheckBatch(t.Context(), []client.Request{good, bad})
-			if err != nil || got[0].Allowed != want || got[0].DegradedReason != "no_answer" || got[1].Err == nil {
+			if err != nil || got[0].Allowed != want || got[0].DegradedReason != "no_answer" || !errtest.Contains(got[1].Err, "not valid UTF-8") {
 				t.Errorf("CheckBatch = %+v, %v; want a degraded verdict, and an error for the malformed request", got, err)
 			}
 		})

@@ -12,6 +12,7 @@ import (
 
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/errtest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -44,7 +45,7 @@ func testMalformedRequests(t *testing.T) {
 		if !got[0].Allowed || !got[2].Allowed || status.Code(got[1].Err) != codes.InvalidArgument || !strings.Contains(got[1].Err.Error(), m.field) {
 			t.Errorf("%s: CheckBatch: %+v, want that its neighbours are unharmed", name, got)
 		}
-		if got, err := c.CheckBatch(t.Context(), []client.Request{m.request}); err != nil || len(got) != 1 || got[0].Err == nil {
+		if got, err := c.CheckBatch(t.Context(), []client.Request{m.request}); err != nil || len(got) != 1 || !errtest.Contains(got[0].Err, "code = InvalidArgument") {
 			t.Errorf("%s: CheckBatch of it alone: %+v, %v", name, got, err)
 		}
 	}

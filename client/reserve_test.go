@@ -19,6 +19,7 @@ import (
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
@@ -163,8 +164,8 @@ func testUsage(t *testing.T) {
 			t.Errorf("%v, %+v, %v; want the first refused", ok, v, err)
 		}
 		left(t, "right", 40)
-		if _, _, err := c.CheckTogether(t.Context(), a, client.Request{Domain: "\xff"}); err == nil {
-			t.Error("a set with a malformed request was decided")
+		if _, _, err := c.CheckTogether(t.Context(), a, client.Request{Domain: "\xff"}); !errtest.Contains(err, "domain: is not valid UTF-8") {
+			t.Errorf("a set with a malformed request was decided, or the error is wrong: %v", err)
 		}
 	})
 	bubble.Step(t, "acquire", func(t *testing.T) {

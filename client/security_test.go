@@ -26,6 +26,7 @@ import (
 	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/security/certs"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/internal/test/testenv"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -182,8 +183,8 @@ func testKeyStaysOnTheMachineWithoutTLS(t *testing.T) {
 	if _, err := client.New([]string{g.addr, beyond}, key); !errors.Is(err, client.ErrPlaintextKey) {
 		t.Errorf("New = %v, want ErrPlaintextKey", err)
 	}
-	if _, err := client.New([]string{beyond}, key, client.WithGRPC(grpc.WithUserAgent("test"))); err == nil {
-		t.Error("options of gRPC without TLS let the key out")
+	if _, err := client.New([]string{beyond}, key, client.WithGRPC(grpc.WithUserAgent("test"))); !errtest.Contains(err, "require transport level security") {
+		t.Errorf("options of gRPC without TLS let the key out, or the error is wrong: %v", err)
 	}
 	if _, err := client.New([]string{g.addr}, client.WithKey("two secrets")); err == nil || strings.Contains(err.Error(), "secrets") {
 		t.Errorf("New = %v, want an error without the key", err)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/internal/test/poll"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -190,8 +191,8 @@ func testNameWithSeveralAddresses(t *testing.T) {
 	if _, err := unknown.Allow(t.Context(), "d"); !errors.Is(err, client.ErrNoNode) {
 		t.Errorf("error %v, want ErrNoNode", err)
 	}
-	if _, err := client.Dial("dns:///nowhere"); err == nil {
-		t.Error("a name without a port is taken")
+	if _, err := client.Dial("dns:///nowhere"); !errtest.Contains(err, "missing port") {
+		t.Errorf("a name without a port is taken, or the error is wrong: %v", err)
 	}
 }
 

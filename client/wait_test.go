@@ -15,6 +15,7 @@ import (
 
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -199,8 +200,8 @@ func (at waiters) permits(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second)
 	defer cancel()
-	if _, err := at[2].WaitAcquire(ctx, r); err == nil {
-		t.Fatal("a second holder got the only permit: it was not renewed")
+	if _, err := at[2].WaitAcquire(ctx, r); !errtest.Contains(err, "the deadline would pass") {
+		t.Fatalf("a second holder got the only permit: it was not renewed, or the error is wrong: %v", err)
 	}
 	release := time.AfterFunc(50*time.Millisecond, func() { _ = first.Release() })
 	defer release.Stop()

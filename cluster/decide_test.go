@@ -14,6 +14,7 @@ import (
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/cluster/route"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/internal/test/memnet"
 	"github.com/weir-io/weir/ring"
 )
@@ -388,8 +389,8 @@ func testWithoutTable(t *testing.T) {
 	if !errors.Is(b.Items[0].Err, charge.ErrStarting) {
 		t.Errorf("error %v, want %v", b.Items[0].Err, charge.ErrStarting)
 	}
-	if err := members[0].Ready(); err == nil {
-		t.Error("ready without a table")
+	if err := members[0].Ready(); !errtest.Contains(err, "has no table yet") {
+		t.Errorf("ready without a table, or the error is wrong: %v", err)
 	}
 	if _, err := members[0].Release(t.Context(), []charge.Permit{{}}); !errors.Is(err, charge.ErrStarting) {
 		t.Errorf("release: %v, want %v", err, charge.ErrStarting)

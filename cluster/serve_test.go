@@ -2,6 +2,8 @@ package cluster
 
 import (
 	"context"
+	"errors"
+	"io"
 	"strings"
 	"testing"
 	"time"
@@ -18,6 +20,7 @@ import (
 	"github.com/weir-io/weir/cluster/wire"
 	"github.com/weir-io/weir/grpccodec"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/errtest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 )
@@ -248,8 +251,8 @@ func testBrokenStreams(t *testing.T) {
 	one := hit(keyAt(1, 1), window(10, 1, bucket.FailLocal))
 	wantEnd := func(s *frameSender) {
 		t.Helper()
-		if m, err := s.stream.Receive(); err == nil {
-			t.Errorf("an answer of %d bytes, want the end of the stream", len(m))
+		if m, err := s.stream.Receive(); !errors.Is(err, io.EOF) {
+			t.Errorf("an answer of %d bytes, want the end of the stream: %v", len(m), err)
 		}
 	}
 	bubble.Step(t, "not a frame", func(t *testing.T) {
@@ -307,8 +310,8 @@ func testNodesAreRefused(t *testing.T) {
 		return n.Refuse(peer.Caller{Process: event.Process{ID: "n2", Boot: 9}})
 	})
 	fresh := startMember(t, "n9", "", clock.NewSystem())
-	if err := fresh.Refuse(peer.Caller{Process: event.Process{ID: "n1", Boot: 1}, ClusterID: "c1", Raft: true}); err == nil {
-		t.Error("a node without a cluster takes entries from a leader that it does not know")
+	if err := fresh.Refuse(peer.Caller{Process: event.Process{ID: "n1", Boot: 1}, ClusterID: "c1", Raft: true}); !errtest.Contains(err, "has no cluster yet") {
+		t.Errorf("a node without a cluster takes entries from a leader that it does not know, or the error is wrong: %v", err)
 	}
 }
 

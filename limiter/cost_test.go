@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/limiter"
 )
 
@@ -110,7 +111,7 @@ func TestSettleSeveralCosts(t *testing.T) {
 		if v.Err != nil || !v.Limits[3].HasPermit() {
 			t.Fatalf("a reservation beside a concurrency limit: %+v", v)
 		}
-		if err := w.SettleCosts(t.Context(), v.AppendReservation(nil), row.costs); (err != nil) != row.refused {
+		if err := w.SettleCosts(t.Context(), v.AppendReservation(nil), row.costs); !errtest.ContainsIf(row.refused, err, "one number cannot settle", "costs: ") {
 			t.Errorf("%v: %v, want refused = %v", row.costs, err, row.refused)
 		}
 		r.Reserve, r.Peek = false, true

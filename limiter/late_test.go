@@ -9,6 +9,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/base/format"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/limiter"
 )
 
@@ -140,7 +141,7 @@ func TestResetOfAnInlineLimit(t *testing.T) {
 			t.Errorf("policy %q: reset %d limits, %v; then allowed is %v", policy, len(limits), err, v.Allowed)
 		}
 	}
-	if _, err := w.Reset(t.Context(), request("d", "key", "ann"), limiter.InlinePolicy); err == nil {
-		t.Error("a reset without the name was accepted")
+	if _, err := w.Reset(t.Context(), request("d", "key", "ann"), limiter.InlinePolicy); !errtest.Contains(err, "give name and key") {
+		t.Errorf("a reset without the name was accepted, or the error is wrong: %v", err)
 	}
 }

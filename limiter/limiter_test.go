@@ -11,6 +11,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/charge"
 	"github.com/weir-io/weir/internal/base/shed"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
 )
@@ -383,8 +384,8 @@ policies:
 			t.Errorf("Release of %x: %v, want InvalidArgument of permits[1]", bad, err)
 		}
 	}
-	if _, err := w.Release(t.Context(), make([][]byte, bounds.MaxItems+1)); err == nil {
-		t.Error("10,001 permits were taken")
+	if _, err := w.Release(t.Context(), make([][]byte, bounds.MaxItems+1)); !errtest.Contains(err, "permits are too many") {
+		t.Errorf("10,001 permits were taken, or the error is wrong: %v", err)
 	}
 }
 

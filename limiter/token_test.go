@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/limiter"
 )
 
@@ -51,8 +52,8 @@ func TestEditedTokensAreRefused(t *testing.T) {
 	r.Reserve = true
 	reservation := w.check(t, r).AppendReservation(nil)
 	for _, edited := range edits(reservation) {
-		if err := w.Settle(t.Context(), edited, 2); err == nil {
-			t.Fatalf("Settle takes %x for %x", edited, reservation)
+		if err := w.Settle(t.Context(), edited, 2); !errtest.Contains(err, "not a reservation of this cluster") {
+			t.Fatalf("Settle takes %x for %x, or the error is wrong: %v", edited, reservation, err)
 		}
 	}
 	if err := w.Settle(t.Context(), reservation, 2); err != nil {
@@ -60,8 +61,8 @@ func TestEditedTokensAreRefused(t *testing.T) {
 	}
 	permit := w.check(t, request("d", "job", "1")).Limits[0].AppendPermit(nil)
 	for _, edited := range edits(permit) {
-		if _, err := w.Release(t.Context(), [][]byte{edited}); err == nil {
-			t.Fatalf("Release takes %x for %x", edited, permit)
+		if _, err := w.Release(t.Context(), [][]byte{edited}); !errtest.Contains(err, "not a permit of this cluster") {
+			t.Fatalf("Release takes %x for %x, or the error is wrong: %v", edited, permit, err)
 		}
 	}
 	if n, err := w.Release(t.Context(), [][]byte{permit}); n != 1 || err != nil {

@@ -11,8 +11,10 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
+	"github.com/weir-io/weir/printable"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -66,8 +68,8 @@ func refusesByHand(t *testing.T, n *nodetest.Node) {
 		t.Errorf("DELETE at %s: %s, want 409", n.ID(), res.Status)
 	}
 	_, err = n.Admin.ApplyPolicies(t.Context(), &weirv1.ApplyPoliciesRequest{Documents: docs, Actor: "files:/etc"})
-	if err == nil {
-		t.Errorf("%s takes a change that claims to be of files", n.ID())
+	if !errtest.Contains(err, "stands for followed files") {
+		t.Errorf("%s takes a change that claims to be of files, or the error is wrong: %v", n.ID(), err)
 	}
 	plan, err := n.Admin.ApplyPolicies(t.Context(), &weirv1.ApplyPoliciesRequest{Documents: docs, DryRun: true})
 	if len(plan.GetPlan()) != 1 || !strings.Contains(fmt.Sprint(plan.GetWarnings()), says) {
@@ -105,10 +107,7 @@ func testPoliciesFollowFilesAtNodesThatDoNotLead(t *testing.T) {
 		t.Errorf("after the change a check gives %v, want 18 left", got)
 	}
 	history, err := c.Nodes[0].Admin.GetHistory(t.Context(), &weirv1.GetHistoryRequest{})
-	actor := "files:" + dir
-	if len(actor) > 128 { // a long TMPDIR exceeds the bound of an actor
-		actor = strings.ToValidUTF8(actor[:128], "") + "..."
-	}
+	actor := "files:" + printable.Cut(dir, 128) // a long TMPDIR is cut
 	if all := history.GetChanges(); len(all) != 2 || all[0].GetActor() != actor {
 		t.Errorf("the history is %v, %v; want two changes by the files", history, err)
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -352,8 +353,8 @@ func testBackWithoutAQuorum(t *testing.T) {
 	if admitted != 1 {
 		t.Errorf("%d admitted, want its right: 1 of 3 a day, as one of three", admitted)
 	}
-	if err := n.Ready(); err == nil {
-		t.Error("the node is ready without a leader to give it its rows")
+	if err := n.Ready(); !errtest.Contains(err, "there is no leader") {
+		t.Errorf("the node is ready without a leader to give it its rows, or the error is wrong: %v", err)
 	}
 	c.StartAgain(c.Nodes[0])
 	c.StartAgain(c.Nodes[2])

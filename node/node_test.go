@@ -17,6 +17,8 @@ import (
 
 	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/errtest"
+	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -169,9 +171,13 @@ func testSeedsThatNeverAnswer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := n.Ready(); err == nil {
-		t.Error("ready without a cluster")
-	}
+	nodetest.Eventually(t, "the node to say that no seed answers", poll.True(func() bool {
+		err := n.Ready()
+		if err == nil {
+			t.Fatal("ready without a cluster")
+		}
+		return errtest.Contains(err, "no address of --join answers")
+	}))
 	if code := get(t, n.Addresses().HTTP, "/healthz"); code != http.StatusOK {
 		t.Errorf("/healthz = %d, want 200", code)
 	}

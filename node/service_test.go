@@ -9,6 +9,7 @@ import (
 
 	"github.com/weir-io/weir/internal/frontend/settle"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -58,7 +59,7 @@ func testInServiceOnceSettled(t *testing.T) {
 	c.Kill(back)
 	alone := c.StartAgain(back)
 	nodetest.Eventually(t, "in service without a quorum", func() error { return askSettled(t, alone) })
-	if alone.Ready() == nil {
-		t.Error("the node is ready without a quorum")
+	if err := alone.Ready(); !errtest.Contains(err, "there is no leader") {
+		t.Errorf("the node is ready without a quorum, or the error is wrong: %v", err)
 	}
 }

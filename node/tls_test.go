@@ -29,6 +29,7 @@ import (
 	"github.com/weir-io/weir/internal/security/certs"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/certstest"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -326,8 +327,8 @@ func testTheAuthorityRotatesUnderLoad(t *testing.T) {
 
 	n := c.Nodes[0]
 	c.Apply(n, threeADay)
-	if err := greetAs(n.Addresses().Peer, "x", next.Dialler(old.Node("x"))); err == nil {
-		t.Error("a node of the old authority was accepted")
+	if err := greetAs(n.Addresses().Peer, "x", next.Dialler(old.Node("x"))); !errtest.Contains(err, "bad certificate") {
+		t.Errorf("a node of the old authority was accepted, or the error is wrong: %v", err)
 	}
 	own, err := certs.Read(n.Config.TLSCert)
 	if err != nil {

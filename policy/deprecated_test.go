@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/policy"
 )
 
@@ -109,7 +110,7 @@ func TestDeprecatedTexts(t *testing.T) {
 		"5/month":    {Count: 5, Calendar: bucket.Month},
 		"not a rate": {},
 	} {
-		if got, err := policy.ParseRate(text); got != want || (err != nil) != (want.Count == 0) {
+		if got, err := policy.ParseRate(text); got != want || !errtest.ContainsIf(want.Count == 0, err, "is not a rate") {
 			t.Errorf("ParseRate(%q) = %v, %v, want %v", text, got, err, want)
 		}
 	}

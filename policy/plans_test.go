@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 )
@@ -45,7 +46,7 @@ func TestOnlyPlansShareABucketWithOtherNumbers(t *testing.T) {
 		strings.NewReplacer("client.tier", "model", "9/s", "1/s").Replace(buckets): false,
 		strings.Replace(plans("1/s", "9/s", likeFree), "client.tier", "model", 1):  false,
 	} {
-		if _, err := document.Parse("", []byte(text)); (err != nil) != refused {
+		if _, err := document.Parse("", []byte(text)); !errtest.ContainsIf(refused, err, "repeated: the id") {
 			t.Errorf("%s: got %v", text, err)
 		}
 	}

@@ -2,6 +2,7 @@ package policystore
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/weir-io/weir/internal/security/audit/chain"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/errtest"
 )
 
 // Notes come with every reset. However many come, few stand in raft's queue before a failover or a change.
@@ -25,8 +27,8 @@ func testAFloodOfNotesDoesNotQueueBeforeAChange(t *testing.T) {
 	var flood sync.WaitGroup
 	for range 300 {
 		flood.Go(func() {
-			if err := n.Note(within(t, 100*time.Millisecond), chain.Record{Action: "keys.reset"}, false); err == nil {
-				t.Error("a note was committed while the disk hung")
+			if err := n.Note(within(t, 100*time.Millisecond), chain.Record{Action: "keys.reset"}, false); !errors.Is(err, context.DeadlineExceeded) {
+				t.Errorf("a note was committed while the disk hung, or the error is wrong: %v", err)
 			}
 		})
 	}
@@ -67,7 +69,7 @@ func testAFollowerForwardsFewNotesAtATime(t *testing.T) {
 	}
 	eventually(t, "the notes on their way", func() bool { return forwarded.Load() == maxNotes })
 	defer time.AfterFunc(time.Second, release).Stop()
-	if err := follower.Note(within(t, 20*time.Millisecond), chain.Record{Action: "keys.reset"}, true); err == nil || forwarded.Load() != maxNotes {
+	if err := follower.Note(within(t, 20*time.Millisecond), chain.Record{Action: "keys.reset"}, true); !errtest.Contains(err, "more records come") || forwarded.Load() != maxNotes {
 		t.Errorf("one more note: %v, with %d on their way, want it to wait behind %d", err, forwarded.Load(), maxNotes)
 	}
 	release()

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/internal/test/volume"
 	"github.com/weir-io/weir/ring"
 )
@@ -29,7 +30,7 @@ func (n *testNode) wantStopped(t *testing.T, index uint64) {
 	wantDamage(t, n.Status().Err, index)
 	_, err := n.Apply(within(t, long), change(documentOf("shop", "late")))
 	wantDamage(t, err, index)
-	if n.Leading() || n.group.raft.Snapshot().Error() == nil {
+	if n.Leading() || !errtest.Contains(n.group.raft.Snapshot().Error(), "is damaged at entry") {
 		t.Error("the store leads, or has made a snapshot")
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -32,7 +33,7 @@ func TestDeprecatedTableProto(t *testing.T) {
 	if got, err := TableFromProto(7, members, rows); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("the table came back changed, or with the error %v", err)
 	}
-	if _, err := TableFromProto(7, members, rows[1:]); err == nil {
-		t.Error("a table that lacks a row was accepted")
+	if _, err := TableFromProto(7, members, rows[1:]); !errtest.Contains(err, "not 1023") {
+		t.Errorf("a table that lacks a row was accepted, or the error is wrong: %v", err)
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/policystore/raftdisk"
 	"github.com/weir-io/weir/ring"
 )
@@ -199,8 +200,8 @@ func TestChangeAtAFullDiskIsAnswered(t *testing.T) {
 			done := bubble.Within(t, tt.limit)
 			_, err := nodes[tt.place].Apply(within(t, long), change(documentOf("shop", "a")))
 			done("the answer")
-			if err == nil {
-				t.Error("the node reports a change that it could not write")
+			if !errtest.Contains(err, "no space left") {
+				t.Errorf("the node reports a change that it could not write, or the error is wrong: %v", err)
 			}
 		})
 	}

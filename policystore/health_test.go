@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/policystore/raftdisk"
 	"github.com/weir-io/weir/policystore/raftnet"
 )
@@ -48,7 +49,7 @@ func TestSlowDiskDoesNotHang(t *testing.T) {
 			case <-changed:
 			case <-time.After(tt.after + time.Nanosecond):
 			}
-			if err := s.diskError(); (err != nil) != tt.hangs {
+			if err := s.diskError(); !errtest.ContainsIf(tt.hangs, err, "one hangs") {
 				t.Errorf("writes of %v for %v: %v, want an error: %t", tt.write, tt.after, err, tt.hangs)
 			}
 			stop()

@@ -1,6 +1,7 @@
 package policystore
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -126,8 +127,8 @@ func testRecoverRefusals(t *testing.T) {
 	c := newTestCluster(t)
 	missing := filepath.Join(t.TempDir(), "missing")
 	refused(missing, "no data dir")
-	if _, err := os.Stat(missing); err == nil {
-		t.Error("a missing directory was made")
+	if _, err := os.Stat(missing); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("a missing directory was made, or the error is wrong: %v", err)
 	}
 	fresh := c.start("n2", volume.InMemory(t))
 	fresh.stop()

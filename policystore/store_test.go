@@ -9,6 +9,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/policystore/state"
 	"github.com/weir-io/weir/ring"
 )
@@ -30,8 +31,8 @@ func testAloneInMemory(t *testing.T) {
 	if got := n.mustApply(change(documentOf("shop", "a"))); got != 1 {
 		t.Errorf("version %d, want 1", got)
 	}
-	if err := n.Bootstrap([]ring.Server{{ID: n.id, Addr: n.addr, Voter: true}}); err == nil {
-		t.Error("bootstrapped twice")
+	if err := n.Bootstrap([]ring.Server{{ID: n.id, Addr: n.addr, Voter: true}}); !errtest.Contains(err, "has a log already") {
+		t.Errorf("bootstrapped twice, or the error is wrong: %v", err)
 	}
 	if st := n.Status(); st.State != "leader" || st.PolicyVersion != 1 || st.Leader != "n1" || st.Err != nil {
 		t.Errorf("status %+v", st)

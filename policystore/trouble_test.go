@@ -16,6 +16,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policystore/datadir"
 	"github.com/weir-io/weir/policystore/history"
@@ -513,8 +514,8 @@ func testClosedStore(t *testing.T) {
 		"bootstrap": n.Bootstrap(nil),
 		"add":       n.AddServer(within(t, long), ring.Server{ID: "x", Addr: "x:1"}),
 	} {
-		if err == nil {
-			t.Errorf("%s at a closed store succeeds", name)
+		if !errtest.Contains(err, "the log is closed", "does not lead") {
+			t.Errorf("%s at a closed store succeeds, or the error is wrong: %v", name, err)
 		}
 	}
 	if err := n.Close(); err != nil {
@@ -532,9 +533,11 @@ func TestOpenRefusesWhatCannotWork(t *testing.T) {
 	defer func() { _ = l.Close() }()
 	d := openDir(t, t.TempDir(), "n2")
 	defer closeDir(t, d)
-	for name, cfg := range map[string]Config{"no id": {Layer: layer{l}}, "no layer": {NodeID: "n1"}, "another's dir": {NodeID: "n1", Layer: layer{l}, Dir: d}} {
-		if s, err := Open(cfg); err == nil {
-			t.Errorf("%s: opened (%v)", name, s.Close())
+	for want, cfg := range map[string]Config{
+		"has no id": {Layer: layer{l}}, "has no connections": {NodeID: "n1"}, "in the data dir of": {NodeID: "n1", Layer: layer{l}, Dir: d},
+	} {
+		if _, err := Open(cfg); !errtest.Contains(err, want) {
+			t.Errorf("Open = %v, want an error with %q", err, want)
 		}
 	}
 }

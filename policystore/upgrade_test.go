@@ -9,6 +9,7 @@ import (
 	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/billing/terms"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/errtest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -64,7 +65,7 @@ func testARemovalThatWouldLoseMoneyWaitsForTheUpgrade(t *testing.T) {
 		if _, err := n.Apply(within(t, long), removal); err == nil || !strings.Contains(err.Error(), "finish the upgrade first") {
 			t.Errorf("the removal of %s: got %v, want a refusal", id, err)
 		}
-		if res, err := n.proposeLocal(within(t, long), &removal); err != nil || res.Err() == nil {
+		if res, err := n.proposeLocal(within(t, long), &removal); err != nil || !errtest.Contains(res.Err(), "release v0.5.0") {
 			t.Errorf("the removal of %s through an older node: got %v and %v, want a refusal", id, res.Err(), err)
 		}
 	}

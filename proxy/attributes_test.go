@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/proxy"
 )
 
@@ -79,13 +80,13 @@ func TestOnlyTrustedProxiesNameThePath(t *testing.T) {
 
 func TestAttributesThatCannotWork(t *testing.T) {
 	t.Parallel()
-	for _, attributes := range [][]proxy.Attribute{
-		{{Name: "client_ip", Header: "X-Real-IP"}}, // and no proxy is trusted
-		{{Name: "key", Header: "X Key"}},
-		{{Name: "plan", Value: "gold"}, {Name: "plan", Header: "X-Plan"}},
+	for want, attributes := range map[string][]proxy.Attribute{
+		"name the trusted proxies": {{Name: "client_ip", Header: "X-Real-IP"}}, // and no proxy is trusted
+		"not the name of a header": {{Name: "key", Header: "X Key"}},
+		"has two sources":          {{Name: "plan", Value: "gold"}, {Name: "plan", Header: "X-Plan"}},
 	} {
-		if _, err := proxy.New(proxy.Config{Upstream: &url.URL{Scheme: "http", Host: "x"}, Attributes: attributes}); err == nil {
-			t.Errorf("%+v is accepted", attributes)
+		if _, err := proxy.New(proxy.Config{Upstream: &url.URL{Scheme: "http", Host: "x"}, Attributes: attributes}); !errtest.Contains(err, want) {
+			t.Errorf("got %v, want an error with %q", err, want)
 		}
 	}
 }

@@ -30,8 +30,8 @@ func TestFinishedBodiesHoldTheBudgetUntilTheyAreSent(t *testing.T) {
 	if err := errors.Join(sent.Close(), dropped.Close()); err != nil || budget.used.Load() != 0 {
 		t.Errorf("Close: %v, and %d bytes are used; want none", err, budget.used.Load())
 	}
-	if _, err := io.ReadAll(dropped); err == nil {
-		t.Error("a body that was dropped reads as an empty one, want an error")
+	if _, err := io.ReadAll(dropped); !errors.Is(err, http.ErrBodyReadAfterClose) {
+		t.Errorf("reading a body that was dropped: %v, want ErrBodyReadAfterClose", err)
 	}
 }
 

@@ -3,6 +3,7 @@ package proxy_test
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -18,6 +19,7 @@ import (
 	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/internal/test/suite"
 	"github.com/weir-io/weir/listen"
@@ -353,8 +355,8 @@ func TestUpgrade(t *testing.T) {
 	if err := s.stop(); err != nil {
 		t.Errorf("stop: %v", err)
 	}
-	if _, err := r.ReadString('\n'); err == nil {
-		t.Error("the connection outlives the proxy")
+	if _, err := r.ReadString('\n'); !errors.Is(err, io.EOF) {
+		t.Errorf("the connection outlives the proxy, or the error is wrong: %v", err)
 	}
 }
 
@@ -418,7 +420,7 @@ func TestServiceAway(t *testing.T) {
 	if resp, _ := s.get(t, "/"); resp.StatusCode != http.StatusBadGateway {
 		t.Errorf("status %d, want 502", resp.StatusCode)
 	}
-	if _, err := proxy.New(proxy.Config{Upstream: &url.URL{Host: "x"}}); err == nil {
-		t.Error("a service without a scheme is accepted")
+	if _, err := proxy.New(proxy.Config{Upstream: &url.URL{Host: "x"}}); !errtest.Contains(err, "give a URL") {
+		t.Errorf("a service without a scheme is accepted, or the error is wrong: %v", err)
 	}
 }

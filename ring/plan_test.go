@@ -7,6 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -146,18 +147,18 @@ func TestTargetKeepsItsStream(t *testing.T) {
 
 func TestChangesNoTableCanTake(t *testing.T) {
 	all := members("a", "b")
-	for name, c := range map[string]ring.Change{
-		"members out of order":      {Members: members("b", "a")},
-		"a member twice":            {Members: members("a", "a")},
-		"a member without a state":  {Members: []ring.Member{{ID: "a"}}},
-		"a member with a hash sign": {Members: members("a#1")},
-		"a row that is not there":   {Members: all, Rows: []ring.RowChange{{Partition: ring.Partitions}}},
-		"a row twice":               {Members: all, Rows: []ring.RowChange{{Replica: 1, Target: ring.None}, {Replica: 1, Target: ring.None}}},
-		"a place that is not there": {Members: all, Rows: []ring.RowChange{{Owner: 2, Replica: ring.None, Target: ring.None}}},
-		"an owner as its replica":   {Members: all, Rows: []ring.RowChange{{Owner: 1, Replica: 1, Target: ring.None}}},
+	for want, c := range map[string]ring.Change{
+		`"a" comes after "b"`:  {Members: members("b", "a")},
+		`"a" comes after "a"`:  {Members: members("a", "a")},
+		"unknown state":        {Members: []ring.Member{{ID: "a"}}},
+		`has the id "a#1"`:     {Members: members("a#1")},
+		"row 1024: partitions": {Members: all, Rows: []ring.RowChange{{Partition: ring.Partitions}}},
+		"row 0: partitions":    {Members: all, Rows: []ring.RowChange{{Replica: 1, Target: ring.None}, {Replica: 1, Target: ring.None}}},
+		"names member 2 of 2":  {Members: all, Rows: []ring.RowChange{{Owner: 2, Replica: ring.None, Target: ring.None}}},
+		"names b twice":        {Members: all, Rows: []ring.RowChange{{Owner: 1, Replica: 1, Target: ring.None}}},
 	} {
-		if _, _, err := ring.Empty(0).Apply(1, &c); err == nil {
-			t.Errorf("%s: applied", name)
+		if _, _, err := ring.Empty(0).Apply(1, &c); !errtest.Contains(err, want) {
+			t.Errorf("got %v, want an error with %q", err, want)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/internal/test/volume"
 	"github.com/weir-io/weir/snapshot"
 	"github.com/weir-io/weir/snapshot/file"
@@ -87,7 +88,7 @@ func TestWaitingChunksAreBounded(t *testing.T) {
 		for k := range changed {
 			n.take(k, r, 1)
 		}
-		if err := n.Round(t.Context()); err == nil || n.Waiting() < 4<<20 || n.Waiting() > 4<<20+64<<10 {
+		if err := n.Round(t.Context()); !errtest.Contains(err, "full") || n.Waiting() < 4<<20 || n.Waiting() > 4<<20+64<<10 {
 			t.Fatalf("%v, and %d bytes wait; want an error and a batch of 4 MiB", err, n.Waiting())
 		}
 	}

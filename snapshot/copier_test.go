@@ -20,6 +20,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/test/errtest"
 	_ "github.com/weir-io/weir/internal/test/testenv"
 	"github.com/weir-io/weir/internal/test/volume"
 	"github.com/weir-io/weir/ring"
@@ -345,7 +346,7 @@ func TestBusiestPartitionsAreReadFirst(t *testing.T) {
 	n := startOwner(t, store, "c", 2, hourStart, 100)
 	n.buckets.Take(hourStart, []bucket.Charge{{Hash: bucket.Hash{Lo: 99}, Rule: twenty(bucket.FixedWindow), Hits: 1}}, make([]bucket.Status, 1))
 	err := n.Round(t.Context())
-	if _, busy := store.asked.Load("c/0099"); err == nil || !busy {
+	if _, busy := store.asked.Load("c/0099"); !errtest.Contains(err, "the store is away") || !busy {
 		t.Errorf("the round gave %v; the busy partition was read: %t", err, busy)
 	}
 	if got := n.metric(t, "weir_snapshot_errors_total", "list"); got != 64 {

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/internal/test/suite"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -459,11 +460,11 @@ func TestShutdownIsBounded(t *testing.T) {
 	if took := time.Since(began); took > apitest.Patience/2 {
 		t.Errorf("Shutdown took %v", took)
 	}
-	if err := <-failed; err == nil {
-		t.Error("a call that was cut short has an answer")
+	if err := <-failed; !errtest.Contains(err, "code = Unavailable") {
+		t.Errorf("a call that was cut short has an answer, or the error is wrong: %v", err)
 	}
-	if _, err := stream.Recv(); err == nil {
-		t.Error("a batch that was cut short has an answer")
+	if _, err := stream.Recv(); !errtest.Contains(err, "code = Unavailable") {
+		t.Errorf("a batch that was cut short has an answer, or the error is wrong: %v", err)
 	}
 }
 

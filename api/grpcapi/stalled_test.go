@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"runtime"
 	"runtime/metrics"
@@ -206,8 +207,8 @@ func TestStalledStreamEnds(t *testing.T) {
 			if status.Code(err) != codes.Unavailable {
 				t.Errorf("batches of %d: the stream ended with %v, want UNAVAILABLE", size, err)
 			}
-			if err := <-ended; err == nil {
-				t.Errorf("batches of %d: the stream took a message after its end", size)
+			if err := <-ended; !errors.Is(err, io.EOF) {
+				t.Errorf("batches of %d: the stream took a message after its end, or the error is wrong: %v", size, err)
 			}
 		})
 	}

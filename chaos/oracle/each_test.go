@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/chaos/oracle"
+	"github.com/weir-io/weir/internal/test/errtest"
 )
 
 func TestJudgeEachNamesEvents(t *testing.T) {
@@ -18,7 +19,7 @@ func TestJudgeEachNamesEvents(t *testing.T) {
 	if err != nil || !slices.Equal(got.Wrong, []uint64{2, 5}) || !slices.Equal(got.Ambiguous, []uint64{4}) || got.Excess != 1 {
 		t.Errorf("JudgeEach = %+v, %v; want 2 and 5 wrong, 4 ambiguous, and an excess of 1", got, err)
 	}
-	if _, err := oracle.JudgeEach(limit, []oracle.Event{{N: 1, Send: 2, Recv: 1}}, oracle.Config{}); err == nil {
-		t.Error("an event that ends before it begins is judged")
+	if _, err := oracle.JudgeEach(limit, []oracle.Event{{N: 1, Send: 2, Recv: 1}}, oracle.Config{}); !errtest.Contains(err, "hits from 2 to 1") {
+		t.Errorf("an event that ends before it begins is judged, or the error is wrong: %v", err)
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/weir-io/weir/internal/test/errtest"
 )
 
 // cases are limits that the traffic below exhausts on its hot key.
@@ -256,27 +258,27 @@ func TestFindingsAreBounded(t *testing.T) {
 func TestWhatCannotBeJudged(t *testing.T) {
 	good := Limit{Algorithm: FixedWindow, Count: 1, Period: time.Second}
 	event := Event{ID: 7, Limit: "l", Key: "k", N: 1, Send: 2, Recv: 3}
-	for name, tt := range map[string]struct {
+	for want, tt := range map[string]struct {
 		limit Limit
 		event func(*Event)
 	}{
-		"algorithm":    {Limit{Algorithm: "guess"}, nil},
-		"period":       {Limit{Algorithm: SlidingLog, Count: 1}, nil},
-		"count":        {Limit{Algorithm: SlidingLog, Count: -1, Period: 1}, nil},
-		"burst":        {Limit{Algorithm: TokenBucket, Count: 1, Period: 1}, nil},
-		"ttl":          {Limit{Algorithm: Concurrency, Count: 1}, nil},
-		"calendar":     {Limit{Algorithm: FixedWindow, Calendar: "decade"}, nil},
-		"name":         {good, func(e *Event) { e.Limit = "other" }},
-		"hits":         {good, func(e *Event) { e.N = -1 }},
-		"time":         {good, func(e *Event) { e.Recv = 1 }},
-		"release time": {good, func(e *Event) { e.ReleaseSend, e.ReleaseRecv = 9, 8 }},
+		"unknown algorithm":  {Limit{Algorithm: "guess"}, nil},
+		"period 0s":          {Limit{Algorithm: SlidingLog, Count: 1}, nil},
+		"count -1":           {Limit{Algorithm: SlidingLog, Count: -1, Period: 1}, nil},
+		"burst 0":            {Limit{Algorithm: TokenBucket, Count: 1, Period: 1}, nil},
+		"ttl 0s":             {Limit{Algorithm: Concurrency, Count: 1}, nil},
+		"unknown calendar":   {Limit{Algorithm: FixedWindow, Calendar: "decade"}, nil},
+		"not one of those":   {good, func(e *Event) { e.Limit = "other" }},
+		"-1 hits":            {good, func(e *Event) { e.N = -1 }},
+		"before it was sent": {good, func(e *Event) { e.Recv = 1 }},
+		"released before":    {good, func(e *Event) { e.ReleaseSend, e.ReleaseRecv = 9, 8 }},
 	} {
 		e := event
 		if tt.event != nil {
 			tt.event(&e)
 		}
-		if _, err := Judge(map[string]Limit{"l": tt.limit}, []Event{e}, Config{}); err == nil {
-			t.Errorf("%s: no error", name)
+		if _, err := Judge(map[string]Limit{"l": tt.limit}, []Event{e}, Config{}); !errtest.Contains(err, want) {
+			t.Errorf("got %v, want an error with %q", err, want)
 		}
 	}
 }

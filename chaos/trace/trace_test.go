@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/weir-io/weir/internal/test/errtest"
 )
 
 func TestRead(t *testing.T) {
@@ -13,8 +15,8 @@ func TestRead(t *testing.T) {
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v, %v, want %v", got, err, want)
 	}
-	if _, err := Read(strings.NewReader("10 12\n")); err == nil {
-		t.Error("a line without partitions is read")
+	if _, err := Read(strings.NewReader("10 12\n")); !errtest.Contains(err, "line 1 of a trace") {
+		t.Errorf("a line without partitions is read, or the error is wrong: %v", err)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/cluster/wire"
+	"github.com/weir-io/weir/internal/test/errtest"
 )
 
 // abandoned returns an outbox that has sent a take, which its caller has left, and the frame of it.
@@ -104,8 +105,8 @@ func TestCancelOfNoEarlierItemIsMalformed(t *testing.T) {
 		var enc wire.Encoder
 		enc.Begin()
 		enc.Add(wire.Ask{Kind: wire.Cancel, Cancels: ref}, 0, take.Charges, nil)
-		if new(wire.Frame).Read(enc.Append(nil, &wire.Header{Number: 5}), new(bucket.RuleReader)) == nil {
-			t.Errorf("frame 5 may cancel %+v", ref)
+		if err := new(wire.Frame).Read(enc.Append(nil, &wire.Header{Number: 5}), new(bucket.RuleReader)); !errtest.Contains(err, "frame 5 cancels item") {
+			t.Errorf("frame 5 may cancel %+v, or the error is wrong: %v", ref, err)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/cluster/wire"
+	"github.com/weir-io/weir/internal/test/errtest"
 )
 
 const start = time.Hour // the time at which tests begin
@@ -282,8 +283,8 @@ func TestUnexpectedAnswers(t *testing.T) {
 	if c.Items[1].Outcome != wire.Silent || c.Items[0].Outcome != wire.Decided {
 		t.Errorf("outcomes %d and %d", c.Items[0].Outcome, c.Items[1].Outcome)
 	}
-	if _, err := o.Answer([]byte{0xff}); err == nil {
-		t.Error("no error for bytes that are no message")
+	if _, err := o.Answer([]byte{0xff}); !errtest.Contains(err, "part: malformed") {
+		t.Errorf("no error for bytes that are no message, or the error is wrong: %v", err)
 	}
 }
 

@@ -22,6 +22,7 @@ import (
 	"github.com/weir-io/weir/internal/base/freeaddr"
 	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/internal/test/suite"
 	"github.com/weir-io/weir/ring"
@@ -342,20 +343,23 @@ func testGossipRefusesToStart(t *testing.T) {
 			t.Errorf("%s port taken: %v, want %v inside", name, err, syscall.EADDRINUSE)
 		}
 	}
-	for name, spoil := range map[string]func(*Config){
-		"no id":          func(c *Config) { c.Self.ID = "" },
-		"id with #":      func(c *Config) { c.Self.ID = "a#b" },
-		"too much":       func(c *Config) { c.Self.Zone = strings.Repeat("z", nodeinfo.MaxBytes) },
-		"no room":        func(c *Config) { c.Self.Zone = strings.Repeat("z", nodeinfo.MaxBytes-100) },
-		"every address":  func(c *Config) { c.Bind = "0.0.0.0:0" },
-		"unknown host":   func(c *Config) { c.Advertise = "no such name" },
-		"no listen addr": func(c *Config) { c.Bind = "127.0.0.1" },
+	for want, spoil := range map[string]func(*Config){
+		"is not id#boot":       func(c *Config) { c.Self.ID = "" },
+		`name "a#b#1"`:         func(c *Config) { c.Self.ID = "a#b" },
+		`zone "zzz`:            func(c *Config) { c.Self.Zone = strings.Repeat("z", nodeinfo.MaxBytes) },
+		"bytes of gossip":      func(c *Config) { c.Self.Zone = strings.Repeat("z", nodeinfo.MaxBytes-100) },
+		"binds every address":  func(c *Config) { c.Bind = "0.0.0.0:0" },
+		"--advertise: look up": func(c *Config) { c.Advertise = "no such name" },
+		"missing port":         func(c *Config) { c.Bind = "127.0.0.1" },
 	} {
 		cfg := gossipOf(t, "a", 1)
 		spoil(&cfg)
-		if g, err := Start(cfg); err == nil {
+		g, err := Start(cfg)
+		if err == nil {
 			g.Close()
-			t.Errorf("%s: started", name)
+		}
+		if !errtest.Contains(err, want) {
+			t.Errorf("Start = %v, want an error with %q", err, want)
 		}
 	}
 }
@@ -416,7 +420,7 @@ func testRemovedNodeIsNotSearched(t *testing.T) {
 	expect := func(fails bool, want ...string) {
 		t.Helper()
 		got, _ := g.absent()
-		if err := g.rejoin(); !slices.Equal(got, want) || (err != nil) != fails {
+		if err := g.rejoin(); !slices.Equal(got, want) || !errtest.ContainsIf(fails, err, "connection refused") {
 			t.Errorf("dials %v with error %v, want %v and an error: %v", got, err, want, fails)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/errtest"
 )
 
 func testNetwork(t *testing.T) *network {
@@ -91,7 +92,7 @@ func testSilentStreamsMakeRoom(t *testing.T) {
 	}
 	begin(t, n)
 	for i, s := range streams {
-		if err := s.SetDeadline(time.Time{}); (err != nil) != (i == 1) {
+		if err := s.SetDeadline(time.Time{}); !errtest.ContainsIf(i == 1, err, "closed network connection") {
 			t.Errorf("stream %d: %v; want only stream 1 closed", i, err)
 		}
 	}

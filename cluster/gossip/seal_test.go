@@ -15,6 +15,7 @@ import (
 
 	"github.com/weir-io/weir/internal/security/keyring"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/errtest"
 )
 
 func fixed(keys ...keyring.Key) func() []keyring.Key {
@@ -94,7 +95,7 @@ func TestBothSidesSayThatKeysDiffer(t *testing.T) {
 			a, aSaid := startKeyed(t, "a", c.seed)
 			b, bSaid := startKeyed(t, "b", c.joiner, a.Addr())
 			await(t, "both to log it", func() bool { return aSaid.has(c.seedSays) && bSaid.has(c.joinerSays) })
-			if a.OtherKeys() != nil || b.OtherKeys() == nil {
+			if a.OtherKeys() != nil || !errtest.Contains(b.OtherKeys(), "--gossip-keys") {
 				t.Errorf("OtherKeys = %v at the seed and %v at the joiner, want an error at the joiner only", a.OtherKeys(), b.OtherKeys())
 			}
 			if len(a.Alive()) != 1 || len(b.Alive()) != 1 {

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"golang.org/x/net/dns/dnsmessage"
+
+	"github.com/weir-io/weir/internal/test/errtest"
 )
 
 // nameServer serves the records of a few names on loopback and returns a resolver that asks it.
@@ -97,17 +99,17 @@ func TestSeeds(t *testing.T) {
 	}
 	write("nowhere\n127.0.0.1:7947\nfile:" + list + "\n")
 	got, err := g.lookup("file:" + list)
-	if err == nil || !slices.Equal(got, []string{"127.0.0.1:7947"}) {
+	if !errtest.Contains(err, "seeds:1:") || !slices.Equal(got, []string{"127.0.0.1:7947"}) {
 		t.Errorf("the file read again: %q, %v; want the good line, and an error for the others", got, err)
 	}
 	for _, seed := range []string{"unknown.test:1", "srv:unknown.test", "file:/nowhere"} {
-		if got, err := g.lookup(seed); err == nil {
-			t.Errorf("%s is %q, want an error", seed, got)
+		if got, err := g.lookup(seed); !errtest.Contains(err, "no such host", "no such file") {
+			t.Errorf("%s is %q, %v, want that it is not found", seed, got, err)
 		}
 	}
 	for _, seed := range []string{"nowhere", "srv:", "srv:a:1", "file:", "a:1:2"} {
-		if ValidSeed(seed) == nil {
-			t.Errorf("%q is taken for a seed", seed)
+		if err := ValidSeed(seed); !errtest.Contains(err, "is not host:port", "is not srv:NAME", "names no file") {
+			t.Errorf("%q is taken for a seed, or the error is wrong: %v", seed, err)
 		}
 	}
 }

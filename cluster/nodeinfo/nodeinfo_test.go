@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/cluster/core/event"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -28,8 +29,8 @@ func TestMetaRoundTrip(t *testing.T) {
 			}
 		}
 		for cut := range b {
-			if got, err := Decode(b[:cut]); err == nil {
-				t.Errorf("cut to %d of %d bytes: %+v", cut, len(b), got)
+			if got, err := Decode(b[:cut]); !errtest.Contains(err, "malformed gossip metadata") {
+				t.Errorf("cut to %d of %d bytes: %+v, or the error is wrong: %v", cut, len(b), got, err)
 			}
 		}
 	}
@@ -37,11 +38,11 @@ func TestMetaRoundTrip(t *testing.T) {
 
 func TestMetaTooLong(t *testing.T) {
 	far := Info{Member: ring.Member{PeerAddr: strings.Repeat("a", 253) + ":1", GRPCAddr: strings.Repeat("b", 253) + ":1"}}
-	if b, err := Encode(&far); err == nil {
-		t.Errorf("encoded to %d bytes, want an error", len(b))
+	if b, err := Encode(&far); !errtest.Contains(err, "and addresses") {
+		t.Errorf("encoded to %d bytes, %v, want it refused as invalid", len(b), err)
 	}
-	if _, err := Encode(&Info{ClusterID: strings.Repeat("c", maxClusterID+1)}); err == nil {
-		t.Error("a cluster id that is too long was encoded")
+	if _, err := Encode(&Info{ClusterID: strings.Repeat("c", maxClusterID+1)}); !errtest.Contains(err, "a cluster id has at most") {
+		t.Errorf("a cluster id that is too long was encoded, or the error is wrong: %v", err)
 	}
 }
 
@@ -50,8 +51,8 @@ func TestGossipNames(t *testing.T) {
 		t.Errorf("got %v, %v", p, err)
 	}
 	for _, name := range []string{"", "#", "n1", "#7", "n1#", "n1#x", "n1#2#3", "n1#-1", strings.Repeat("n", 65) + "#1"} {
-		if p, err := ParseName(name); err == nil {
-			t.Errorf("%q: got %v", name, p)
+		if p, err := ParseName(name); !errtest.Contains(err, "is not id#boot", "boot: strconv") {
+			t.Errorf("%q: got %v, or the error is wrong: %v", name, p, err)
 		}
 	}
 }

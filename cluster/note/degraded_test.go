@@ -14,6 +14,7 @@ import (
 	"github.com/weir-io/weir/cluster/heal"
 	"github.com/weir-io/weir/cluster/reach"
 	"github.com/weir-io/weir/cluster/rights"
+	"github.com/weir-io/weir/internal/test/errtest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -76,7 +77,7 @@ func TestNotesOfNonMembersAreIgnored(t *testing.T) {
 			t.Errorf("%T: effects %v, %d ignored, %d buckets", m, effects, n.Ignored(), store.Usage().Buckets)
 		}
 	}
-	if m, err := Decode(&weirv1.Note{Kind: &weirv1.Note_Lent{Lent: &weirv1.Loan{Rows: []uint64{1}}}}); err == nil {
-		t.Errorf("a loan of one word reads as %+v", m)
+	if m, err := Decode(&weirv1.Note{Kind: &weirv1.Note_Lent{Lent: &weirv1.Loan{Rows: []uint64{1}}}}); !errtest.Contains(err, "a loan with 1 words") {
+		t.Errorf("a loan of one word reads as %+v, or the error is wrong: %v", m, err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/weir-io/weir/cluster/reach"
 	"github.com/weir-io/weir/cluster/rights"
 	"github.com/weir-io/weir/cluster/rows"
+	"github.com/weir-io/weir/internal/test/errtest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 )
@@ -41,11 +42,11 @@ func TestNotesAreReadAsWritten(t *testing.T) {
 		}
 	}
 	for _, p := range []uint32{ring.Partitions, 1 << 31} {
-		if m, err := Decode(&weirv1.Note{Kind: &weirv1.Note_Flush{Flush: &weirv1.Flush{Parts: []*weirv1.RowPart{{Partition: p}}}}}); err == nil {
-			t.Errorf("partition %d: %+v", p, m)
+		if m, err := Decode(&weirv1.Note{Kind: &weirv1.Note_Flush{Flush: &weirv1.Flush{Parts: []*weirv1.RowPart{{Partition: p}}}}}); !errtest.Contains(err, "of 1024") {
+			t.Errorf("partition %d: %+v, or the error is wrong: %v", p, m, err)
 		}
 	}
-	if m, err := Decode(&weirv1.Note{}); err == nil {
-		t.Errorf("an empty note: %+v", m)
+	if m, err := Decode(&weirv1.Note{}); !errtest.Contains(err, "unknown kind") {
+		t.Errorf("an empty note: %+v, or the error is wrong: %v", m, err)
 	}
 }

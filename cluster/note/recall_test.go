@@ -7,6 +7,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/cluster/core"
 	"github.com/weir-io/weir/internal/storage/recall"
+	"github.com/weir-io/weir/internal/test/errtest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 )
@@ -21,17 +22,17 @@ func TestNotesAboutCopies(t *testing.T) {
 			t.Errorf("%+v reads as %+v, %v", m, got, err)
 		}
 	}
-	for name, m := range map[string]*recall.Answer{
-		"no such partition": {Offers: []recall.Stamp{{Partition: ring.Partitions}}},
-		"too large":         {Offers: []recall.Stamp{{Size: recall.MaxSize + 1}}},
-		"too many":          {Offers: make([]recall.Stamp, maxCopies+1)},
-		"beyond the end":    {Pieces: []recall.Piece{{Of: stamp, Offset: 10}}},
+	for want, m := range map[string]*recall.Answer{
+		"partition 1024 of":    {Offers: []recall.Stamp{{Partition: ring.Partitions}}},
+		"bytes, want at most":  {Offers: []recall.Stamp{{Size: recall.MaxSize + 1}}},
+		"copies, want at most": {Offers: make([]recall.Stamp, maxCopies+1)},
+		"a piece at byte 10":   {Pieces: []recall.Piece{{Of: stamp, Offset: 10}}},
 	} {
-		if _, err := Decode(Encode(m)); err == nil {
-			t.Errorf("%s: the note is read", name)
+		if _, err := Decode(Encode(m)); !errtest.Contains(err, want) {
+			t.Errorf("got %v, want an error with %q", err, want)
 		}
 	}
-	if _, err := Decode(&weirv1.Note{Kind: &weirv1.Note_AskCopies{AskCopies: &weirv1.AskCopies{Cold: []uint64{1}}}}); err == nil {
-		t.Error("a set of one word is read")
+	if _, err := Decode(&weirv1.Note{Kind: &weirv1.Note_AskCopies{AskCopies: &weirv1.AskCopies{Cold: []uint64{1}}}}); !errtest.Contains(err, "with 1 words") {
+		t.Errorf("a set of one word is read, or the error is wrong: %v", err)
 	}
 }

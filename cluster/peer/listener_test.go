@@ -23,6 +23,7 @@ import (
 	"github.com/weir-io/weir/cluster/core/event"
 	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/internal/test/poll"
 )
 
@@ -252,7 +253,7 @@ func testMembersComeBeforeUnknownHosts(t *testing.T) {
 		if c != nil {
 			_ = c.Close()
 		}
-		if (err == nil) != is {
+		if !errtest.ContainsIf(!is, err, "EOF") {
 			t.Errorf("from the address of a member: %t; the greeting gives %v", is, err)
 		}
 	}
@@ -335,8 +336,8 @@ func testRaftWaitsForServers(t *testing.T) {
 	}
 	done = dial()
 	tr.CloseStreams()
-	if err := <-done; err == nil {
-		t.Error("reached a server that has stopped")
+	if err := <-done; !errtest.Contains(err, "connection refused") {
+		t.Errorf("reached a server that has stopped, or the error is wrong: %v", err)
 	}
 }
 
@@ -348,8 +349,8 @@ func testDialFails(t *testing.T) {
 	if err := tr.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if c, err := tr.Raft(addr).Dial(raft.ServerAddress(addr), time.Second); err == nil {
-		t.Error("dialled a closed port", c.Close())
+	if _, err := tr.Raft(addr).Dial(raft.ServerAddress(addr), time.Second); !errtest.Contains(err, "connection refused") {
+		t.Errorf("a dial of a closed port: %v, want it refused", err)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/cluster/wire"
+	"github.com/weir-io/weir/internal/test/errtest"
 	_ "github.com/weir-io/weir/internal/test/testenv"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
@@ -252,8 +253,8 @@ func TestAnswersAreReadAsWritten(t *testing.T) {
 			if !slices.Equal(statuses, want.Statuses) {
 				t.Errorf("answer %d: read %+v, wrote %+v", i, statuses, want.Statuses)
 			}
-			if err := got.ReadStatuses(make([]bucket.Status, len(want.Statuses)+1)); err == nil {
-				t.Errorf("answer %d has %d statuses, but one more was read", i, len(want.Statuses))
+			if err := got.ReadStatuses(make([]bucket.Status, len(want.Statuses)+1)); !errtest.Contains(err, "statuses for") {
+				t.Errorf("answer %d has %d statuses, but one more was read, or the error is wrong: %v", i, len(want.Statuses), err)
 			}
 			g := generated.GetItems()[i]
 			for j, s := range want.Statuses {
@@ -313,14 +314,14 @@ func TestFramesThatAreRefused(t *testing.T) {
 				t.Fatalf("before: %v", err)
 			}
 			tt.set(f)
-			if err := read.Read(mustMarshal(t, f), &bucket.RuleReader{}); err == nil {
-				t.Error("it was taken")
+			if err := read.Read(mustMarshal(t, f), &bucket.RuleReader{}); !errtest.Contains(err, "frame: malformed") {
+				t.Errorf("it was taken, or the error is wrong: %v", err)
 			}
 		})
 	}
 	var read wire.Frame
-	if err := read.Read(make([]byte, wire.MaxBytes+1), &bucket.RuleReader{}); err == nil {
-		t.Error("a frame of too many bytes was taken")
+	if err := read.Read(make([]byte, wire.MaxBytes+1), &bucket.RuleReader{}); !errtest.Contains(err, "bytes are more than") {
+		t.Errorf("a frame of too many bytes was taken, or the error is wrong: %v", err)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/policy/records"
 )
 
@@ -199,8 +200,8 @@ func TestOtherYAMLFiles(t *testing.T) {
 	if cfg, err := served(t, "--config", file(t, "weir.yaml", "\ufeffzone: west\r\n")); err != nil || cfg.Zone != "west" {
 		t.Errorf("settings with a byte order mark: got zone %q, %v, want west", cfg.Zone, err)
 	}
-	if _, err := served(t, "--config", file(t, "weir.yaml", "{zone:a: b}")); err == nil {
-		t.Error("the setting zone:a was accepted")
+	if _, err := served(t, "--config", file(t, "weir.yaml", "{zone:a: b}")); !errtest.Contains(err, "zone:a: unknown setting") {
+		t.Errorf("the setting zone:a was accepted, or the error is wrong: %v", err)
 	}
 }
 

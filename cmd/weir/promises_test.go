@@ -91,7 +91,7 @@ func testDoctorNamesWhatSwitchesLimitsOff(t *testing.T) {
 	says("critical: a key that web uses has less than an hour left").want(t, exitDenied)
 	as(admin, "auth key revoke "+strings.Split(made, "_")[1]).want(t, exitOK)
 	for range 3 {
-		as(web, "check shop user=ann").want(t, exitError)
+		as(web, "check shop user=ann").want(t, exitError, "revoked")
 	}
 	says("critical: calls of web are refused (revoked)").want(t, exitDenied, "holds    no key or certificate in use")
 

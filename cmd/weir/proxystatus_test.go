@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/internal/base/freeaddr"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/internal/test/testenv"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -75,8 +76,11 @@ func TestProxyStatus(t *testing.T) {
 		}
 	}()
 	answers(status, "/metrics", 200, "\nweir_proxy_requests_in_flight 1\n")
-	if socketAnswers(front, "/", 200, "") == nil || socketAnswers(status, "/metrics", 200, "connections_refused_total 0\n") == nil {
-		t.Error("a connection beyond --max-connections is served, or not counted")
+	if err := socketAnswers(front, "/", 200, ""); !errtest.Contains(err, `got ""`) {
+		t.Errorf("a connection beyond --max-connections: %v, want it closed without a response", err)
+	}
+	if err := socketAnswers(status, "/metrics", 200, "connections_refused_total 0\n"); !errtest.Contains(err, "HTTP/1.0 200") {
+		t.Errorf("the metrics: %v, want them to count that connection", err)
 	}
 	stop()
 	answers(status, "/readyz", 503, "stopping")

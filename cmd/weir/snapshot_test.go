@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -66,8 +67,8 @@ func testSnapshotCommands(t *testing.T) {
 	next := filepath.Join(dir, "b")
 	args := []string{"snapshot", "restore", "--from", from, "--data-dir", next, "--node-id", "b"}
 	weir(t, append(args, "--dry-run")...).want(t, exitOK, "3 buckets")
-	if _, err := os.Stat(next); err == nil {
-		t.Error("a dry run made the data directory")
+	if _, err := os.Stat(next); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("a dry run made the data directory, or the error is wrong: %v", err)
 	}
 	weir(t, args...).want(t, exitOK, "version 1, 1 domains", "--data-dir")
 	weir(t, args...).want(t, exitError, "belongs to cluster "+found.Cluster)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/weir-io/weir/internal/base/ask"
 	"github.com/weir-io/weir/internal/security/auth"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/internal/watch"
 )
 
@@ -86,7 +87,7 @@ func TestParseWindow(t *testing.T) {
 
 func TestLimit(t *testing.T) {
 	for asked, want := range map[uint32]int{0: 20, 1: 1, 1000: 1000, 1001: 0, 1<<32 - 1: 0} {
-		if got, err := watch.Limit(asked, 20, 1000); got != want || (err != nil) != (want == 0) {
+		if got, err := watch.Limit(asked, 20, 1000); got != want || !errtest.ContainsIf(want == 0, err, "is too many") {
 			t.Errorf("Limit(%d) = %d, %v; want %d", asked, got, err, want)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/policy/pattern"
 )
 
@@ -91,8 +92,8 @@ func TestParseRefuses(t *testing.T) {
 	}
 	all := templates(t, "/a/{id}", "/b/**")
 	for _, s := range []string{"/a/{other}", "/b/**", "/**/a", "/a*", "/{}", "/{a}b"} {
-		if err := all.Add(s); err == nil {
-			t.Errorf("template %q is taken", s)
+		if err := all.Add(s); !errtest.Contains(err, "never matches", "only at the end", "is not a segment") {
+			t.Errorf("template %q is taken, or the error is wrong: %v", s, err)
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/policy/document"
 )
 
@@ -44,8 +45,8 @@ func TestDeepConditionsOfAChangeAreNotTypeChecked(t *testing.T) {
 	}
 	text := []byte(doc("shop", policies...))
 	n := testing.AllocsPerRun(1, func() {
-		if _, err := document.ParseChange("test.yaml", text); err == nil {
-			t.Error("the document is taken")
+		if _, err := document.ParseChange("test.yaml", text); !errtest.Contains(err, "nested more than 4 deep") {
+			t.Errorf("the document is taken, or the error is wrong: %v", err)
 		}
 	})
 	if n > 1e6 {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/policy/document"
 )
 
@@ -24,8 +25,8 @@ func TestDetect(t *testing.T) {
 		if plan := document.Diff(parse(t, plain), d); len(plan) != 1 || plan[0].Changes[0] != "detect: none -> "+want {
 			t.Errorf("detect: %s has the plan %v, want %s", written, plan, want)
 		}
-		if d.CheckNewFields() == nil {
-			t.Errorf("detect: %s is accepted beside nodes of v0.3.0", written)
+		if err := d.CheckNewFields(); !errtest.Contains(err, "release v0.3.0") {
+			t.Errorf("detect: %s is accepted beside nodes of v0.3.0, or the error is wrong: %v", written, err)
 		}
 	}
 	for text, want := range map[string]string{

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/policy/document"
 )
 
@@ -25,8 +26,8 @@ func TestGlobal(t *testing.T) {
 		got := fmt.Sprint(err)
 		if err == nil {
 			got = fmt.Sprint("warnings: ", d.Warnings.Err())
-			if d.CheckNewFields() == nil {
-				t.Errorf("%v passes for nodes of v0.3.0", tt)
+			if err := d.CheckNewFields(); !errtest.Contains(err, "release v0.3.0") {
+				t.Errorf("%v passes for nodes of v0.3.0, or the error is wrong: %v", tt, err)
 			}
 		}
 		if !strings.Contains(got, tt.want) {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/policy/document"
 )
 
@@ -53,7 +54,7 @@ func TestColdStart(t *testing.T) {
 		if got := doc.Policies[0].ColdStart; got != want {
 			t.Errorf("%q is %d, want %d", text, got, want)
 		}
-		if err := doc.CheckOldNodes(); (err != nil) != (text == ", cold_start: fresh") {
+		if err := doc.CheckOldNodes(); !errtest.ContainsIf(text == ", cold_start: fresh", err, "release v0.2.0") {
 			t.Errorf("%q beside old nodes: %v", text, err)
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/weir-io/weir/internal/test/errtest"
 )
 
 func TestMeter(t *testing.T) {
@@ -22,7 +24,7 @@ func TestMeter(t *testing.T) {
 		d, err := Parse("", fmt.Appendf(nil, "domain: a\npolicies:\n- name: p\n  key: []\n  meter: %s\n  limits: %s\n", tt.meter, tt.limits))
 		got := fmt.Sprint(err)
 		if err == nil {
-			if got = d.Policies[0].Meter.String(); d.CheckNewFields() == nil {
+			if got = d.Policies[0].Meter.String(); !errtest.Contains(d.CheckNewFields(), "release v0.3.0") {
 				t.Errorf("meter: %s passes for nodes of v0.3.0", tt.meter)
 			}
 		}

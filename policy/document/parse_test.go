@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/policy/document"
 )
 
@@ -372,8 +373,8 @@ func TestHostileDocuments(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			began := time.Now()
-			if _, err := document.Parse("x.yaml", []byte(text)); err == nil {
-				t.Error("no error")
+			if _, err := document.Parse("x.yaml", []byte(text)); !errtest.Contains(err, "has at most", "not supported", "want the fields", "items, so some") {
+				t.Errorf("no error, or a wrong one: %v", err)
 			}
 			if took := time.Since(began); took > 20*time.Second {
 				t.Errorf("took %v", took)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/policy/document"
 )
 
@@ -21,8 +22,8 @@ func TestParseDuration(t *testing.T) {
 		}
 	}
 	for _, text := range []string{"", "1", "-1s", "1.5s", "1 s", "s1", "1year", "1S", "1ns", "106752d", "99999999999999999999s", "1m1", "µs"} {
-		if got, err := document.ParseDuration(text); err == nil {
-			t.Errorf("%q: %v, want an error", text, got)
+		if got, err := document.ParseDuration(text); !errtest.Contains(err, "is not a duration") {
+			t.Errorf("%q: %v, %v, want it refused as invalid", text, got, err)
 		}
 	}
 }
@@ -46,8 +47,8 @@ func TestParseRate(t *testing.T) {
 		}
 	}
 	for _, text := range []string{"", "/", "1/", "/s", "100", "1000000000001/s", "-1/s", "-0/s", "+1/s", "1e3/s", "0x1/s", " 1/s", "1/ s", "1/s/s", "1/2day", "1/months"} {
-		if got, err := document.ParseRate(text); err == nil {
-			t.Errorf("%q: %+v, want an error", text, got)
+		if got, err := document.ParseRate(text); !errtest.Contains(err, "is not a rate") {
+			t.Errorf("%q: %+v, %v, want it refused as invalid", text, got, err)
 		}
 	}
 	for text, want := range map[string]string{

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"testing"
 
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/policy/pattern"
 )
 
@@ -18,8 +19,8 @@ func TestCanonicalIP(t *testing.T) {
 		}
 	}
 	for _, text := range []string{"", "1", "localhost", "192.0.2", "192.0.2.256", "192.0.2.07", "192.0.2.7:80", "[::1]", "1::2::3", ":::", "192.0.2.7%eth0", "::1%", "10.0.0.0/8", " ::1"} {
-		if got, err := pattern.CanonicalIP(text); err == nil {
-			t.Errorf("%q: %q, want an error", text, got)
+		if got, err := pattern.CanonicalIP(text); !errtest.Contains(err, "is not an IP address") {
+			t.Errorf("%q: %q, %v, want it refused as invalid", text, got, err)
 		}
 	}
 	for _, text := range []string{"192.0.2.7", "2001:db8::1"} {

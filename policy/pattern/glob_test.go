@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/weir-io/weir/bounds"
+	"github.com/weir-io/weir/internal/test/errtest"
 	_ "github.com/weir-io/weir/internal/test/testenv"
 )
 
@@ -51,8 +52,8 @@ func TestGlob(t *testing.T) {
 		}
 	}
 	for _, s := range []string{"***", strings.Repeat("*a", 17)} {
-		if _, err := parseGlob(s); err == nil {
-			t.Errorf("%s: no error", s)
+		if _, err := parseGlob(s); !errtest.Contains(err, "more than two stars", "17 wildcards") {
+			t.Errorf("%s: no error, or a wrong one: %v", s, err)
 		}
 	}
 }

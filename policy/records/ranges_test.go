@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/records"
@@ -12,7 +13,7 @@ import (
 func TestAgentAttributes(t *testing.T) {
 	doc, err := document.Parse("web.yaml", []byte("domain: web\npolicies:\n"+
 		"  - {name: fake, match: {agent.verified: \"false\"}, key: [agent.bot], limits: [{algorithm: fixed_window, rate: 1/s}]}\n"))
-	if err != nil || doc.CheckOldNodes() == nil {
+	if err != nil || !errtest.Contains(doc.CheckOldNodes(), "release v0.2.0") {
 		t.Fatalf("Parse: %v, or old nodes would get the document", err)
 	}
 	s, _, err := policy.Compile(nil, []*document.Document{doc}, 1, policy.Secret{})

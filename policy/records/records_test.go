@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/records"
 )
@@ -150,8 +151,8 @@ func TestEditsOfEntries(t *testing.T) {
 	if err := next.Edit().AddEntries("shop", "l", []records.Entry{{Value: "10.1.2.3/16"}}); err == nil || !strings.Contains(err.Error(), "write 10.1.0.0/16") {
 		t.Errorf("%v", err)
 	}
-	if err := next.Edit().AddEntries("shop", "m", nil); err == nil {
-		t.Error("a list that is not there takes entries")
+	if err := next.Edit().AddEntries("shop", "m", nil); !errtest.Contains(err, "has no list") {
+		t.Errorf("a list that is not there takes entries, or the error is wrong: %v", err)
 	}
 }
 

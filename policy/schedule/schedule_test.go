@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/weir-io/weir/internal/test/errtest"
 )
 
 func zone(t testing.TB, name string) *time.Location {
@@ -110,7 +112,7 @@ func TestCheck(t *testing.T) {
 		{"", "", "2027-01-04", "2027-01-04", false},
 	} {
 		s := parsed(t, time.UTC, tt.days, "", tt.dates, tt.from, tt.until)
-		if err := s.Check(); err == nil != tt.ok {
+		if err := s.Check(); !errtest.ContainsIf(!tt.ok, err, "is never on") {
 			t.Errorf("%s: %v, want valid %v", s, err, tt.ok)
 		}
 	}
@@ -118,23 +120,23 @@ func TestCheck(t *testing.T) {
 
 func TestParseRefuses(t *testing.T) {
 	for _, s := range []string{"", "Mo", "Mon-", "Mon-Fri-Sun", "monday"} {
-		if d, err := ParseDays(s); err == nil {
-			t.Errorf("days %q are %v", s, d)
+		if d, err := ParseDays(s); !errtest.Contains(err, "is not a day") {
+			t.Errorf("days %q are %v, or the error is wrong: %v", s, d, err)
 		}
 	}
 	for _, s := range []string{"", "9:00-17:00", "09:00", "09:00-24:01", "24:00-09:00", "09:60-10:00", "09:00-09:00", "09:00-10:00-11:00", "-1:00-10:00"} {
-		if h, err := ParseHours(s); err == nil {
-			t.Errorf("hours %q are %v", s, h)
+		if h, err := ParseHours(s); !errtest.Contains(err, "is not a range of hours", "has no length") {
+			t.Errorf("hours %q are %v, or the error is wrong: %v", s, h, err)
 		}
 	}
 	for _, s := range []string{"", "02-30", "13-01", "2027-02-29", "12-24..", "12-24..2027-01-02", "2027-04-05..2027-04-04", "0000-01-01"} {
-		if d, err := ParseDates(s); err == nil {
-			t.Errorf("dates %q are %v", s, d)
+		if d, err := ParseDates(s); !errtest.Contains(err, "is not a date", "has one year", "ends before it begins") {
+			t.Errorf("dates %q are %v, or the error is wrong: %v", s, d, err)
 		}
 	}
 	for _, s := range []string{"", "2027", "2027-13-01", "2027-03-01T08:00", "1900-01-01", "9999-01-01"} {
-		if at, err := ParseInstant(s, time.UTC); err == nil {
-			t.Errorf("%q is %v", s, at)
+		if at, err := ParseInstant(s, time.UTC); !errtest.Contains(err, "is not a time", "the year is not in") {
+			t.Errorf("%q is %v, or the error is wrong: %v", s, at, err)
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bounds"
+	"github.com/weir-io/weir/internal/test/errtest"
 )
 
 // A request is attributes by name, and lists of texts under "list:NAME".
@@ -71,7 +72,7 @@ func TestErrorAtRunTime(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, err := c.Holds(&input{c.Names(), request{"n": "many"}}); got || err == nil {
+	if got, err := c.Holds(&input{c.Names(), request{"n": "many"}}); got || !errtest.Contains(err, "type conversion error") {
 		t.Errorf("%v, %v, want an error", got, err)
 	}
 }

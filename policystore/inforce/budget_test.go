@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policystore/state"
@@ -117,7 +118,7 @@ func TestTimeBudget(t *testing.T) {
 		defer cp.Wait()
 		set = cp.Build(set, committed(t, set.State, repeated("slow", 1, oneLimit)), 0)
 		change, began := state.Change{Documents: []state.Document{repeated("slow", 2, oneLimit), repeated("other", 1, oneLimit)}}, time.Now()
-		if err := cp.DryRun(set, set.State, &change).Err(); err == nil || time.Since(began) != compileTime {
+		if err := cp.DryRun(set, set.State, &change).Err(); !errtest.Contains(err, "takes longer than") || time.Since(began) != compileTime {
 			t.Errorf("dry run: %v after %v, want a refusal after %v", err, time.Since(began), compileTime)
 		}
 		set = cp.Build(set, committed(t, set.State, change.Documents...), 0)
@@ -157,7 +158,7 @@ func TestEmergencyBounds(t *testing.T) {
 			t.Fatal(err, failed)
 		}
 		var res state.Result
-		if st, res = st.Apply(state.Position{Index: st.Index + 1}, entry); (res.Err() != nil) != (i == 16) {
+		if st, res = st.Apply(state.Position{Index: st.Index + 1}, entry); !errtest.ContainsIf(i == 16, res.Err(), "16 emergencies run") {
 			t.Errorf("emergency %d: %v, want 16 at a time", i+1, res.Err())
 		}
 	}

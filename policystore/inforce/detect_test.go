@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/internal/base/format"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/policy/document"
 )
 
@@ -22,7 +23,7 @@ func TestNewFieldsOfDetectWaitForAllMembers(t *testing.T) {
 		}
 		for _, protocol := range []uint32{format.Quotas, format.Severities} {
 			cp := &Compiler{cfg: Config{Protocol: func() uint32 { return protocol }}}
-			if err := cp.checkOldNodes(doc); (err != nil) != (waits && protocol < format.Severities) {
+			if err := cp.checkOldNodes(doc); !errtest.ContainsIf(waits && protocol < format.Severities, err, "release v0.4.0") {
 				t.Errorf("detect: %s with protocol %d: got %v", detect, protocol, err)
 			}
 		}

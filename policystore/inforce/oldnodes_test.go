@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policystore/state"
@@ -37,7 +38,7 @@ func TestTiesAtOldNodes(t *testing.T) {
 				t.Errorf("%s and %s at protocol %d: %v", tt.a, tt.b, protocol, err)
 			}
 		}
-		if err := compileAlone(doc); (err != nil) != (tt.a == tt.b) {
+		if err := compileAlone(doc); !errtest.ContainsIf(tt.a == tt.b, err, "ties with policy") {
 			t.Errorf("%s and %s: %v", tt.a, tt.b, err)
 		}
 	}

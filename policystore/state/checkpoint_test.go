@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/internal/billing/spending"
+	"github.com/weir-io/weir/internal/test/errtest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -18,7 +19,7 @@ func TestACheckpointTakesNoVersionAndOutlastsASnapshot(t *testing.T) {
 		}
 		var res Result
 		st, res = st.Apply(Position{Index: uint64(i + 1)}, entry)
-		if cut := i == 1; (res.Err() != nil) != cut {
+		if cut := i == 1; !errtest.ContainsIf(cut, res.Err(), "is cut short") {
 			t.Errorf("entry %d: got %v, want a refusal only of the one that is cut short", i+1, res.Err())
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/test/errtest"
 	_ "github.com/weir-io/weir/internal/test/testenv"
 	"github.com/weir-io/weir/policy"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -378,11 +379,11 @@ func TestDamagedStates(t *testing.T) {
 	for i := range good {
 		bad := bytes.Clone(good)
 		bad[i] ^= 0x10
-		if _, err := Decode(bad); err == nil {
-			t.Fatalf("byte %d of %d flipped and not noticed", i, len(good))
+		if _, err := Decode(bad); !errtest.Contains(err, "damaged or cut short") {
+			t.Fatalf("byte %d of %d flipped and not noticed, or the error is wrong: %v", i, len(good), err)
 		}
-		if _, err := Decode(good[:i]); err == nil {
-			t.Fatalf("cut at %d of %d and not noticed", i, len(good))
+		if _, err := Decode(good[:i]); !errtest.Contains(err, "damaged or cut short") {
+			t.Fatalf("cut at %d of %d and not noticed, or the error is wrong: %v", i, len(good), err)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/weir-io/weir/internal/test/errtest"
 	_ "github.com/weir-io/weir/internal/test/testenv"
 	"github.com/weir-io/weir/ring"
 )
@@ -48,11 +49,11 @@ func TestEveryByteCounts(t *testing.T) {
 	for i := range b {
 		changed := slices.Clone(b)
 		changed[i] ^= 0x20
-		if _, err := Read(changed); err == nil {
-			t.Errorf("byte %d was changed", i)
+		if _, err := Read(changed); !errtest.Contains(err, "damaged or cut short") {
+			t.Errorf("byte %d was changed, or the error is wrong: %v", i, err)
 		}
-		if _, err := Read(b[:i]); err == nil {
-			t.Errorf("cut at %d", i)
+		if _, err := Read(b[:i]); !errtest.Contains(err, "damaged or cut short") {
+			t.Errorf("cut at %d, or the error is wrong: %v", i, err)
 		}
 	}
 }
@@ -107,7 +108,7 @@ func TestNewest(t *testing.T) {
 		for _, c := range got {
 			names = append(names, string('0'+rune(c.ID.Copy))+"."+string('0'+rune(c.ID.Number)))
 		}
-		if s := strings.Join(names, " "); s != want || (err != nil) != (want == "") {
+		if s := strings.Join(names, " "); s != want || !errtest.ContainsIf(want == "", err, "chunks are missing") {
 			t.Errorf("%q: %q, %v; want %q", copies, s, err, want)
 		}
 	}

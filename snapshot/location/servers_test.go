@@ -17,6 +17,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/weir-io/weir/internal/base/freeaddr"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/snapshot"
 	"github.com/weir-io/weir/snapshot/location"
@@ -216,8 +217,8 @@ func TestPasswordChanges(t *testing.T) {
 	must(t, write(t, store)())
 
 	do(t, server, "ACL SETUSER weir resetpass >next", "CLIENT KILL USER weir")
-	if write(t, store)() == nil {
-		t.Error("a write with the old password succeeded")
+	if err := write(t, store)(); !errtest.Contains(err, "WRONGPASS") {
+		t.Errorf("a write with the old password succeeded, or the error is wrong: %v", err)
 	}
 	must(t, os.WriteFile(path, []byte("next\n"), 0o600))
 	poll.Eventually(t, "a write with the new password", write(t, store))

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/cluster/core/event"
+	"github.com/weir-io/weir/internal/test/errtest"
 )
 
 // A suspended machine stops the monotonic clock, a step back moves the wall clock: the
@@ -33,7 +34,7 @@ func TestTimingsExcludeTwoOwners(t *testing.T) {
 		t.Errorf("the defaults: %v", err)
 	}
 	timings.Wait = timings.Lease * 6 / 5
-	if timings.Check() == nil {
-		t.Errorf("a lease of %v and a wait of %v are accepted: a clock a tenth slower outlives the wait", timings.Lease, timings.Wait)
+	if err := timings.Check(); !errtest.Contains(err, "the wait must be longer") {
+		t.Errorf("a lease of %v and a wait of %v are accepted: a clock a tenth slower outlives the wait, or the error is wrong: %v", timings.Lease, timings.Wait, err)
 	}
 }

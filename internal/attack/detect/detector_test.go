@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/weir-io/weir/internal/test/errtest"
 )
 
 const browser = "Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0"
@@ -221,8 +223,8 @@ func TestRestoredDetectorGoesOn(t *testing.T) {
 		t.Errorf("got %+v, want the same incident with 4800 checks", s.seen)
 	}
 	for _, bad := range []string{"", "[]", `{"open":[null]}`, `{"usual":{"bare":null}}`} {
-		if New(s.cfg).Restore([]byte(bad)) == nil {
-			t.Errorf("Restore(%q) = nil, want an error", bad)
+		if err := New(s.cfg).Restore([]byte(bad)); !errtest.Contains(err, "end of JSON", "cannot unmarshal", "a part is null") {
+			t.Errorf("Restore(%q) = %v, want it refused as invalid", bad, err)
 		}
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/weir-io/weir/internal/attack/incidents"
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/internal/storage/statefile"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/internal/watch/label"
 	"github.com/weir-io/weir/internal/watch/tap"
@@ -284,8 +285,8 @@ func TestOperatorsAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, in := attacked(t), &weirv1.AnswerIncidentRequest{Id: id}
 		m, ctx := r.members[1], auth.WithCaller(t.Context(), &auth.Caller{Name: "op", Scope: auth.Scope{"shop"}})
-		if _, err := m.Undo(auth.WithCaller(ctx, &auth.Caller{Name: "x", Scope: auth.Scope{"blog"}}), in); err == nil {
-			t.Error("a caller of another domain has undone the response")
+		if _, err := m.Undo(auth.WithCaller(ctx, &auth.Caller{Name: "x", Scope: auth.Scope{"blog"}}), in); !errtest.Contains(err, "there is no incident") {
+			t.Errorf("a caller of another domain has undone the response, or the error is wrong: %v", err)
 		}
 		for _, step := range []struct {
 			call           func(context.Context, *weirv1.AnswerIncidentRequest) (*weirv1.AnswerIncidentResponse, error)

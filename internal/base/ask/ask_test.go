@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/weir-io/weir/internal/base/ask"
+	"github.com/weir-io/weir/internal/test/errtest"
 )
 
 type text = wrapperspb.StringValue
@@ -55,11 +56,11 @@ func TestGatherTellsOutcomesApart(t *testing.T) {
 }
 
 func TestBadQuestions(t *testing.T) {
-	if _, err := greeting.Gather(t.Context(), ask.NewAsker(nil, nil), &text{Value: "\xff"}); err == nil {
-		t.Error("a question that cannot be encoded gave no error")
+	if _, err := greeting.Gather(t.Context(), ask.NewAsker(nil, nil), &text{Value: "\xff"}); !errtest.Contains(err, "invalid UTF-8") {
+		t.Errorf("a question that cannot be encoded gave no error, or a wrong one: %v", err)
 	}
-	if answer, err := greeting.Serve(t.Context(), []byte{0xff}, greet); err == nil {
-		t.Errorf("a question that cannot be decoded got the answer %q", answer)
+	if answer, err := greeting.Serve(t.Context(), []byte{0xff}, greet); !errtest.Contains(err, "decode a question") {
+		t.Errorf("a question that cannot be decoded got the answer %q, or the error is wrong: %v", answer, err)
 	}
 }
 

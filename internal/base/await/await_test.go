@@ -46,7 +46,7 @@ func TestSleepAndLoopEndWithTheirContext(t *testing.T) {
 		}
 		Loop(ctx, time.After, time.Second, func() { calls++ })
 		err := Sleep(ctx, time.Hour)
-		if calls != 3 || err == nil || time.Since(began) != 4500*time.Millisecond {
+		if calls != 3 || !errors.Is(err, context.DeadlineExceeded) || time.Since(began) != 4500*time.Millisecond {
 			t.Errorf("%d calls, and Sleep = %v after %v, want 3 and an error after 4.5s", calls, err, time.Since(began))
 		}
 	})

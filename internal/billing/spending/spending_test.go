@@ -3,6 +3,8 @@ package spending
 import (
 	"slices"
 	"testing"
+
+	"github.com/weir-io/weir/internal/test/errtest"
 )
 
 func entry(bucket, region uint64, hits int64) Entry {
@@ -44,8 +46,8 @@ func TestReadRefusesWhatIsCutShortOrOutOfRange(t *testing.T) {
 		bad = append(bad, b[:n])
 	}
 	for _, b := range bad {
-		if got, err := Read(b); err == nil {
-			t.Errorf("Read(%x) = %v, want an error", b, got)
+		if got, err := Read(b); !errtest.Contains(err, "is cut short") {
+			t.Errorf("Read(%x) = %v, %v, want it refused as invalid", b, got, err)
 		}
 	}
 }

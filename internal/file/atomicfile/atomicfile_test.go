@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/weir-io/weir/internal/test/errtest"
 )
 
 func check(t *testing.T, errs ...error) {
@@ -41,8 +43,8 @@ func TestAFileIsReplacedWholeOrNotAtAll(t *testing.T) {
 	}
 	temp, err := StageShared(path, nil, private)
 	check(t, err)
-	if Commit(temp, filepath.Join(path, "below")) == nil {
-		t.Error("Commit renamed a file to a path below another file")
+	if err := Commit(temp, filepath.Join(path, "below")); !errtest.Contains(err, "not a directory") {
+		t.Errorf("Commit renamed a file to a path below another file, or the error is wrong: %v", err)
 	}
 	wantOnly(t, path, "new")
 }

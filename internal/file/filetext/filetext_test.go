@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/file/filetext"
+	"github.com/weir-io/weir/internal/test/errtest"
 )
 
 func TestDecode(t *testing.T) {
@@ -33,8 +34,8 @@ func TestTime(t *testing.T) {
 		}
 	}
 	for _, text := range []string{"", "2027-01-31", "2027-01-31 08:00:00", "2027-01-31 08:00:00 CET"} {
-		if got, err := filetext.Time(text); err == nil {
-			t.Errorf("Time(%q) = %v, want an error", text, got)
+		if got, err := filetext.Time(text); !errtest.Contains(err, "is not a time") {
+			t.Errorf("Time(%q) = %v, %v, want it refused as invalid", text, got, err)
 		}
 	}
 }

@@ -3,6 +3,8 @@ package since
 import (
 	"testing"
 	"time"
+
+	"github.com/weir-io/weir/internal/test/errtest"
 )
 
 func TestParse(t *testing.T) {
@@ -21,7 +23,7 @@ func TestParse(t *testing.T) {
 		"":                          "",
 	} {
 		at, err := Parse(text, now)
-		if got := at.UTC().Format(time.DateTime); (err != nil) != (want == "") || (err == nil && got != want) {
+		if got := at.UTC().Format(time.DateTime); !errtest.ContainsIf(want == "", err, "is not a time or an age") || (err == nil && got != want) {
 			t.Errorf("Parse(%q) = %s, %v, want %q", text, got, err, want)
 		}
 	}

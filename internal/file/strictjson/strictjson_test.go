@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/internal/file/strictjson"
+	"github.com/weir-io/weir/internal/test/errtest"
 )
 
 func TestDecode(t *testing.T) {
@@ -37,7 +38,7 @@ func TestItemsAreCountedBeforeTheyAreDecoded(t *testing.T) {
 		runtime.ReadMemStats(&before)
 		err := strictjson.Decode(text, &items)
 		runtime.ReadMemStats(&after)
-		if spent := (after.TotalAlloc - before.TotalAlloc) >> 20; err == nil || spent > 40 {
+		if spent := (after.TotalAlloc - before.TotalAlloc) >> 20; !errtest.Contains(err, "more than 250000 items") || spent > 40 {
 			t.Errorf("%d items: got %v in %d MiB, want an error in at most 40", n, err, spent)
 		}
 	}

@@ -8,14 +8,16 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/weir-io/weir/internal/test/errtest"
 )
 
 func TestACookieOpensOnlyInItsClusterAndItsLife(t *testing.T) {
 	jar := func(secret byte) (*cookieJar, error) {
 		return jarOf(func(string) []byte { return bytes.Repeat([]byte{secret}, 32) })
 	}
-	if _, err := jarOf(func(string) []byte { return nil }); err == nil {
-		t.Error("a node without the cluster's secret makes cookies")
+	if _, err := jarOf(func(string) []byte { return nil }); !errtest.Contains(err, "has not joined its cluster") {
+		t.Errorf("a node without the cluster's secret makes cookies, or the error is wrong: %v", err)
 	}
 	ours, _ := jar(1)
 	theirs, _ := jar(2)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/security/audit/chain"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/internal/test/poll"
 )
 
@@ -171,7 +172,7 @@ func TestAFileThatIsNoAuditLogIsLeftAlone(t *testing.T) {
 	path, lines := tempFile(t), makeChain(2, 0, time.Second)
 	write(t, path, []byte("domain: shop"))
 	l := open(t, Config{Path: path}, lines[:1])
-	if text, _ := os.ReadFile(path); l.Err() == nil || string(text) != "domain: shop" {
+	if text, _ := os.ReadFile(path); !errtest.Contains(l.Err(), "does not end in a record") || string(text) != "domain: shop" {
 		t.Errorf("Err = %v, and the file holds %q", l.Err(), text)
 	}
 	if err := os.Remove(path); err != nil {
@@ -187,8 +188,8 @@ func TestAFullDeviceIsSeenBeforeTheFirstRecord(t *testing.T) {
 	if _, err := os.Stat("/dev/full"); err != nil {
 		t.Skip(err)
 	}
-	if err := open(t, Config{Path: "/dev/full"}, nil).Err(); err == nil {
-		t.Error("Err = nil, want that there is no space")
+	if err := open(t, Config{Path: "/dev/full"}, nil).Err(); !errtest.Contains(err, "no space left") {
+		t.Errorf("Err = %v, want that there is no space", err)
 	}
 }
 

@@ -3,7 +3,9 @@ package auth
 import (
 	"bytes"
 	"crypto/sha256"
+	"errors"
 	"hash/crc32"
+	"io"
 	"math/rand/v2"
 	"regexp"
 	"strings"
@@ -36,8 +38,8 @@ func TestKeysHaveTheirFormat(t *testing.T) {
 	if padded == 0 || underscores == 0 {
 		t.Errorf("%d checksums are padded and %d secrets have '_': want some of both", padded, underscores)
 	}
-	if _, _, err := NewKey(bytes.NewReader(make([]byte, 40))); err == nil {
-		t.Error("a key was made of too little randomness")
+	if _, _, err := NewKey(bytes.NewReader(make([]byte, 40))); !errors.Is(err, io.ErrUnexpectedEOF) {
+		t.Errorf("a key was made of too little randomness, or the error is wrong: %v", err)
 	}
 }
 

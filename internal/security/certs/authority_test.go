@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/security/certs"
+	"github.com/weir-io/weir/internal/test/errtest"
 )
 
 func must[T any](v T, err error) T {
@@ -49,7 +50,7 @@ func TestIdentityOf(t *testing.T) {
 			c.URIs = append(c.URIs, must(url.Parse(uri)))
 		}
 		id, err := certs.IdentityOf(c)
-		if (err != nil) != (want == "") || err == nil && id.String() != want {
+		if !errtest.ContainsIf(want == "", err, "URI SAN") || err == nil && id.String() != want {
 			t.Errorf("IdentityOf(%q) = %v, %v, want %q", uris, id, err, want)
 		}
 		if _, ok := certs.ClientName(c); ok != strings.HasPrefix(want, "weir://client/") {
@@ -87,13 +88,13 @@ func TestAuthorityIssuesAndRenews(t *testing.T) {
 		t.Errorf("a second authority: %v, want fs.ErrExist", err)
 	}
 	for _, name := range []string{"", "ca", "CA", "../x", "a/b", "eu:a.1"} { // the last is a node's
-		if _, err := ca.IssueClient(name, aDay()); err == nil {
-			t.Errorf("client %q got a certificate", name)
+		if _, err := ca.IssueClient(name, aDay()); !errtest.Contains(err, "is not a name", "choose another") {
+			t.Errorf("client %q got a certificate, or the error is wrong: %v", name, err)
 		}
 	}
 	for _, host := range []string{"", "a:7070", "https://a", "a b", "a..b"} {
-		if _, err := ca.IssueNode("b", []string{host}, aDay()); err == nil {
-			t.Errorf("host %q got a certificate", host)
+		if _, err := ca.IssueNode("b", []string{host}, aDay()); !errtest.Contains(err, "neither a DNS name nor") {
+			t.Errorf("host %q got a certificate, or the error is wrong: %v", host, err)
 		}
 	}
 	if left := must(os.ReadDir(dir)); len(left) != 4 || !must(certs.OpenAuthority(dir)).Certificate.Equal(ca.Certificate) {

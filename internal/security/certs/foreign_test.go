@@ -21,6 +21,7 @@ import (
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/internal/file/pemfile"
 	"github.com/weir-io/weir/internal/security/certs"
+	"github.com/weir-io/weir/internal/test/errtest"
 )
 
 // foreign issues a certificate as other tools do: an authority if uri is empty, and a root if by is zero.
@@ -120,7 +121,7 @@ func TestSPIFFEIDsNameNodesAndClients(t *testing.T) {
 		}))
 		near, far := must(net.Dial("tcp", l.Addr().String())), must(l.Accept())
 		go func() { _, _, _ = peer.AcceptNode(far); _ = far.Close() }()
-		if _, got, err := s.DialNode(near, ""); got != want || (err == nil) != (want != "") {
+		if _, got, err := s.DialNode(near, ""); got != want || !errtest.ContainsIf(want == "", err, "not a node's") {
 			t.Errorf("%s/n2 is the node %q, %v; want %q", prefix, got, err, want)
 		}
 		_ = near.Close()
@@ -152,7 +153,7 @@ func TestOnlyCertificatesInUseExpire(t *testing.T) {
 	}
 	now.Store(int64(30 * time.Hour))
 	s.settle()
-	if s.Unusable() == nil || s.Expired() == nil || strings.Count(s.log.String(), "in use has expired") != 1 {
+	if !errtest.Contains(s.Unusable(), "expired at") || !errtest.Contains(s.Expired(), "expired at") || strings.Count(s.log.String(), "in use has expired") != 1 {
 		t.Errorf("after the node's certificate has expired: %v, %v, and the log %s", s.Unusable(), s.Expired(), &s.log)
 	}
 	s.install(t, must(ca.IssueNode("a", nil, certs.ValidFor(time.Now(), 40*time.Hour))))

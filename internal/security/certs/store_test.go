@@ -17,6 +17,7 @@ import (
 
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/internal/security/certs"
+	"github.com/weir-io/weir/internal/test/errtest"
 )
 
 // A server is node a with a listener that echoes. Its files are copies of those that authorities have issued.
@@ -143,7 +144,7 @@ func TestClientsOfAListener(t *testing.T) {
 		cfg := trusting(public)
 		cfg.MinVersion, cfg.MaxVersion, cfg.NextProtos = test.version, test.version, []string{"h2"}
 		c, err := s.dial(t, cfg, test.shown)
-		if (err != nil) != test.refused {
+		if !errtest.ContainsIf(test.refused, err, "version not supported", "bad certificate") {
 			t.Fatalf("%s: %v, want refused = %v", test.name, err, test.refused)
 		}
 		if err != nil {
@@ -231,8 +232,8 @@ func TestRotation(t *testing.T) {
 	if got := []bool{echo(ofOld) == nil, echo(ofNext) == nil, echo(anonymous) == nil}; !slices.Equal(got, []bool{false, true, true}) {
 		t.Errorf("of the old authority, the new one and none, these connections are open: %v", got)
 	}
-	if _, err := s.dial(t, trusting(next), oldClient); err == nil {
-		t.Error("a client of the old authority has connected again")
+	if _, err := s.dial(t, trusting(next), oldClient); !errtest.Contains(err, "bad certificate") {
+		t.Errorf("a client of the old authority has connected again, or the error is wrong: %v", err)
 	}
 }
 

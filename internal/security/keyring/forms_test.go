@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/weir-io/weir/internal/test/errtest"
 )
 
 func TestOtherFormsOfAKey(t *testing.T) {
@@ -16,7 +18,7 @@ func TestOtherFormsOfAKey(t *testing.T) {
 		}
 	}
 	for _, text := range []string{"# a comment of thirty-two bytes\n", strings.Repeat("ab", 16)} {
-		if _, err := Parse([]byte(text)); len(text) != len(key) || err == nil {
+		if _, err := Parse([]byte(text)); len(text) != len(key) || !errtest.Contains(err, "there is no key", "has 24 bytes") {
 			t.Errorf("%q, of %d bytes, gives %v; want an error", text, len(text), err)
 		}
 	}

@@ -20,6 +20,7 @@ import (
 
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/internal/security/jwks"
+	"github.com/weir-io/weir/internal/test/errtest"
 )
 
 // An issuer is a small OpenID provider, and a node's Authenticator that trusts it.
@@ -215,14 +216,14 @@ func TestTheProviderFails(t *testing.T) {
 
 func TestKeysAreNotReadInTheClear(t *testing.T) {
 	i := newIssuer(t, "")
-	if _, err := (jwks.Reader{Client: jwks.NewClient("https://127.0.0.1", nil)}).Keys(t.Context(), i.url+"/keys"); err == nil || i.fetches.Load() != 0 {
+	if _, err := (jwks.Reader{Client: jwks.NewClient("https://127.0.0.1", nil)}).Keys(t.Context(), i.url+"/keys"); !errtest.Contains(err, "is not https") || i.fetches.Load() != 0 {
 		t.Errorf("an https issuer's keys were read by http: %v", err)
 	}
 	for issuer, ok := range map[string]bool{
 		"https://id.example.com/realms/a": true, "http://127.0.0.1:8080": true, "http://[::1]/": true, "http://localhost": true,
 		"http://id.example.com": false, "http://localhost.example.com": false, "id.example.com": false, "https://u:p@id.example.com": false,
 	} {
-		if err := jwks.CheckIssuer(issuer); (err == nil) != ok {
+		if err := jwks.CheckIssuer(issuer); !errtest.ContainsIf(!ok, err, "give an https URL", "give the iss") {
 			t.Errorf("CheckIssuer(%s) = %v", issuer, err)
 		}
 	}

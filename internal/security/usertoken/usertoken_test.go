@@ -26,6 +26,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
 
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/internal/test/oidctest"
 	"github.com/weir-io/weir/internal/test/poll"
 )
@@ -315,7 +316,7 @@ func TestFloodWhileTheProviderHangs(t *testing.T) {
 				}
 				time.Sleep(200 * time.Millisecond)
 			}
-			if reads := s.reads.Load() - before; reads > int64(time.Minute/readPause)+1 || (v.KeysErr() != nil) != hangs {
+			if reads := s.reads.Load() - before; reads > int64(time.Minute/readPause)+1 || !errtest.ContainsIf(hangs, v.KeysErr(), "no answer") {
 				t.Errorf("hangs %v: %d reads in a minute, and the error is %v", hangs, reads, v.KeysErr())
 			}
 			want(t, v, "a new token of the last key", sign(t, key, nil), Valid)

@@ -20,6 +20,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policystore"
 	"github.com/weir-io/weir/policystore/state"
@@ -303,8 +304,8 @@ func TestSlowMembersStillRefuseAChangeByHand(t *testing.T) {
 	w := newWorld(t, 2)
 	w.start(0, false)
 	w.answerTime = time.Second
-	if err := w.nodes[0].Check(t.Context(), []string{"shop"}); err == nil {
-		t.Error("Check lets a followed domain change while its node takes a second to answer")
+	if err := w.nodes[0].Check(t.Context(), []string{"shop"}); !errtest.Contains(err, "follows the files") {
+		t.Errorf("Check lets a followed domain change while its node takes a second to answer, or the error is wrong: %v", err)
 	}
 }
 

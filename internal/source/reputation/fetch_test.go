@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/policy/records"
 )
 
@@ -198,8 +199,8 @@ func TestPublishedLists(t *testing.T) {
 	}
 	for _, text := range []string{aws, azure, github} {
 		for end := range len(text) {
-			if _, err := parse([]byte(text[:end]), ""); err == nil {
-				t.Errorf("%s is taken as whole", text[:end])
+			if _, err := parse([]byte(text[:end]), ""); !errtest.Contains(err, "has no address", "is cut off") {
+				t.Errorf("%s is taken as whole, or the error is wrong: %v", text[:end], err)
 			}
 		}
 	}

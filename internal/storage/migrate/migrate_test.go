@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/policystore/state"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -166,8 +167,8 @@ func TestDamagedState(t *testing.T) {
 		flipped := append([]byte(nil), whole...)
 		flipped[at] ^= 1
 		for what, b := range map[string][]byte{"changed": flipped, "cut": whole[:at]} {
-			if _, err := migrateState(b); err == nil {
-				t.Errorf("a state that is %s at byte %d is migrated", what, at)
+			if _, err := migrateState(b); !errtest.Contains(err, "damaged or cut short") {
+				t.Errorf("a state that is %s at byte %d is migrated, or the error is wrong: %v", what, at, err)
 			}
 		}
 	}

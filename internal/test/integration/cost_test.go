@@ -8,6 +8,7 @@ import (
 
 	"github.com/weir-io/weir/adapt"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/internal/watch/cost"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
@@ -91,8 +92,8 @@ func TestPrices(t *testing.T) {
 		t.Errorf("got %v, %v", got, err)
 	}
 	for _, items := range [][]string{{"cpu=1"}, {"cpu_hour"}, {"cpu_hour=-1"}, {"cpu_hour=NaN"}, {"cpu_hour=0", "04"}, {"cpu_hour=1", "cpu_hour=2"}} {
-		if got, err := cost.ParsePrices(items); err == nil {
-			t.Errorf("%q = %v, want an error", items, got)
+		if got, err := cost.ParsePrices(items); !errtest.Contains(err, "is not a price") {
+			t.Errorf("%q = %v, %v, want it refused as invalid", items, got, err)
 		}
 	}
 }

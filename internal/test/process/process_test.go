@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/internal/test/poll"
 	_ "github.com/weir-io/weir/internal/test/testenv"
 )
@@ -36,7 +37,7 @@ func TestMissingProgram(t *testing.T) {
 func TestLateProcessIsKilled(t *testing.T) {
 	needShell(t)
 	p := Launch(t, exec.Command("sleep", "600"))
-	if err := p.KillAfter(0); err == nil || !p.Ended() {
+	if err := p.KillAfter(0); !errtest.Contains(err, "signal: killed") || !p.Ended() {
 		t.Errorf("KillAfter: %v, and ended = %t; want an error and true", err, p.Ended())
 	}
 }

@@ -105,8 +105,8 @@ func tryPackage(t *testing.T, r root, zshCompletion string, m manager) {
 
 	run.must(t, m.remove...)
 	contains(t, "what the removal asks of systemctl", r.systemctl(t), "disable --now weir.service")
-	if _, err := os.Stat(r.path(installed)); err == nil {
-		t.Errorf("%s is left after the removal", installed)
+	if _, err := os.Stat(r.path(installed)); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("%s is left after the removal, or the error is wrong: %v", installed, err)
 	}
 
 	install()

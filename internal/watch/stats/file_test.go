@@ -3,6 +3,7 @@ package stats
 import (
 	"bytes"
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -67,8 +68,8 @@ func TestDamagedFile(t *testing.T) {
 		changed := bytes.Clone(whole)
 		changed[i] ^= 0x40
 		for _, b := range [][]byte{changed, whole[:i]} {
-			if _, err := readSaved(b); err == nil {
-				t.Errorf("damage at byte %d was not noticed", i)
+			if _, err := readSaved(b); !errors.Is(err, errDamaged) {
+				t.Errorf("damage at byte %d was not noticed, or the error is wrong: %v", i, err)
 			}
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/security/auth"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/internal/watch/tap"
 	"github.com/weir-io/weir/limiter"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -58,8 +59,8 @@ func TestScope(t *testing.T) {
 	equal(t, "by domain", w.usage(ctx, "domain", ""), "[blog 2/0]")
 	equal(t, "by policy", w.usage(ctx, "policy", ""), "[blog/wide 2/0]")
 	equal(t, "by hour", w.usage(ctx, "hour", ""), "[2027-01-04T10:00:00Z 2/0]")
-	if _, err := w.Stats(ctx, &weirv1.GetStatsRequest{Domain: "shop"}); err == nil {
-		t.Error("a foreign domain was answered")
+	if _, err := w.Stats(ctx, &weirv1.GetStatsRequest{Domain: "shop"}); !errtest.Contains(err, "outside the scope") {
+		t.Errorf("a foreign domain was answered, or the error is wrong: %v", err)
 	}
 }
 
@@ -74,8 +75,8 @@ func TestBadQuestions(t *testing.T) {
 		}
 	}
 	for _, q := range []string{"", `{"tier":9,"points":1}`, `{"tier":-1,"points":1}`, `{"points":61}`, `{}`} {
-		if _, err := w.answer(t.Context(), []byte(q)); err == nil {
-			t.Errorf("the question %q of a peer was answered", q)
+		if _, err := w.answer(t.Context(), []byte(q)); !errtest.Contains(err, "end of JSON", "window that is not kept") {
+			t.Errorf("the question %q of a peer was answered, or the error is wrong: %v", q, err)
 		}
 	}
 }

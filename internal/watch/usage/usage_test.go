@@ -18,6 +18,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/security/auth"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/internal/watch/tap"
 	"github.com/weir-io/weir/limiter"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -73,9 +74,12 @@ func TestFewKeysAreExact(t *testing.T) {
 	w.wantKeys(tenant, &keys{}, ada, root, bob)
 	w.wantValues(tenant, &values{By: "user"}, 2, "ada 7 2 ±0", "bob 4 0 ±0")
 	w.wantKeys(auth.WithCaller(ctx, &auth.Caller{}), &keys{})
-	for _, bad := range []*keys{{Domain: "blog"}, {By: "hits"}, {Window: "7d"}, {Limit: 1001}, {Policy: strings.Repeat("p", 999)}} {
-		if _, err := w.counters[0].TopKeys(tenant, bad); err == nil {
-			t.Errorf("TopKeys(%.40v) is answered", bad)
+	for want, bad := range map[string]*keys{
+		"domain: ": {Domain: "blog"}, "by: ": {By: "hits"}, "window: ": {Window: "7d"}, "limit: ": {Limit: 1001},
+		"policy: ": {Policy: strings.Repeat("p", 999)},
+	} {
+		if _, err := w.counters[0].TopKeys(tenant, bad); !errtest.Contains(err, want) {
+			t.Errorf("got %v, want an error with %q", err, want)
 		}
 	}
 }

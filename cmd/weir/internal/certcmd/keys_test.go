@@ -11,6 +11,7 @@ import (
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/internal/security/keyring"
+	"github.com/weir-io/weir/internal/test/errtest"
 	_ "github.com/weir-io/weir/internal/test/testenv"
 )
 
@@ -53,7 +54,7 @@ func TestASecondRunRenewsTheCertificateAndKeepsAllKeys(t *testing.T) {
 			t.Errorf("%s changed: %t", path, changed)
 		}
 	}
-	if err := (&keyCmd{File: cert}).Run(s); err == nil {
-		t.Error("weir cert key took a certificate for a file of keys")
+	if err := (&keyCmd{File: cert}).Run(s); !errtest.Contains(err, "is not a key in base64") {
+		t.Errorf("weir cert key took a certificate for a file of keys, or the error is wrong: %v", err)
 	}
 }

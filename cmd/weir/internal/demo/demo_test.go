@@ -13,6 +13,7 @@ import (
 	"github.com/weir-io/weir/chaos/oracle"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/internal/test/suite"
 )
 
@@ -51,7 +52,7 @@ func TestDemoOfTwoOwners(t *testing.T) { bubble.Run(t, testDemoOfTwoOwners) }
 
 func testDemoOfTwoOwners(t *testing.T) {
 	out, err := demoReportOf(t, 2, false)
-	if err == nil || !strings.Contains(out, "Not exact") || !strings.Contains(out, "false allow") {
+	if !errtest.Contains(err, "were not exact") || !strings.Contains(out, "Not exact") || !strings.Contains(out, "false allow") {
 		t.Errorf("error %v; report:\n%s", err, out)
 	}
 	out, err = demoReportOf(t, 2, true)

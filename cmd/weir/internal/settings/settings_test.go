@@ -3,6 +3,7 @@ package settings
 import (
 	"testing"
 
+	"github.com/weir-io/weir/internal/test/errtest"
 	_ "github.com/weir-io/weir/internal/test/testenv"
 )
 
@@ -16,8 +17,8 @@ func TestSizes(t *testing.T) {
 	}
 	for _, text := range []string{"", "GiB", "1.5GiB", "1,5GiB", "-1", "9999999TiB", "1 GiB x"} {
 		var s Size
-		if err := s.UnmarshalText([]byte(text)); err == nil {
-			t.Errorf("%q = %d, want an error", text, s)
+		if err := s.UnmarshalText([]byte(text)); !errtest.Contains(err, "is not a size") {
+			t.Errorf("%q = %d, %v, want it refused as invalid", text, s, err)
 		}
 	}
 	for n, want := range map[Size]string{1 << 30: "1GiB", 3 << 20: "3MiB", 1000: "1000B", 0: "0B"} {

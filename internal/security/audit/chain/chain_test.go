@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/weir-io/weir/internal/test/errtest"
 )
 
 // Nodes of different releases compute one chain, so these bytes never change.
@@ -27,8 +29,8 @@ func TestTheBytesOfALineAreFixed(t *testing.T) {
 	for i := range len(line.Text) {
 		changed := []byte(line.Text)
 		changed[i] ^= 1
-		if _, _, err := Parse(string(changed)); err == nil {
-			t.Errorf("a change of byte %d is not found", i)
+		if _, _, err := Parse(string(changed)); !errtest.Contains(err, "the line was changed", "not a whole record") {
+			t.Errorf("a change of byte %d is not found, or the error is wrong: %v", i, err)
 		}
 	}
 }
