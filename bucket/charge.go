@@ -24,6 +24,8 @@ type Charge struct {
 	CheckID uint64
 	// CheckAge is how long ago the first attempt of that check was sent. It is 0 in the first attempt.
 	CheckAge time.Duration
+	// CheckDigest is a hash of that check's request, or 0 if it is not known. Another digest makes another check.
+	CheckDigest uint32
 }
 
 // Bucket returns the name of the bucket that c charges.

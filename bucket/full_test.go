@@ -233,3 +233,19 @@ func TestFullStoreHeals(t *testing.T) {
 		}
 	}
 }
+
+func TestRepeatSharesAPermitOfTheReserveUntilItEnds(t *testing.T) {
+	s := bucket.NewStore(bucket.Config{Memory: 1 << 20})
+	r := rule(1, bucket.Limit{Algorithm: bucket.Concurrency, Count: 1, TTL: time.Minute}, 1, bucket.FailLocal)
+	known := fill(s, rule(2, tenAnHour, 1, bucket.FailOpen), 10)
+	charges := []bucket.Charge{{Hash: homeless(s, r, known), Rule: r, Hits: 1, CheckID: 5, CheckAge: time.Second}}
+	var got [3]bucket.Status
+	s.Take(at, charges, got[0:])
+	s.Take(at, charges, got[1:])
+	s.Release(at, &charges[0], got[0].Receipt)
+	s.Take(at, charges, got[2:])
+	shared := got[0].Degraded == bucket.Memory && got[1].Allowed && got[1].Receipt == got[0].Receipt
+	if !shared || got[2].Allowed || got[2].RetryAfter != time.Minute {
+		t.Errorf("got %+v, want one permit of the reserve twice, and a denial for a minute after its release", got)
+	}
+}

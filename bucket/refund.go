@@ -36,7 +36,7 @@ func (s *Store) Refund(now int64, c *Charge, receipt Receipt) (back bool, in Par
 // what was taken under the lock that is still held.
 func (s *Store) giveBack(p *partition, now int64, c *Charge, by *Limit, receipt Receipt) bool {
 	if c.identified() && receipt != 0 {
-		if due := s.releaseTake(p, now, c); !due {
+		if due := s.releaseTake(p, now, c, receipt); !due {
 			return false
 		}
 	}

@@ -68,6 +68,48 @@ func TestAttemptsOfACheckCountOnce(t *testing.T) {
 	}
 }
 
+// An attempt without a digest has come through a node of release v0.7.0.
+func TestAttemptsWithAndWithoutDigests(t *testing.T) {
+	type attempt struct {
+		digest uint32
+		hits   int64
+	}
+	for _, tt := range []struct {
+		attempts []attempt
+		used     int64
+		marked   bool
+	}{
+		{[]attempt{{0, 1}, {7, 1}, {0, 1}}, 1, false},
+		{[]attempt{{7, 1}, {0, 1}, {7, 1}}, 1, false},
+		{[]attempt{{0, 1}, {7, 1}, {8, 1}}, 2, false},
+		{[]attempt{{7, 1}, {8, 20}, {0, 20}, {0, 1}}, 21, false},
+		{[]attempt{{7, 1}, {7, 20}}, 1, false}, // the policy's cost has changed
+		{[]attempt{{0, 1}, {7, 20}}, 21, true},
+		{[]attempt{{7, 1}, {0, 20}}, 21, true},
+		{[]attempt{{0, 1}, {0, 20}}, 21, true},
+		{[]attempt{{1, 1}, {2, 1}, {3, 1}, {4, 1}, {5, 1}, {6, 1}, {7, 1}, {1, 1}}, 7, false},
+		{[]attempt{{1, 1}, {2, 1}, {3, 1}, {4, 1}, {5, 1}, {6, 1}, {7, 1}, {8, 1}, {1, 1}}, 9, true},
+	} {
+		for reports := range 1 << len(tt.attempts) { // each bit makes one attempt a late report
+			b := newBooks(t).named()
+			b.TendLedger(b.now, true)
+			b.now += int64(time.Minute)
+			for i, a := range tt.attempts {
+				c := b.attempt(Ask, time.Duration(i)*time.Second, nil)
+				if reports>>i&1 == 1 {
+					c = b.attempt(Report, time.Second, &Extra{Once: uint64(i + 1), Age: time.Second})
+				}
+				c[0].CheckDigest, c[0].Hits = a.digest, a.hits
+				b.Take(b.now, c, make([]Status, 1))
+			}
+			entries, _ := b.read(true)
+			if used, marked := entries[0].Used-1, entries[0].Degraded; used != tt.used || marked != tt.marked {
+				t.Fatalf("%v, reports %b: %d used, marked %v; want %d, %v", tt.attempts, reports, used, marked, tt.used, tt.marked)
+			}
+		}
+	}
+}
+
 func TestRepeatGetsTheSameTurn(t *testing.T) {
 	b := newBooks(t)
 	b.rule = &Rule{Limit: Limit{Algorithm: TokenBucket, Count: 10, Period: time.Minute, Burst: 10}, Version: 1}

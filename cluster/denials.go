@@ -64,10 +64,10 @@ func fingerprint(charges []bucket.Charge) (sum uint64) {
 	return sum
 }
 
-// askTheSame reports whether the charges of two checks differ only in their ids.
+// askTheSame reports whether the charges of two checks differ only in what identifies the checks.
 func askTheSame(charges, others []bucket.Charge) bool {
 	return slices.EqualFunc(charges, others, func(a, b bucket.Charge) bool {
-		a.CheckID, a.CheckAge = b.CheckID, b.CheckAge
+		a.CheckID, a.CheckAge, a.CheckDigest = b.CheckID, b.CheckAge, b.CheckDigest
 		return a == b
 	})
 }

@@ -76,6 +76,7 @@ func TestWhichDenialsAreRepeated(t *testing.T) {
 		{"a cold one", func(s *state) { s.Statuses[0].Cold = true }, none, false},
 		{"for a peek", none, func(s *state) { s.Items[0].Peek = true }, false},
 		{"for another check", func(s *state) { s.Charges[0].CheckID = 1 }, func(s *state) { s.Charges[0].CheckID = 2 }, true},
+		{"for other attributes of the same key", none, func(s *state) { s.Charges[0].CheckDigest = 2 }, true},
 		{"for a repeated check", none, func(s *state) { s.Charges[0].CheckAge = time.Second }, false},
 		{"under a new rule", none, func(s *state) { s.Charges[0].Rule = &bucket.Rule{Version: 2} }, false},
 		{"under a new table", none, func(s *state) { s.at.epoch++ }, false},

@@ -68,6 +68,7 @@ type Request struct {
 	// ReservationID, if not empty, names a reservation. The same request with the intent Return cancels it.
 	ReservationID string
 	// CheckID, unless it is 0, is the same in all attempts of one check and in its late report, which then count once.
+	// A request with another domain, other hits or other attributes is another check.
 	CheckID uint64
 	// CheckAge is set in a repeat of that check. It is the seconds since its first attempt was sent.
 	CheckAge float64

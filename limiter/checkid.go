@@ -1,7 +1,10 @@
 package limiter
 
 import (
+	"encoding/binary"
 	"time"
+
+	"github.com/zeebo/xxh3"
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/base/format"
@@ -11,10 +14,11 @@ import (
 // shortLimit is the longest time in which a limit forgets its hits if a second count of them is tolerated.
 const shortLimit = time.Minute
 
-// A checkID is the CheckID and the CheckAge of a request's charges.
+// A checkID is the CheckID, the CheckAge and the CheckDigest of a request's charges.
 type checkID struct {
-	id  uint64
-	age time.Duration
+	id     uint64
+	age    time.Duration
+	digest uint32
 }
 
 // identify returns the id that the charges of a request carry. They all have it or none has, because a repeat that one
@@ -23,14 +27,30 @@ func (b *Batch) identify(l *Limiter, r *Request) checkID {
 	if r.CheckID == 0 || r.Peek || (r.MaxWait == 0 && !b.meetsLastingLimit()) {
 		return checkID{}
 	}
+	check := checkID{id: r.CheckID, digest: r.digest()}
 	seconds := min(max(r.CheckAge, r.Age), maxAge.Seconds())
 	switch {
 	case seconds == 0:
-		return checkID{id: r.CheckID}
 	case !l.greetedMembers.speak(format.CheckIDs, b.At): // an older member may have dropped the id of the first attempt
-		return checkID{r.CheckID, maxAge}
+		check.age = maxAge
+	default:
+		check.age = max(time.Duration(seconds*float64(time.Second)), time.Microsecond)
 	}
-	return checkID{r.CheckID, max(time.Duration(seconds*float64(time.Second)), time.Microsecond)}
+	return check
+}
+
+// digest returns a hash of the domain, the hits and the attributes of a valid request, which is never 0. Owners compare
+// the digests of different nodes, so it must be the same in every release. It has nothing that a node derives from
+// policies or records, because those can change between two attempts. The bucket stands for an inline limit.
+func (r *Request) digest() uint32 {
+	seed := xxh3.HashStringSeed(r.Domain, r.CheckID)
+	var hits [8]byte
+	binary.LittleEndian.PutUint64(hits[:], uint64(r.hits()))
+	sum := xxh3.HashSeed(hits[:], seed)
+	for _, a := range r.Attributes { // a sum does not depend on their order
+		sum += xxh3.HashStringSeed(a.Value, xxh3.HashStringSeed(a.Key, seed))
+	}
+	return max(uint32(sum>>32), 1)
 }
 
 // meetsLastingLimit reports whether a second count does lasting harm under one of the limits of b.choice.

@@ -335,7 +335,7 @@ func (b *Batch) charge(r *Request, extra *bucket.Extra, check checkID, peek, joi
 				s.day, b.unnamed = b.dayOf(r, s.Limit.Zone), b.unnamed || r.Reserve
 			}
 			c.Day, c.Extra, c.Leave = s.day, extra, w.Leave
-			c.CheckID, c.CheckAge = check.id, check.age
+			c.CheckID, c.CheckAge, c.CheckDigest = check.id, check.age, check.digest
 			if extra != nil && r.Reserve && !settles(s.Limit) {
 				c.Extra = nil
 			}

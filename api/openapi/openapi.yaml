@@ -953,7 +953,7 @@ components:
         quiet: {type: boolean, description: "With age: send no notice for the shares of quotas that these hits reach."}
         imported: {type: boolean, description: "With an idempotency_key: report what one client has used in its period before weir counted."}
         max_wait: {type: number, minimum: 0, description: "Seconds that the caller would wait for a turn; more than 600 count as 600."}
-        check_id: {type: string, pattern: "^[0-9a-fA-F]{16}$", description: "Random, and the same in all attempts of one check and in its late report, which then count once."}
+        check_id: {type: string, pattern: "^[0-9a-fA-F]{16}$", description: "Random, and the same in all attempts of one check and in its late report, which then count once. With other hits or attributes, it is another check."}
         check_age: {type: number, minimum: 0, description: "With check_id, in a repeat: the seconds since the first attempt was sent."}
         limit: {$ref: "#/components/schemas/InlineLimit"}
     InlineLimit:

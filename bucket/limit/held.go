@@ -221,6 +221,17 @@ func refundLog(st *State, a *Arena, n int64, receipt Receipt) bool {
 	return false
 }
 
+// HoldsPermits reports whether the permits of a receipt are still held at now.
+func HoldsPermits(st *State, a *Arena, now int64, receipt Receipt) bool {
+	h := readHeld(st)
+	for i := range h.size {
+		if c := h.at(a, i); Receipt(c.Val) == receipt {
+			return c.At > now
+		}
+	}
+	return false
+}
+
 // ReleasePermits frees the permits of a receipt and returns how many were still held at
 // now.
 func ReleasePermits(st *State, a *Arena, now int64, receipt Receipt) int64 {

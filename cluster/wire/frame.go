@@ -206,6 +206,9 @@ func (e *Encoder) sizeCharge(c *bucket.Charge, receipt bucket.Receipt) int {
 	if c.CheckAge != 0 {
 		size += 2 + protowire.SizeVarint(micros(c.CheckAge))
 	}
+	if c.CheckDigest != 0 {
+		size += 2 + protowire.SizeVarint(uint64(c.CheckDigest))
+	}
 	if c.Day != 0 {
 		size += 1 + protowire.SizeVarint(uint64(c.Day))
 	}
@@ -288,6 +291,9 @@ func (e *Encoder) appendCharge(b []byte, c *bucket.Charge, receipt bucket.Receip
 	}
 	if c.CheckAge != 0 {
 		b = protowire.AppendVarint(protowire.AppendTag(b, 27, protowire.VarintType), micros(c.CheckAge))
+	}
+	if c.CheckDigest != 0 {
+		b = protowire.AppendVarint(protowire.AppendTag(b, 28, protowire.VarintType), uint64(c.CheckDigest))
 	}
 	return b
 }
@@ -489,6 +495,8 @@ func (f *Frame) readCharge(b []byte) error {
 			c.CheckID = v.n
 		case num == 27:
 			c.CheckAge = min(duration(v.n), bucket.MaxPeriod)
+		case num == 28:
+			c.CheckDigest = uint32(v.n)
 		}
 	}
 	if extra != (bucket.Extra{}) {

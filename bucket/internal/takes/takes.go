@@ -6,8 +6,8 @@
 package takes
 
 import (
+	"cmp"
 	"math/bits"
-	"slices"
 	"sync"
 	"time"
 
@@ -18,7 +18,7 @@ import (
 const (
 	// MaxBytes bounds a table. It then holds 229,376 takes.
 	MaxBytes = 12 << 20
-	// setBytes is the size of a set. Its lock and its keys share one cache line.
+	// setBytes is the size of a set. Its lock and its ids share one cache line.
 	setBytes = 384
 	ways     = 7
 	// maxHolders is how many attempts can share a take. Further ones count by themselves, so a caller that always sends the
@@ -26,39 +26,71 @@ const (
 	maxHolders = 16
 )
 
-// A Key names the take of one check in one bucket. It is never 0.
-type Key uint64
+// A Key names the take of one check in one bucket.
+type Key struct {
+	// id is a hash of the bucket and the check's id. It selects the set, and is never 0.
+	id uint64
+	// Digest tells apart the checks that have the same id. It is 0 if the attempt came through a node of release v0.7.0.
+	Digest uint32
+	// Hits is what the check costs the bucket. It is compared only if a digest is missing, because an edit of the policy
+	// can change the cost between two attempts.
+	Hits uint32
+}
 
-// KeyOf returns the key of a check's take in a bucket.
+// KeyOf returns the key of a check's take in a bucket, without a digest and hits.
 func KeyOf(bucket rules.Hash, check uint64) Key {
 	const odd = 0x9e3779b97f4a7c15
 	mixed := (check ^ bucket.Lo) * odd
-	return Key(max(((mixed^mixed>>32)+bucket.Hi)*odd, 1))
+	return Key{id: max(((mixed^mixed>>32)+bucket.Hi)*odd, 1)}
 }
 
 // A Take is what a bucket has answered to the first attempt of a check that reached it.
 type Take struct {
 	// At is the time of the answer, in nanoseconds since the Unix epoch.
 	At int64
-	// The other exported fields are those of its status.
+	// The next fields are those of its status.
 	Receipt       limit.Receipt
 	Wait, Skipped time.Duration
 	Allowed       bool
 	Degraded      limit.Degraded
+	// ByRepeat is set if the client had sent another attempt before this one.
+	ByRepeat bool
 
 	// holders counts the attempts that got this answer and were not undone.
 	holders uint8
+	// hits is the Hits of its key.
+	hits uint32
 }
 
 type set struct {
-	mu    sync.Mutex // guards the set
-	keys  [ways]Key  // 0 marks a free place
+	mu    sync.Mutex   // guards the set
+	ids   [ways]uint64 // 0 marks a free place
 	takes [ways]Take
 	// forgotten is the time of the newest take that was replaced.
 	forgotten int64
 	// next is the place of the next take.
-	next int
-	_    [24]byte
+	next int32
+	// digests has the Digest of each take's key.
+	digests [ways]uint32
+}
+
+// find returns the place of a key's take, or -1. In that case, unsure reports whether a take with other hits may be of
+// the same check.
+func (s *set) find(key Key) (place int, unsure bool) {
+	for i := range s.ids {
+		switch {
+		case s.ids[i] != key.id:
+		case s.digests[i] != 0 && key.Digest != 0:
+			if s.digests[i] == key.Digest {
+				return i, false
+			}
+		case s.takes[i].hits == key.Hits:
+			return i, false
+		default:
+			unsure = true
+		}
+	}
+	return -1, unsure
 }
 
 // A Table holds the latest takes of a store. It gets its memory at its first use.
@@ -73,24 +105,26 @@ func New(bytes int64) *Table {
 	return &Table{size: int(max(min(bytes, MaxBytes)/setBytes, 1))}
 }
 
-// lock locks the set of a key, and returns it with the key's place in it, or -1.
-func (t *Table) lock(key Key) (*set, int) {
+// lock locks the set of a key, and returns it.
+func (t *Table) lock(key Key) *set {
 	t.allocate.Do(func() { t.sets = make([]set, t.size) })
-	number, _ := bits.Mul64(uint64(key), uint64(t.size))
+	number, _ := bits.Mul64(key.id, uint64(t.size))
 	s := &t.sets[number]
 	s.mu.Lock()
-	return s, slices.Index(s.keys[:], key)
+	return s
 }
 
 // Find returns the take of a key. With hold, one more attempt shares it from now on.
 func (t *Table) Find(key Key, hold bool) (take Take, found bool) {
-	s, i := t.lock(key)
+	s := t.lock(key)
 	defer s.mu.Unlock()
+	i, _ := s.find(key)
 	if i < 0 || s.takes[i].holders == maxHolders {
 		return Take{}, false
 	}
 	if hold {
 		s.takes[i].holders++
+		s.digests[i] = cmp.Or(s.digests[i], key.Digest)
 	}
 	return s.takes[i], true
 }
@@ -98,31 +132,46 @@ func (t *Table) Find(key Key, hold bool) (take Take, found bool) {
 // Add remembers a take, unless its key has one. It returns the time until which the table may have forgotten an earlier
 // take of that key.
 func (t *Table) Add(key Key, take Take) (forgotten int64) {
-	s, i := t.lock(key)
+	s := t.lock(key)
 	defer s.mu.Unlock()
+	i, unsure := s.find(key)
 	if i >= 0 {
 		return take.At
 	}
 	forgotten = s.forgotten
-	if s.keys[s.next] != 0 {
+	if unsure {
+		forgotten = take.At
+	}
+	if s.ids[s.next] != 0 {
 		s.forgotten = max(s.forgotten, s.takes[s.next].At)
 	}
-	take.holders = 1
-	s.keys[s.next], s.takes[s.next] = key, take
+	take.holders, take.hits = 1, key.Hits
+	s.ids[s.next], s.digests[s.next], s.takes[s.next] = key.id, key.Digest, take
 	s.next = (s.next + 1) % ways
 	return forgotten
 }
 
-// Release undoes one attempt, and reports whether others still share its take. The last one erases the take.
-func (t *Table) Release(key Key) (shared, found bool) {
-	s, i := t.lock(key)
+// Erase removes the take of a key, however many attempts share it.
+func (t *Table) Erase(key Key) {
+	s := t.lock(key)
 	defer s.mu.Unlock()
-	if i < 0 || s.takes[i].holders == maxHolders {
+	if i, _ := s.find(key); i >= 0 {
+		s.ids[i] = 0
+	}
+}
+
+// Release undoes one attempt that got a receipt, and reports whether others still share its take. The last one erases
+// the take.
+func (t *Table) Release(key Key, receipt limit.Receipt) (shared, found bool) {
+	s := t.lock(key)
+	defer s.mu.Unlock()
+	i, _ := s.find(key)
+	if i < 0 || s.takes[i].holders == maxHolders || s.takes[i].Receipt != receipt {
 		return false, false
 	}
 	s.takes[i].holders--
 	if s.takes[i].holders == 0 {
-		s.keys[i] = 0
+		s.ids[i] = 0
 	}
 	return s.takes[i].holders > 0, true
 }

@@ -22,7 +22,8 @@ func TestTakeIsFoundOrSaidToBeForgotten(t *testing.T) {
 	}
 	for id := uint64(takes - 1); id > 0; id-- {
 		key := KeyOf(bucket, id)
-		s, place := table.lock(key)
+		s := table.lock(key)
+		place, _ := s.find(key)
 		s.mu.Unlock()
 		if place < 0 && (id >= takes-recent || s.forgotten <= int64(id)) {
 			t.Fatalf("take %d of %d is missing, and its set has forgotten takes until %d", id, takes, s.forgotten)

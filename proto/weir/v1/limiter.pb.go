@@ -399,6 +399,7 @@ type CheckRequest struct {
 	Quiet bool `protobuf:"varint,18,opt,name=quiet,proto3" json:"quiet,omitempty"`
 	// A random number that is the same in all attempts of one check, and in its late report. They then count once. An end
 	// user must not be able to choose it. Nodes of v0.6.0 and earlier ignore this field.
+	// A request with another domain, other hits or other attributes is another check, whatever its id.
 	CheckId uint64 `protobuf:"fixed64,19,opt,name=check_id,json=checkId,proto3" json:"check_id,omitempty"`
 	// With check_id, in a repeat: the seconds since the first attempt was sent. A late report says that by its age.
 	CheckAge float64 `protobuf:"fixed64,20,opt,name=check_age,json=checkAge,proto3" json:"check_age,omitempty"`

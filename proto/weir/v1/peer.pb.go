@@ -1549,8 +1549,11 @@ type ItemCharge struct {
 	CheckId uint64 `protobuf:"fixed64,26,opt,name=check_id,json=checkId,proto3" json:"check_id,omitempty"`
 	// With check_id: how long ago the first attempt of the check was sent; 0 if this is that attempt.
 	CheckAgeMicros uint64 `protobuf:"varint,27,opt,name=check_age_micros,json=checkAgeMicros,proto3" json:"check_age_micros,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// With check_id: a hash of the check's request. Charges with different digests share no hits. Nodes of v0.7.0
+	// neither send nor read it.
+	CheckDigest   uint32 `protobuf:"varint,28,opt,name=check_digest,json=checkDigest,proto3" json:"check_digest,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ItemCharge) Reset() {
@@ -1740,6 +1743,13 @@ func (x *ItemCharge) GetCheckId() uint64 {
 func (x *ItemCharge) GetCheckAgeMicros() uint64 {
 	if x != nil {
 		return x.CheckAgeMicros
+	}
+	return 0
+}
+
+func (x *ItemCharge) GetCheckDigest() uint32 {
+	if x != nil {
+		return x.CheckDigest
 	}
 	return 0
 }
@@ -2517,7 +2527,7 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"KIND_RESET\x10\x04\x12\x10\n" +
 	"\fKIND_RELEASE\x10\x05\x12\x11\n" +
 	"\rKIND_WITHDRAW\x10\x06\x12\x0f\n" +
-	"\vKIND_CANCEL\x10\a\"\xfa\x04\n" +
+	"\vKIND_CANCEL\x10\a\"\x9d\x05\n" +
 	"\n" +
 	"ItemCharge\x12\x17\n" +
 	"\ahash_hi\x18\x01 \x01(\x06R\x06hashHi\x12\x17\n" +
@@ -2544,7 +2554,8 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"\n" +
 	"owner_only\x18\x19 \x01(\bR\townerOnly\x12\x19\n" +
 	"\bcheck_id\x18\x1a \x01(\x06R\acheckId\x12(\n" +
-	"\x10check_age_micros\x18\x1b \x01(\x04R\x0echeckAgeMicros\"i\n" +
+	"\x10check_age_micros\x18\x1b \x01(\x04R\x0echeckAgeMicros\x12!\n" +
+	"\fcheck_digest\x18\x1c \x01(\rR\vcheckDigest\"i\n" +
 	"\x0eFramesResponse\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12)\n" +
