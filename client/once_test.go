@@ -1,6 +1,7 @@
 package client_test
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"net/http"
@@ -17,6 +18,7 @@ import (
 	"github.com/weir-io/weir/internal/test/memnet"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node/nodetest"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
 const slowPolicies = `
@@ -238,6 +240,53 @@ func TestLateBatchIsBilledOnce(t *testing.T) {
 		poll.Eventually(t, "the late reports", func() error { return client.Recovered(weir) })
 		if used, marks := c.ledger(0); used != 3 || marks != 0 {
 			t.Errorf("%d hits are billed, in rows with %d marks; want 3 without a mark", used, marks)
+		}
+	})
+}
+
+// Without the age, an owner that does not remember the open attempt would bill the repeat without a mark.
+func TestRepeatBesideAnOpenAttemptHasItsAge(t *testing.T) {
+	for calls, option := range map[string]client.Option{"frames": client.WithSharedFrames(), "unary": ownOptions} {
+		bubble.Subtest(t, calls, func(t *testing.T) {
+			attempts := make(chan *weirv1.CheckRequest, 2)
+			answerAfter := func(delay time.Duration) string {
+				return startServer(t, func(ctx context.Context, r *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
+					attempts <- r
+					time.Sleep(delay)
+					return allow(ctx, r)
+				}).addr
+			}
+			weir := dialWith(t, []string{answerAfter(tooLate), answerAfter(0)}, option)
+			began := time.Now()
+			if ok, err := weir.Allow(t.Context(), "slow"); !ok || err != nil || len(attempts) != 2 {
+				t.Fatalf("got %v, %v after %d attempts; want an allow after 2", ok, err, len(attempts))
+			}
+			first, repeat, took := <-attempts, <-attempts, time.Since(began).Seconds()
+			if first.GetCheckId() == 0 || first.GetCheckAge() != 0 || repeat.GetCheckId() != first.GetCheckId() {
+				t.Errorf("got the attempts {%v} and {%v}, want one id and no age in the first", first, repeat)
+			}
+			if age := repeat.GetCheckAge(); age < took-0.01 || age > took {
+				t.Errorf("the repeat has the age %v s, want nearly %v", age, took)
+			}
+			time.Sleep(tooLate) // the first node answers
+		})
+	}
+}
+
+func TestAttemptThatArrivesAfterItsJobTakesNoPermit(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		c := startSlowCluster(t)
+		weir, job := c.dial(), client.Request{Domain: "slow", Attributes: []client.Attribute{client.Attr("job", "a")}}
+		defer c.disturb(1, memnet.Fault{Direction: memnet.Requests, Delay: inTime})()
+		for i := range 2 {
+			hold, err := weir.Acquire(t.Context(), job)
+			if err != nil {
+				t.Fatalf("job %d: %v", i, err)
+			}
+			if err := hold.Release(); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Second) // the first attempt arrives
 		}
 	})
 }
