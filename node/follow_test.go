@@ -10,11 +10,11 @@ import (
 
 	"google.golang.org/grpc/status"
 
+	"github.com/weir-io/weir/internal/security/audit/chain"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
-	"github.com/weir-io/weir/printable"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -107,7 +107,7 @@ func testPoliciesFollowFilesAtNodesThatDoNotLead(t *testing.T) {
 		t.Errorf("after the change a check gives %v, want 18 left", got)
 	}
 	history, err := c.Nodes[0].Admin.GetHistory(t.Context(), &weirv1.GetHistoryRequest{})
-	actor := "files:" + printable.Cut(dir, 128) // a long TMPDIR is cut
+	actor := "files:" + chain.Cut(dir, 128) // a long TMPDIR is cut
 	if all := history.GetChanges(); len(all) != 2 || all[0].GetActor() != actor {
 		t.Errorf("the history is %v, %v; want two changes by the files", history, err)
 	}
