@@ -71,7 +71,7 @@ func (v *JWTVerifier) Invalid() map[string]uint64 { return v.tokens.Faults() }
 // may still have to be read. Put it outside [Middleware], so that a token which only the handler accepts is no way around a limit.
 func (v *JWTVerifier) Require(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !usertoken.IsPreflight(r.Method, r.Header) {
+		if !usertoken.IsPreflight(r.Method, r.Header, r.ContentLength != 0) {
 			if _, fault := v.tokens.Verify(r); fault != usertoken.Valid {
 				usertoken.Refuse(w, fault, 0)
 				return

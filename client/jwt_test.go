@@ -52,4 +52,16 @@ func testFromJWT(t *testing.T) {
 	if w.Code != http.StatusBadRequest {
 		t.Errorf("two tokens: got status %d, want 400", w.Code)
 	}
+	for _, c := range []struct {
+		field  string
+		length int64 // of the body; -1 if it has chunks
+		status int
+	}{{"Origin", 0, 404}, {"Cookie", 0, 401}, {"Content-Type", 0, 401}, {"Origin", 5, 401}, {"Origin", -1, 401}} {
+		r, w := httptest.NewRequest(http.MethodOptions, "/", nil), httptest.NewRecorder()
+		r.Header, r.ContentLength = http.Header{"Access-Control-Request-Method": {"GET"}, c.field: {"a"}}, c.length
+		tokens.Require(http.NotFoundHandler()).ServeHTTP(w, r)
+		if w.Code != c.status {
+			t.Errorf("a preflight with %s and length %d: got status %d, want %d", c.field, c.length, w.Code, c.status)
+		}
+	}
 }

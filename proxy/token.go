@@ -82,7 +82,7 @@ func (t *tokens) claims(r *http.Request) (httpsource.Claims, *refusal) {
 	if t == nil {
 		return nil, nil
 	}
-	required := t.required.match(r) && !usertoken.IsPreflight(r.Method, r.Header)
+	required := t.required.match(r) && !usertoken.IsPreflight(r.Method, r.Header, r.ContentLength != 0)
 	if !required && !t.hasClaim {
 		return nil, nil
 	}

@@ -24,7 +24,7 @@ func (h *Handler) claims(w http.ResponseWriter, r *http.Request, q *question) (_
 	case fault == usertoken.Repeated:
 		q.refuse(w, r, "field Authorization")
 		return nil, false
-	case q.requiresToken && !usertoken.IsPreflight(q.method(r), r.Header):
+	case q.requiresToken && !usertoken.IsPreflight(q.method(r), r.Header, false): // the body is not the client's
 		cors.ExposeRefusal(w.Header(), r)
 		usertoken.Refuse(w, fault, q.deny)
 		return nil, false

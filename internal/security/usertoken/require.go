@@ -9,9 +9,11 @@ import (
 )
 
 // IsPreflight reports whether a request with this method and header is a CORS preflight. Browsers send no token with
-// it, so a route that requires one lets it pass.
-func IsPreflight(method string, header http.Header) bool {
-	return method == http.MethodOptions && header["Access-Control-Request-Method"] != nil && header["Authorization"] == nil
+// it, so a route that requires one lets it pass. They send no cookie and no body either. Content-Type shows a body
+// that the caller cannot see, as in a proxy's check.
+func IsPreflight(method string, header http.Header, hasBody bool) bool {
+	return method == http.MethodOptions && header["Access-Control-Request-Method"] != nil && !hasBody &&
+		header["Authorization"] == nil && header["Cookie"] == nil && header["Content-Type"] == nil
 }
 
 // Refuse answers a request that needs a valid token and has a fault. A status of 0 means 401, or 503 for [NoKeys]: a 401
