@@ -81,3 +81,12 @@ func testMiddlewareCountsWhatIsMalformed(t *testing.T) {
 		}
 	}
 }
+
+func TestMiddlewareRefusesABackslash(t *testing.T) {
+	h := client.Middleware(nil, client.HTTPRequest("d", client.FromHTTP(nil)), client.MiddlewareOptions{})(nil)
+	w := httptest.NewRecorder()
+	h.ServeHTTP(w, httptest.NewRequest(http.MethodGet, `/v1\orders`, nil))
+	if w.Code != http.StatusBadRequest {
+		t.Errorf("status %d, want 400", w.Code)
+	}
+}

@@ -407,6 +407,9 @@ func FromHTTPBehind(proxies httpattr.Proxies, field string) Extractor {
 // FromHeader extracts an attribute from a header field, as [httpattr.Field] spells it. A
 // repeated field yields the attribute twice, which [Middleware] and nodes refuse: a client
 // could otherwise get a new key by adding a value that the handler ignores.
+//
+// Like a Go handler, it does not read X_Api_Key as X-Api-Key. A handler that forwards requests
+// to PHP, Rack or a CGI program must remove such fields.
 func FromHeader(attribute, field string) Extractor {
 	return func(r *http.Request) []Attribute {
 		values := r.Header.Values(field)

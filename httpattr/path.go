@@ -29,7 +29,8 @@ func Path(target string) (path string, plain bool) {
 // Ambiguous reports whether servers disagree on which resource a target names: it has none
 // of the forms of HTTP, or its path has a "#", a malformed escape, a dot segment in any spelling
 // ("/a/../b", "/a/..%2fb", "/a/..;x/b"), an escaped slash in a parameter ("/a;%2fb"), or a segment
-// of only parameters before its last one ("/;x/a").
+// of only parameters before its last one ("/;x/a"). An unescaped backslash before the query, and a
+// line feed at the end of the path ("/a%0a"), make a target ambiguous too.
 func Ambiguous(target string) bool {
 	_, ok := decodedPath(target)
 	return !ok
@@ -43,11 +44,12 @@ func decodedPath(target string) (path string, ok bool) {
 	}
 	raw, _, _ := strings.Cut(target, "?")
 	raw, _, fragment := strings.Cut(raw, "#") // net/http keeps it as a part of the path
+	backslash := strings.Contains(raw, `\`)   // some servers end the host at it
 	if raw = rawPath(raw); raw == "" {
 		return "", isHostPort(target)
 	}
 	path, ok = urlpath.Unescape(raw)
-	return path, ok && !fragment && !urlpath.Ambiguous(raw)
+	return path, ok && !fragment && !backslash && !urlpath.Ambiguous(raw)
 }
 
 // rawPath returns the path of "/path", "scheme:/path" or "scheme://host/path", and "" for

@@ -147,8 +147,9 @@ func setPath(u *url.URL, raw string) {
 }
 
 // isForwarding reports whether a field is one in which proxies describe their client's request.
+// gunicorn accepts SCRIPT_NAME from a proxy, and removes its value from the front of the path.
 func (p *Proxy) isForwarding(name string) bool {
-	return strings.HasPrefix(name, "X-Forwarded-") || name == "Forwarded" || name == "X-Real-Ip" ||
+	return strings.HasPrefix(name, "X-Forwarded-") || name == "Forwarded" || name == "X-Real-Ip" || name == "Script_name" ||
 		slices.ContainsFunc(p.proxied, func(s httpsource.Source) bool {
 			return s.Replaces() && strings.EqualFold(s.Header, name)
 		})
@@ -160,8 +161,8 @@ func (p *Proxy) setForwarded(r *httputil.ProxyRequest) {
 	peer := httpattr.Peer(r.In.RemoteAddr)
 	trusted := p.cfg.Proxies.Contains(peer)
 	for name := range r.Out.Header {
-		// CGI, WSGI and PHP read "_" as "-". A proxy passes such a name on as its client wrote it.
-		read := http.CanonicalHeaderKey(strings.ReplaceAll(name, "_", "-"))
+		// A trusted proxy passes a name such as X_Forwarded_For on as its client wrote it.
+		read := http.CanonicalHeaderKey(httpsource.Hyphenated(name))
 		if read != name && p.isForwarding(read) || !trusted && p.isForwarding(name) {
 			delete(r.Out.Header, name)
 		}

@@ -64,9 +64,15 @@ func (all routes) index(r *http.Request) int {
 		sent = path.Clean(r.URL.Path)
 	}
 	exact, loose, method := strings.ToLower(sent), loosePath(sent), strings.ToUpper(r.Method)
+	var slashed string
+	if strings.Contains(loose, `\`) { // Sinatra reads "%5C" as a slash
+		slashed = path.Clean(strings.ReplaceAll(loose, `\`, "/"))
+	}
+	mayBeRoot := strings.HasPrefix(r.URL.Path, "//") // JavaScript's new URL reads "//a" as a host and the path "/"
 	return slices.IndexFunc(all, func(one route) bool {
 		hasMethod := one.method == "" || one.method == method || (one.method == http.MethodGet && method == http.MethodHead)
 		fits := func(path string) bool { return one.path.Matches(path, new(pattern.Address)) }
-		return hasMethod && (fits(exact) || fits(loose) || fits(loose+"/"))
+		return hasMethod && (fits(exact) || fits(loose) || fits(loose+"/") ||
+			(slashed != "" && fits(slashed)) || (mayBeRoot && fits("/")))
 	})
 }

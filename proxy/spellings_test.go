@@ -23,7 +23,7 @@ func TestAmbiguousPathsReachNoService(t *testing.T) {
 		s := start(t, 1, service, change)
 		for _, target := range []string{
 			"/none/../x", "/x/../none", "/./none", "/none/.", "/none/%2e%2E/x", "/x/..;/none", "/x/..;a=b/none", "/.;/none",
-			"/none;%2fx", "/;x/none",
+			"/none;%2fx", "/;x/none", `/none\x`, `/none\?#`, `/\x/none`, "http://a//x/none", "http:///x/none", "/none%0a",
 		} {
 			if resp, _ := s.get(t, target, "X-Path", "/other"); resp.StatusCode != http.StatusBadRequest {
 				t.Errorf("%s, %s: status %d, want 400", name, target, resp.StatusCode)
@@ -52,6 +52,23 @@ func TestPathParametersAvoidNoLimit(t *testing.T) {
 			if got := allows(path, "a"); got != want {
 				t.Errorf("%s: %.24q is allowed: %t, want %t", name, path, got, want)
 			}
+		}
+	}
+}
+
+// PHP reads X.Forwarded.For as X-Forwarded-For, and gunicorn removes SCRIPT_NAME from the front of the path.
+func TestAliasesOfFieldsReachNoService(t *testing.T) {
+	t.Parallel()
+	s := start(t, 1, func(_ http.ResponseWriter, r *http.Request) {
+		for name, values := range r.Header {
+			if values[0] == "forged" {
+				t.Errorf("the service got the field %s", name)
+			}
+		}
+	}, func(cfg *proxy.Config) { cfg.Attributes = []proxy.Attribute{{Name: "api_key", Header: "X-Api-Key"}} })
+	for field, want := range map[string]int{"X_Api_Key": 400, "X.Api.Key": 400, "X.Forwarded.For": 200, "SCRIPT_NAME": 200} {
+		if resp, _ := s.get(t, "/other", field, "forged"); resp.StatusCode != want {
+			t.Errorf("%s: status %d, want %d", field, resp.StatusCode, want)
 		}
 	}
 }

@@ -146,7 +146,8 @@ func (h *Handler) describe(x *exchange, q *question, r *http.Request, claims htt
 		Method: first(r.Header["X-Forwarded-Method"]), Target: first(r.Header["X-Forwarded-Uri"]),
 		Host: strings.Join(r.Header["X-Forwarded-Host"], ","),
 	}
-	if comma := strings.LastIndexByte(forwarded.Host, ','); comma >= 0 && !h.needs(q.domain, httpattr.NameHost) {
+	comma := strings.LastIndexByte(forwarded.Host, ',')
+	if comma >= 0 && !h.needs(q.domain, httpattr.NameHost) && !httpsource.HidesPath(forwarded.Host) {
 		forwarded.Host = forwarded.Host[comma+1:] // a list is no reason to refuse the request then
 	}
 	return httpsource.Parsed{Claims: claims}.Read(r, forwarded, q.sources, h.cfg.Proxies, func(name, value string) {

@@ -120,6 +120,8 @@ func TestAmbiguousTargetIsRefused(t *testing.T) {
 	for target, want := range map[string]string{
 		"/files/../x":    "[1 -1 -1 -1 0]",
 		"/x/..;/files/a": "[1 -1 -1 -1 0]",
+		`/files\a`:       "[1 -1 -1 -1 0]",
+		"//x/files/a":    "[1 -1 -1 -1 0]",
 		"/files;x/a?/..": "[0 2 1 -1 2800]",
 	} {
 		if got := c.ask(t, "WEIR.CHECK", "shop", "1", ":path", target); got != want {

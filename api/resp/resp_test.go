@@ -189,7 +189,7 @@ func TestCommands(t *testing.T) {
 		{"WEIR.CHECK shop 1 model m tokens two", "[1 -1 -1 -1 0]"},
 		{"WEIR.CHECK shop 1 model m tokens 2", "[0 9 7 -1 2800]"},
 		{"WEIR.CHECK shop 1 path /files/a", "[0 2 1 -1 2800]"},
-		{"WEIR.CHECK shop 1 :path //files/%61?b", "[0 2 0 -1 2800]"},
+		{"WEIR.CHECK shop 1 :path /files//%61?b", "[0 2 0 -1 2800]"},
 		{"WEIR.CHECK nowhere 1", "[0 -1 -1 -1 0]"},
 		{"WEIR.CHECK shop 1 client", `-ERR attribute "client" has no value: give WEIR.CHECK domain hits name value …`},
 		{"WEIR.CHECK shop x", `-ERR hits: "x" is not a whole number from -4294967295 to 4294967295`},

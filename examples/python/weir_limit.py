@@ -193,6 +193,7 @@ class Limit:
     def describe(self, environ: WSGIEnvironment) -> dict[str, str] | None:
         """Returns the attributes of a request, or None if it could get around a limit or fail the question."""
         path = environ.get("SCRIPT_NAME", "") + environ.get("PATH_INFO", "") or "/"
+        path = re.sub("^/+", "/", path)  # a node refuses //a/b, in which only other servers read a host
         # gunicorn takes SCRIPT_NAME from a field of that name, by which a client could put a prefix before any path.
         if AMBIGUOUS_PATH.search(path) or "HTTP_SCRIPT_NAME" in environ:
             return None

@@ -20,6 +20,7 @@ import (
 
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/attribute/urlpath"
 )
 
 // ForwardedFor is the field that names the client, unless a Source names another.
@@ -148,7 +149,7 @@ func (p Parsed) Read(r *http.Request, base httpattr.Request, sources []Source, t
 		}
 		var one [1]string
 		values, ok := s.values(r, p, one[:0])
-		if !ok || len(values) > 1 {
+		if !ok || len(values) > 1 || s.hasAlias(r.Header, values, sources) {
 			return s.place()
 		}
 		if len(values) == 0 || has(s.Name) && slices.Contains(others, attribute{s.Name, httpattr.Value(values[0])}) {
@@ -175,8 +176,11 @@ func (p Parsed) Read(r *http.Request, base httpattr.Request, sources []Source, t
 			}
 		}
 	}
-	if httpattr.Ambiguous(base.Target) {
+	if httpattr.Ambiguous(base.Target) || urlpath.HidesHost(base.Target) {
 		return "path"
+	}
+	if HidesPath(cmp.Or(host, base.Host)) {
+		return "field Host"
 	}
 	base.Client = httpattr.ClientIn(httpattr.Peer(r.RemoteAddr), clientField, r.Header.Values(clientField), trusted)
 	var one bool
@@ -212,6 +216,10 @@ func (p Parsed) Read(r *http.Request, base httpattr.Request, sources []Source, t
 func hasAttribute(all []attribute, name string) bool {
 	return slices.ContainsFunc(all, func(a attribute) bool { return a.name == name })
 }
+
+// HidesPath reports whether a host has a character that ends the host of a URL. A service that joins the host and the
+// target to a URL then routes by another path.
+func HidesPath(host string) bool { return strings.ContainsAny(host, `/\?#`) }
 
 // oneHost returns the host of a list with commas; ok is false if it names different ones. No item can be
 // preferred: a client can write the first into X-Forwarded-Host, and the last by a comma in its Host.

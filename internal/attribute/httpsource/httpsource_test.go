@@ -49,6 +49,15 @@ func TestRead(t *testing.T) {
 		{[]string{"U", "/a", "U", "/b"}, "field U"},
 		{[]string{"U", "http://a.example?/b"}, "field U"},
 		{[]string{"U", "/%zz"}, "path"},
+		{[]string{"U", `/a\b`}, "path"},
+		{[]string{"U", `http://a.example\b/c`}, "path"},
+		{[]string{"U", "//a/b"}, "path"},
+		{[]string{"U", "http://a.example//b/c"}, "path"},
+		{[]string{"U", "http:///a/b"}, "path"},
+		{[]string{"U", "//favicon.ico?a/b"}, "path=/favicon.ico"},
+		{[]string{"U", "//a/"}, "path=/a/"},
+		{[]string{"H", "a.example/b"}, "field Host"},
+		{[]string{"H", `a.example:80\b`}, "field Host"},
 	} {
 		attributes, ambiguous := read(sources, c.fields...)
 		got := strings.TrimPrefix(strings.Join(attributes, " "), "client_ip=127.0.0.1 ")

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"golang.org/x/net/http/httpguts"
+
+	"github.com/weir-io/weir/internal/attribute/urlpath"
 )
 
 func (s Source) isParameter() bool {
@@ -63,12 +65,13 @@ func (s Source) values(r *http.Request, parsed Parsed, spare []string) (values [
 }
 
 // queryValues returns the decoded values of a parameter. [url.ParseQuery] would drop a pair with a semicolon or a bad
-// escape, which the service may accept. Some servers ignore the case of names, so that is ignored here too.
+// escape, which the service may accept. A key counts if some server reads it as name.
 func queryValues(query, name string) (values []string, ok bool) {
 	for pair := range strings.SplitSeq(query, "&") {
 		for part := range strings.SplitSeq(pair, ";") {
 			key, text, _ := strings.Cut(part, "=")
-			if key, _ := url.QueryUnescape(key); !strings.EqualFold(key, name) {
+			key, _ = urlpath.Unescape(strings.ReplaceAll(key, "+", " "))
+			if !isReadAs(key, name) {
 				continue
 			}
 			value, err := url.QueryUnescape(text)
@@ -87,7 +90,7 @@ func cookieValues(fields []string, name string) (values []string) {
 	for _, field := range fields {
 		for pair := range strings.SplitSeq(field, ";") {
 			key, value, _ := strings.Cut(pair, "=")
-			if !strings.EqualFold(strings.TrimSpace(key), name) {
+			if !isReadAs(strings.TrimFunc(key, isPadding), name) {
 				continue
 			}
 			value = strings.Trim(value, " \t\"")

@@ -1,5 +1,5 @@
-// Package urlpath handles the parts of a URL's path that servers read in different ways: dot segments, and path
-// parameters such as ";jsessionid=1". A parameter runs from a semicolon to the end of its segment. Servlet containers
+// Package urlpath handles the parts of a URL's path that servers read in different ways: dot segments, backslashes, and
+// path parameters such as ";jsessionid=1". A parameter runs from a semicolon to the end of its segment. Servlet containers
 // and Spring ignore parameters when they route a request, and most other servers do not.
 //
 // All functions are pure and safe for concurrent use.
@@ -14,8 +14,13 @@ import "strings"
 //     resolve it, and others route by the segments before it.
 //   - One with an escaped slash in a parameter ("/a;%2fb"). The slash ends the parameter only if it is decoded first.
 //   - One with a segment that has only parameters, unless it is the last ("/;x/a").
+//   - One with a backslash that is not escaped. JavaScript's URL parsers read it as a slash.
+//   - One that ends with a line feed ("/a%0a"). A route's regular expression may match before it, as in Starlette 0.25.
 func Ambiguous(path string) bool {
 	path, _, _ = strings.Cut(path, "?")
+	if strings.Contains(path, `\`) {
+		return true
+	}
 	if !strings.Contains(path, "%") && !strings.Contains(path, ";") && !strings.Contains(path, "/.") {
 		return false
 	}
@@ -26,6 +31,10 @@ func Ambiguous(path string) bool {
 		}
 	}
 	rest, _ := Unescape(path)
+	if strings.HasSuffix(rest, "\n") {
+		return true
+	}
+	rest = strings.ReplaceAll(rest, `\`, "/") // Sinatra resolves "/a/..%5cb"
 	for more := true; more; {
 		var segment string
 		segment, rest, more = strings.Cut(rest, "/")
@@ -35,6 +44,24 @@ func Ambiguous(path string) bool {
 		}
 	}
 	return false
+}
+
+// HidesHost reports whether some servers read the first segment of a target's path as a host, and route by the others.
+// JavaScript's new URL and PHP's parse_url read "//x/a" as "/a", and the former also "http:///x/a". Go's routers do
+// not, so this rule is only for requests to other services.
+//
+// It reports false for a single segment, because real clients ask for "//favicon.ico".
+func HidesHost(target string) bool {
+	path, _, _ := strings.Cut(target, "?")
+	if !strings.HasPrefix(path, "/") {
+		_, path, _ = strings.Cut(path, ":")
+		rest, hasHost := strings.CutPrefix(path, "//")
+		slash := strings.IndexByte(rest, '/')
+		if hasHost && slash > 0 {
+			path = rest[slash:]
+		}
+	}
+	return strings.HasPrefix(path, "//") && strings.Contains(strings.Trim(path, "/"), "/")
 }
 
 // HasParameters reports whether a decoded path has parameters. A string that does not begin with a slash is not the

@@ -12,11 +12,11 @@ func TestAmbiguous(t *testing.T) {
 	for want, paths := range map[bool][]string{
 		true: {
 			"/a/../b", "/a/./b", "/a/..", "/.", "/a/..?b", "/a/%2e%2E/b", "/a%2f..%2Fb", "/a/..;/b", "/a/.;x=1/b", "/a/..%3bx/b",
-			"/a;%2fb", "/a;x%2F/b", "/;x/a",
+			"/a;%2fb", "/a;x%2F/b", "/;x/a", `/a\b`, `/a\b?#`, `/a\`, "/a/..%5Cb", "/a%0a", "/a%0A?b",
 		},
 		false: {
 			"", "*", "/", "/a//b", "/.well-known/..a/...", "/a?b=/../c;%2f", "/a%2fb;x", "/a;x/b%2fc", "/a;../b", "/a/;x",
-			"/a/%252e%252e/b", "/100%",
+			"/a/%252e%252e/b", "/100%", `/a?b=\`, "/a%5Cb", "/a%0ab", "/a?b%0a", "/a%250a",
 		},
 	} {
 		for _, path := range paths {

@@ -92,7 +92,7 @@ func (s *stage) limits(t *testing.T) {
 		{"/LOGIN/", "", 200, 429},              // Express ignores both
 		{"/%4Cogin", "", 200, 429},
 		{"/login#a", "", 200, 400},
-		{"/login%0a", "", 400, 200},
+		{"/login%0a", "", 400, 400},
 		{"login", "", 400, 400},
 		{"http://shop.example/login", "", 400, 429},
 		{"/a/../login", "", 400, 400},

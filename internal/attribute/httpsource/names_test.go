@@ -1,0 +1,72 @@
+package httpsource_test
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/attribute/httpsource"
+)
+
+func TestAliasesOfAField(t *testing.T) {
+	sources := []httpsource.Source{
+		{Name: "key", Header: "x-api-key"}, {Name: "team", Header: "team_id"},
+		{Name: "user", Header: "X-User"}, {Name: "user", Header: "X_User"}, {Name: "path", Header: "X-Path"},
+	}
+	for _, c := range []struct {
+		fields []string
+		want   string // after client_ip and path, or the ambiguous part
+	}{
+		{[]string{"X_Api_Key", "1"}, "field x-api-key"},
+		{[]string{"x.API-key", "1"}, "field x-api-key"},
+		{[]string{"X~Api+Key", ""}, "field x-api-key"},
+		{[]string{"X-Api-Key", "1", "X_Api_Key", "2"}, "field x-api-key"},
+		{[]string{"X-Api-Key", "1", "X_Api_Key", "1", "X_Api_Key", "2"}, "field x-api-key"},
+		{[]string{"Team-Id", "1"}, "field team_id"},
+		{[]string{"X-User", "1", "X_User", "2"}, "field X_User"},
+		{[]string{"X-Api-Key", "1", "X_Api_Key", "1"}, " key=1"},
+		{[]string{"TEAM_ID", "1"}, " team=1"},
+		{[]string{"X_User", "1"}, " user=1"}, // both names are sources
+		{[]string{"XApiKey", "1", "X1Api1Key", "1", "X_Api_Keys", "1", "X_Api_Kex", "1", "X_Path", "/a"}, ""},
+	} {
+		attributes, ambiguous := read(sources, c.fields...)
+		got := strings.TrimPrefix(strings.Join(attributes, " "), "client_ip=127.0.0.1 path=/own") + ambiguous
+		if got != c.want {
+			t.Errorf("%q: got %q, want %q", c.fields, got, c.want)
+		}
+	}
+}
+
+func TestAliasesOfAParameterOrCookie(t *testing.T) {
+	sources := []httpsource.Source{{Name: "key", Query: "api_key"}, {Name: "key", Cookie: "api_key"}}
+	for _, c := range []struct{ query, cookie, want string }{
+		{query: "api.key=1", want: "1"}, // PHP
+		{query: "api+key=1", want: "1"},
+		{query: "api%5bkey=1", want: "1"},
+		{query: "%20api_key=1", want: "1"},
+		{query: "?api_key=1", want: "1"},
+		{query: "api+key%00%zz=1", want: "1"},
+		{cookie: "api.key=1", want: "1"},
+		{cookie: "api key=1", want: "1"},
+		{query: "[api_key]=1", want: "1"}, // Rack
+		{query: "]api_key=1", want: "1"},
+		{cookie: "\xa0 api_key\x85=1", want: "1"}, // Starlette
+		{query: "api_key=1&api.key=2", want: "parameter api_key"},
+		{cookie: "api_key=1; api[key=2", want: "cookie api_key"},
+		{query: "apikey=1&api-key=2&_api_key=3&api_key[a]=4", cookie: "_api_key=1; api-key=2"},
+	} {
+		r := httptest.NewRequest(http.MethodGet, "/?"+c.query, nil)
+		r.Header.Set("Cookie", c.cookie)
+		var key string
+		ambiguous := httpsource.Read(r, httpattr.Request{}, sources, nil, func(name, value string) {
+			if name == "key" {
+				key = value
+			}
+		})
+		if got := key + ambiguous; got != c.want {
+			t.Errorf("query %q, cookie %q: got %q, want %q", c.query, c.cookie, got, c.want)
+		}
+	}
+}
