@@ -131,6 +131,9 @@ func TestRecipeUserFromToken(t *testing.T) {
 	left(200, "GET /v1/a", gold, `"gold"`)
 	p.want(401, "OPTIONS /v1/a", nil)
 	p.want(200, "OPTIONS /v1/a", nil, "Access-Control-Request-Method", "GET")
+	p.want(401, "OPTIONS /v1/a", nil, "Access-Control-Request-Method", "GET", "Cookie", "session=1")
+	left(200, "OPTIONS /v1/a", gold, `"gold"`)
+	p.want(400, "GET //x/v1/a", nil)
 	p.want(400, "GET /home", nil, "Authorization", "Bearer "+gold, "Authorization", "Bearer x")
 	p.await("/metrics", 200, `weir_jwt_invalid_total{reason="expired"} 9`)
 

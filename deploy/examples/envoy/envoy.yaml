@@ -60,6 +60,9 @@ static_resources:
                       # A request without a key gets an empty one.
                       request_headers_to_add:
                         - {header: {key: x-api-key, value: "%REQ(x-api-key)%"}, append_action: OVERWRITE_IF_EXISTS, keep_empty_value: true}
+                      # PHP and Rack read these names as x-api-key, and gunicorn removes script_name from the path.
+                      request_headers_to_remove:
+                        [x-api_key, x-api.key, x_api-key, x_api_key, x_api.key, x.api-key, x.api_key, x.api.key, script_name]
                       routes: [{match: {prefix: /}, route: {cluster: service}}]
   clusters:
     - name: service

@@ -69,3 +69,9 @@ spec:
           common_lb_config: {healthy_panic_threshold: {value: 1}}
           health_checks:
             - {grpc_health_check: {service_name: ratelimit}, interval: 1s, no_traffic_interval: 1s, timeout: 0.5s, unhealthy_threshold: 2, healthy_threshold: 1}
+    - type: type.googleapis.com/envoy.config.route.v3.RouteConfiguration
+      name: default/eg/http
+      operation:
+        op: add
+        path: /request_headers_to_remove
+        value: [x-api_key, x-api.key, x_api-key, x_api_key, x_api.key, x.api-key, x.api_key, x.api.key, script_name]

@@ -2,7 +2,7 @@
 -- or later, with Lua. Load it with lua-load-per-thread, since only one thread can use a connection.
 --
 -- http-request lua.weir QUERY asks /v1/decide?QUERY, with the fields that its header.NAME name,
--- and with Authorization if it has jwt.NAME or token.
+-- and with Authorization if it has jwt.NAME or token. It removes aliases of those fields, such as X_Api_Key.
 -- It answers a denied request as the node did. For others it sets, in the transaction:
 --   txn.weir        "allowed", or "none" if no node answered or HAProxy's key was refused
 --   txn.weir_policy, txn.weir_limit   RateLimit-Policy and RateLimit, if a limit applies
@@ -101,20 +101,42 @@ local function fieldOf(parameter, argument)
 	end
 end
 
+-- removeAliases removes the fields whose names differ only in punctuation from one that the query needs.
+-- PHP and Rack read X_Api_Key as X-Api-Key, so the service would get a key that was not counted.
+local function removeAliases(txn, query, sent)
+	local needed, hyphenated = {}, {}
+	for parameter, argument in string.gmatch(query, "([^=&]+)=([^&]+)") do
+		local name = fieldOf(parameter, argument)
+		if name then
+			needed[name], hyphenated[string.gsub(name, "%W", "-")] = true, true
+		end
+	end
+	for name in pairs(sent) do
+		if not needed[name] and hyphenated[string.gsub(name, "%W", "-")] then
+			txn.http:req_del_header(name)
+		end
+	end
+end
+
+-- mayBePreflight reports whether a request has no cookie and no body, like a CORS preflight.
+local function mayBePreflight(sent)
+	local length = sent["content-length"]
+	return not (sent["cookie"] or sent["content-type"] or sent["transfer-encoding"] or (length and length[0] ~= "0"))
+end
+
 -- describe returns the lines of the fields that tell a node what the request is.
-local function describe(txn, query)
+local function describe(txn, query, sent)
 	local fields = {
 		"X-Forwarded-Method: " .. txn.sf:method(),
-		"X-Forwarded-Uri: " .. (txn.f:pathq() or "/"),
+		"X-Forwarded-Uri: " .. txn.sf:url(), -- the service gets the whole target, and may find another path in it than pathq
 		"X-Forwarded-For: " .. txn.sf:src(),
 	}
 	local host = txn.sf:req_fhdr("host")
 	if host ~= "" then -- HTTP/1.0 may have none
 		fields[#fields + 1] = "X-Forwarded-Host: " .. host
 	end
-	local sent = txn.http:req_get_headers()
 	-- With these fields, a node knows a CORS preflight, and lets a page of another origin read a refusal.
-	local asked = query .. "&header.a=Origin&header.b=Access-Control-Request-Method"
+	local asked = query .. "&header.a=Origin" .. (mayBePreflight(sent) and "&header.b=Access-Control-Request-Method" or "")
 	for parameter, argument in string.gmatch(asked, "([^=&]+)=([^&]+)") do
 		local name = fieldOf(parameter, argument)
 		if name and sent[name] then
@@ -146,9 +168,11 @@ end
 
 core.register_action("weir", { "http-req" }, function(txn, query)
 	txn:set_var("txn.weir", "none")
+	local sent = txn.http:req_get_headers()
+	removeAliases(txn, query, sent)
 	-- With deny, no denial has a status of 500 or more, which would count as no answer.
 	local request = "GET /v1/decide?deny=429&" .. query .. " HTTP/1.1\r\nHost: weir\r\n"
-		.. table.concat(describe(txn, query), "\r\n") .. "\r\n\r\n"
+		.. table.concat(describe(txn, query, sent), "\r\n") .. "\r\n\r\n"
 	local start = first -- other requests change first while this one waits for a node
 	for i = 0, #nodes - 1 do
 		local n = (start + i) % #nodes

@@ -18,6 +18,9 @@ http:
         address: "http://127.0.0.1:7081/v1/decide?domain=site&deny=429&header.api_key=X-Api-Key"
         trustForwardHeader: false
         maxResponseBodySize: 1048576
+    no-script-name: # gunicorn would remove the value of SCRIPT_NAME from the front of the path
+      headers:
+        customRequestHeaders: {SCRIPT_NAME: ""}
     weir-reconnect: # repeats only checks that were not sent, so none counts twice
       retry: {attempts: 30} # under concurrent requests, round robin can choose a dead node several times in a row
 
@@ -46,6 +49,7 @@ http:
 
   services:
     shop:
+      middlewares: [no-script-name]
       loadBalancer:
         servers:
           - url: "http://127.0.0.1:8080"

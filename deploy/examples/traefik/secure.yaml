@@ -26,6 +26,9 @@ http:
       errors: {status: ["401", "403"], statusRewrites: {"401": 200, "403": 200}, service: allow, query: /v1/decide}
     refused-closed:
       errors: {status: ["401", "403"], statusRewrites: {"401": 503, "403": 503}, service: allow, query: /v1/decide}
+    no-script-name: # gunicorn would remove the value of SCRIPT_NAME from the front of the path
+      headers:
+        customRequestHeaders: {SCRIPT_NAME: ""}
     weir-reconnect: # repeats only checks that were not sent, so none counts twice
       retry: {attempts: 30} # under concurrent requests, round robin can choose a dead node several times in a row
 
@@ -58,6 +61,7 @@ http:
 
   services:
     shop:
+      middlewares: [no-script-name]
       loadBalancer:
         servers:
           - url: "http://127.0.0.1:8080"

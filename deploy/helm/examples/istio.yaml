@@ -81,6 +81,9 @@ spec:
           # Envoy counts only the first of two keys, so the service must not get the second.
           request_headers_to_add:
             - {header: {key: x-api-key, value: "%REQ(x-api-key)%"}, append_action: OVERWRITE_IF_EXISTS, keep_empty_value: true}
+          # PHP and Rack read these names as x-api-key, and gunicorn removes script_name from the path.
+          request_headers_to_remove:
+            [x-api_key, x-api.key, x_api-key, x_api_key, x_api.key, x.api-key, x.api_key, x.api.key, script_name]
           rate_limits:
             # A request has one of two descriptors: its key, or its address if it has no key.
             - actions: [{request_headers: {header_name: x-api-key, descriptor_key: api_key}}]

@@ -4,6 +4,7 @@ package envoy
 
 import (
 	"encoding/json"
+	"fmt"
 	"maps"
 	"net/http"
 	"reflect"
@@ -42,6 +43,21 @@ func (s *site) tryKeys() {
 				s.t.Errorf("the service got the keys %q, want only the one that was counted", got)
 			}
 		}
+	}
+	s.tryAliases()
+}
+
+// tryAliases checks that the service gets no field that PHP or Rack reads as the key, or gunicorn as a prefix of the path.
+func (s *site) tryAliases() {
+	s.t.Helper()
+	fields := []string{"X-Api-Key", "invented", "SCRIPT_NAME", "spent"}
+	for _, marks := range []string{"-_", "-.", "_-", "__", "_.", ".-", "._", ".."} {
+		fields = append(fields, "X"+marks[:1]+"Api"+marks[1:]+"Key", "spent")
+	}
+	s.get("/", fields...)
+	served := s.takeServed()
+	if len(served) != 1 || strings.Contains(fmt.Sprint(served), "spent") {
+		s.t.Errorf("the service got %v, want one request with only the key that was counted", served)
 	}
 }
 
@@ -127,6 +143,8 @@ func TestPatchesForEnvoyGateway(t *testing.T) {
 	manager["http_filters"] = slices.Insert(at[[]any](manager, "http_filters"), 0, patch(0))
 	delete(at[object](manager, "route_config", "virtual_hosts", 0), "request_headers_to_add")
 	at[object](manager, "route_config")["request_headers_to_add"] = patch(1)
+	delete(at[object](manager, "route_config", "virtual_hosts", 0), "request_headers_to_remove")
+	at[object](manager, "route_config")["request_headers_to_remove"] = patch(3)
 	resources["clusters"] = append(at[[]any](resources, "clusters"), patch(2))
 	s.start(string(must(json.Marshal(config))))
 	s.tryKeys()
@@ -157,6 +175,7 @@ func TestPatchesForIstio(t *testing.T) {
 	at[[]any](managerOf(config), "http_filters")[0] = patch(0)
 	host := at[object](managerOf(config), "route_config", "virtual_hosts", 0)
 	delete(host, "request_headers_to_add")
+	delete(host, "request_headers_to_remove")
 	maps.Copy(host, patch(1))
 	cluster := at[object](config, "static_resources", "clusters", 1)
 	cluster["name"] = at[string](patch(0), "typed_config", "rate_limit_service", "grpc_service", "envoy_grpc", "cluster_name")
