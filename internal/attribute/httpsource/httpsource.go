@@ -148,7 +148,7 @@ func (p Parsed) Read(r *http.Request, base httpattr.Request, sources []Source, t
 			continue
 		}
 		var one [1]string
-		values, ok := s.values(r, p, one[:0])
+		values, ok := s.values(r, p, sources, one[:0])
 		if !ok || len(values) > 1 || s.hasAlias(r.Header, values, sources) {
 			return s.place()
 		}

@@ -1,7 +1,9 @@
 package httpsource
 
 import (
+	"cmp"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -37,16 +39,42 @@ func (s Source) hasAlias(header http.Header, values []string, sources []Source) 
 	return false
 }
 
-// isReadAs reports whether some server reads the decoded key of a parameter or cookie as name. It is narrower than
-// [resembles], because keys such as "id" and "_id" often stand side by side in a query or among cookies.
-func isReadAs(key, name string) bool {
-	if strings.EqualFold(key, name) {
+// matchesKey reports whether the parameter or cookie with a decoded key gives a value for s. A key that another source
+// names is not an alias: if the operator names both "user.id" and "user_id", the service distinguishes them.
+func (s Source) matchesKey(key string, sources []Source) bool {
+	if strings.EqualFold(key, s.key()) {
 		return true
 	}
+	return isReadAs(key, s.key()) && !slices.ContainsFunc(sources, func(other Source) bool {
+		sameKind := (other.Query == "") == (s.Query == "")
+		return sameKind && strings.EqualFold(key, other.key())
+	})
+}
+
+// key returns the name of the query parameter or cookie of s, or "" if s has neither.
+func (s Source) key() string { return cmp.Or(s.Query, s.Cookie) }
+
+// isReadAs reports whether some server reads the decoded key of a parameter or cookie as name. It is narrower than
+// [resembles], because keys such as "id" and "_id" often stand side by side in a query or among cookies.
+//
+// An item of a list, such as "name[]" or "name[0]", counts too: JavaScript converts a list of one string to that string.
+func isReadAs(key, name string) bool {
 	key, _, _ = strings.Cut(key, "\x00") // PHP
-	inPHP := strings.TrimLeft(key, " ?")
-	inRack := strings.TrimRight(strings.TrimLeft(key, "[]"), "]")
-	return equalAfter(underscore, inPHP, name) || strings.EqualFold(inRack, name)
+	inPHP, inRack := strings.TrimLeft(key, " ?"), strings.TrimLeft(key, "[]")
+	return isNameOrItem(inPHP, name) || isNameOrItem(inRack, name)
+}
+
+// objectMember matches brackets around anything but an index, as in "user[name]".
+var objectMember = regexp.MustCompile(`\[\d*[^\d\[\]][^\[]*\]`)
+
+// isNameOrItem reports whether a key is name, alone or followed by brackets that do not make it an object.
+func isNameOrItem(key, name string) bool {
+	if len(key) < len(name) || !equalAfter(underscore, key[:len(name)], name) {
+		return false
+	}
+	rest := key[len(name):]
+	hasBracket := strings.IndexAny(rest, "[]") == 0
+	return rest == "" || (hasBracket && !objectMember.MatchString(rest))
 }
 
 // underscore replaces the characters that PHP does not allow in the name of a variable.

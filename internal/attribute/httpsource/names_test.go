@@ -53,6 +53,13 @@ func TestAliasesOfAParameterOrCookie(t *testing.T) {
 		{query: "[api_key]=1", want: "1"}, // Rack
 		{query: "]api_key=1", want: "1"},
 		{cookie: "\xa0 api_key\x85=1", want: "1"}, // Starlette
+		{query: "api_key[]=1", want: "1"},         // a list in Express, PHP and Rack
+		{query: "api.key%5B0%5D=1", want: "1"},
+		{query: "[api_key][][]=1", want: "1"},
+		{query: "[api_key]x=1", want: "1"}, // Express
+		{query: "api_key[]x=1", want: "1"},
+		{query: "api_key=1&api_key[]=2", want: "parameter api_key"},
+		{query: "api_keys[]=1&api_key2=2&api_key[0][a]=3&a[api_key]=4"},
 		{query: "api_key=1&api.key=2", want: "parameter api_key"},
 		{cookie: "api_key=1; api[key=2", want: "cookie api_key"},
 		{query: "apikey=1&api-key=2&_api_key=3&api_key[a]=4", cookie: "_api_key=1; api-key=2"},
@@ -66,6 +73,31 @@ func TestAliasesOfAParameterOrCookie(t *testing.T) {
 			}
 		})
 		if got := key + ambiguous; got != c.want {
+			t.Errorf("query %q, cookie %q: got %q, want %q", c.query, c.cookie, got, c.want)
+		}
+	}
+}
+
+func TestAParameterOrCookieWithItsOwnSourceIsNoAlias(t *testing.T) {
+	sources := []httpsource.Source{
+		{Name: "a", Query: "user.id"}, {Name: "b", Query: "user_id"},
+		{Name: "c", Cookie: "s.id"}, {Name: "d", Cookie: "s_id"}, {Name: "e", Query: "s_id"},
+	}
+	for _, c := range []struct{ query, cookie, want string }{
+		{query: "user.id=1&user_id=2", want: "a=1 b=2"},
+		{query: "user_id=2", want: "b=2"},
+		{cookie: "s.id=1; s_id=2", want: "c=1 d=2"},
+		{query: "s.id=1", want: "e=1"}, // only a cookie of that name is a source
+	} {
+		r := httptest.NewRequest(http.MethodGet, "/?"+c.query, nil)
+		r.Header.Set("Cookie", c.cookie)
+		var attributes []string
+		ambiguous := httpsource.Read(r, httpattr.Request{}, sources, nil, func(name, value string) {
+			if name != httpattr.NameClientIP {
+				attributes = append(attributes, name+"="+value)
+			}
+		})
+		if got := strings.Join(attributes, " ") + ambiguous; got != c.want {
 			t.Errorf("query %q, cookie %q: got %q, want %q", c.query, c.cookie, got, c.want)
 		}
 	}

@@ -52,26 +52,26 @@ func (s Source) checkParameter() error {
 }
 
 // values returns the values that a request has for s. ok is false if servers disagree on them.
-func (s Source) values(r *http.Request, parsed Parsed, spare []string) (values []string, ok bool) {
+func (s Source) values(r *http.Request, parsed Parsed, sources []Source, spare []string) (values []string, ok bool) {
 	switch {
 	case s.InToken() || s.InBody():
 		return parsed.values(s, spare), true
 	case s.Query != "":
-		return queryValues(r.URL.RawQuery, s.Query)
+		return s.queryValues(r.URL.RawQuery, sources)
 	case s.Cookie != "":
-		return cookieValues(r.Header.Values("Cookie"), s.Cookie), true
+		return s.cookieValues(r.Header.Values("Cookie"), sources), true
 	}
 	return valuesOf(r, s.Header), true
 }
 
 // queryValues returns the decoded values of a parameter. [url.ParseQuery] would drop a pair with a semicolon or a bad
-// escape, which the service may accept. A key counts if some server reads it as name.
-func queryValues(query, name string) (values []string, ok bool) {
+// escape, which the service may accept.
+func (s Source) queryValues(query string, sources []Source) (values []string, ok bool) {
 	for pair := range strings.SplitSeq(query, "&") {
 		for part := range strings.SplitSeq(pair, ";") {
 			key, text, _ := strings.Cut(part, "=")
 			key, _ = urlpath.Unescape(strings.ReplaceAll(key, "+", " "))
-			if !isReadAs(key, name) {
+			if !s.matchesKey(key, sources) {
 				continue
 			}
 			value, err := url.QueryUnescape(text)
@@ -86,11 +86,11 @@ func queryValues(query, name string) (values []string, ok bool) {
 
 // cookieValues returns the values of a cookie without quotes and escapes, as most servers read them.
 // [http.Request.Cookies] would drop values with unusual bytes.
-func cookieValues(fields []string, name string) (values []string) {
+func (s Source) cookieValues(fields []string, sources []Source) (values []string) {
 	for _, field := range fields {
 		for pair := range strings.SplitSeq(field, ";") {
 			key, value, _ := strings.Cut(pair, "=")
-			if !isReadAs(strings.TrimFunc(key, isPadding), name) {
+			if !s.matchesKey(strings.TrimFunc(key, isPadding), sources) {
 				continue
 			}
 			value = strings.Trim(value, " \t\"")
