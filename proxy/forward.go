@@ -163,7 +163,8 @@ func (p *Proxy) setForwarded(r *httputil.ProxyRequest) {
 	for name := range r.Out.Header {
 		// A trusted proxy passes a name such as X_Forwarded_For on as its client wrote it.
 		read := http.CanonicalHeaderKey(httpsource.Hyphenated(name))
-		if read != name && p.isForwarding(read) || !trusted && p.isForwarding(name) {
+		isAlias := read != name && p.isForwarding(read)
+		if isAlias || (!trusted && p.isForwarding(name)) {
 			delete(r.Out.Header, name)
 		}
 	}

@@ -240,7 +240,7 @@ func (p *Proxy) describe(r *http.Request, parsed httpsource.Parsed) (attributes 
 		return nil, odd
 	}
 	// The service gets this path, also if a header replaces the attribute or a handler before the proxy has changed it.
-	if httpattr.Ambiguous(targetOf(r)) || urlpath.HidesHost(targetOf(r)) || urlpath.Ambiguous("/"+r.URL.EscapedPath()) {
+	if httpsource.UnsafeToForward(targetOf(r)) || urlpath.Ambiguous("/"+r.URL.EscapedPath()) {
 		return nil, httpattr.NamePath
 	}
 	sources := p.direct

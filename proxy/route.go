@@ -59,20 +59,27 @@ func (all routes) index(r *http.Request) int {
 	if len(all) == 0 {
 		return -1
 	}
+	paths, method := appendRoutedPaths(make([]string, 0, 5), r), strings.ToUpper(r.Method)
+	return slices.IndexFunc(all, func(one route) bool {
+		hasMethod := one.method == "" || one.method == method || (one.method == http.MethodGet && method == http.MethodHead)
+		matches := func(path string) bool { return one.path.Matches(path, new(pattern.Address)) }
+		return hasMethod && slices.ContainsFunc(paths, matches)
+	})
+}
+
+// appendRoutedPaths appends the paths by which some service may route a request, in lower case.
+func appendRoutedPaths(paths []string, r *http.Request) []string {
 	sent, plain := httpattr.Path(targetOf(r))
 	if !plain { // a long segment has become its hash, which would not match a glob such as /login.*
 		sent = path.Clean(r.URL.Path)
 	}
-	exact, loose, method := strings.ToLower(sent), loosePath(sent), strings.ToUpper(r.Method)
-	var slashed string
+	loose := loosePath(sent)
+	paths = append(paths, strings.ToLower(sent), loose, loose+"/")
 	if strings.Contains(loose, `\`) { // Sinatra reads "%5C" as a slash
-		slashed = path.Clean(strings.ReplaceAll(loose, `\`, "/"))
+		paths = append(paths, path.Clean(strings.ReplaceAll(loose, `\`, "/")))
 	}
-	mayBeRoot := strings.HasPrefix(r.URL.Path, "//") // JavaScript's new URL reads "//a" as a host and the path "/"
-	return slices.IndexFunc(all, func(one route) bool {
-		hasMethod := one.method == "" || one.method == method || (one.method == http.MethodGet && method == http.MethodHead)
-		fits := func(path string) bool { return one.path.Matches(path, new(pattern.Address)) }
-		return hasMethod && (fits(exact) || fits(loose) || fits(loose+"/") ||
-			(slashed != "" && fits(slashed)) || (mayBeRoot && fits("/")))
-	})
+	if strings.HasPrefix(r.URL.Path, "//") { // JavaScript's new URL reads "//a" as a host and the path "/"
+		paths = append(paths, "/")
+	}
+	return paths
 }

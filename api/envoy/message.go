@@ -139,7 +139,7 @@ func (m *message) check(caller *auth.Caller) *limiter.Error {
 func (m *message) hasAmbiguousPath() bool {
 	return slices.ContainsFunc(m.entries, func(e envoyattr.Entry) bool {
 		isURLPath := e.Key == ":path" || (e.Key == httpattr.NamePath && strings.HasPrefix(e.Value, "/"))
-		return isURLPath && (urlpath.Ambiguous(e.Value) || urlpath.HidesHost(e.Value))
+		return isURLPath && urlpath.UnsafeToForward(e.Value)
 	})
 }
 

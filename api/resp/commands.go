@@ -160,7 +160,7 @@ func check(c *connection, p *pipeline, args [][]byte) {
 	for i := 3; i < len(args); i += 2 {
 		// The caller's own clients choose the values, and an error would be a way around the limit.
 		name, value := view(args[i]), view(args[i+1])
-		if name == ":path" && (urlpath.Ambiguous(value) || urlpath.HidesHost(value)) {
+		if name == ":path" && urlpath.UnsafeToForward(value) {
 			p.say(refusedWithoutLimit)
 			return
 		}

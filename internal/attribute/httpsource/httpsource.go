@@ -176,7 +176,7 @@ func (p Parsed) Read(r *http.Request, base httpattr.Request, sources []Source, t
 			}
 		}
 	}
-	if httpattr.Ambiguous(base.Target) || urlpath.HidesHost(base.Target) {
+	if UnsafeToForward(base.Target) {
 		return "path"
 	}
 	if HidesPath(cmp.Or(host, base.Host)) {
@@ -215,6 +215,11 @@ func (p Parsed) Read(r *http.Request, base httpattr.Request, sources []Source, t
 
 func hasAttribute(all []attribute, name string) bool {
 	return slices.ContainsFunc(all, func(a attribute) bool { return a.name == name })
+}
+
+// UnsafeToForward is like [urlpath.UnsafeToForward] for a whole request target, which must also be well-formed.
+func UnsafeToForward(target string) bool {
+	return httpattr.Ambiguous(target) || urlpath.HidesHost(target)
 }
 
 // HidesPath reports whether a host has a character that ends the host of a URL. A service that joins the host and the

@@ -46,6 +46,9 @@ func Ambiguous(path string) bool {
 	return false
 }
 
+// UnsafeToForward reports whether a service in any language may route by another path than policies see.
+func UnsafeToForward(path string) bool { return Ambiguous(path) || HidesHost(path) }
+
 // HidesHost reports whether some servers read the first segment of a target's path as a host, and route by the others.
 // JavaScript's new URL and PHP's parse_url read "//x/a" as "/a", and the former also "http:///x/a". Go's routers do
 // not, so this rule is only for requests to other services.

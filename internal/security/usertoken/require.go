@@ -12,8 +12,12 @@ import (
 // it, so a route that requires one lets it pass. They send no cookie and no body either. Content-Type shows a body
 // that the caller cannot see, as in a proxy's check.
 func IsPreflight(method string, header http.Header, hasBody bool) bool {
-	return method == http.MethodOptions && header["Access-Control-Request-Method"] != nil && !hasBody &&
-		header["Authorization"] == nil && header["Cookie"] == nil && header["Content-Type"] == nil
+	if method != http.MethodOptions || header["Access-Control-Request-Method"] == nil {
+		return false
+	}
+	hasCredentials := header["Authorization"] != nil || header["Cookie"] != nil
+	hasContent := hasBody || header["Content-Type"] != nil
+	return !hasCredentials && !hasContent
 }
 
 // Refuse answers a request that needs a valid token and has a fault. A status of 0 means 401, or 503 for [NoKeys]: a 401
