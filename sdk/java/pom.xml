@@ -75,7 +75,13 @@
         <artifactId>maven-surefire-plugin</artifactId>
         <version>3.5.3</version>
         <configuration>
-          <argLine>-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xmx512m</argLine>
+          <argLine>-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xmx512m "-Duser.home=${project.build.directory}/home"</argLine>
+          <environmentVariables>
+            <HOME>${project.build.directory}/home</HOME>
+            <!-- These files do not exist, so a test fails if its node or its application takes the user's variables. -->
+            <WEIR_CONFIG>inherited-from-the-user</WEIR_CONFIG>
+            <WEIR_KEY_FILE>inherited-from-the-user</WEIR_KEY_FILE>
+          </environmentVariables>
           <redirectTestOutputToFile>true</redirectTestOutputToFile>
         </configuration>
       </plugin>

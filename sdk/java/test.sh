@@ -28,9 +28,11 @@ fi
 shared_cases() {
 	local pytest=$root/dist/java/pytest-$pytest_version
 	[[ -d $pytest ]] || python3 -m pip install --quiet --target "$pytest" "pytest==$pytest_version"
-	export ADAPTER="java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -cp '$PWD/target/classes:$PWD/target/test-classes' io.weir.client.Adapter"
+	local jdk # the tests have an empty home folder, in which the shim of a version manager finds no Java
+	jdk=$(java -XshowSettings:properties -version 2>&1 | sed -n 's/^ *java.home = //p')
+	export ADAPTER="'$jdk/bin/java' -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -cp '$PWD/target/classes:$PWD/target/test-classes' io.weir.client.Adapter"
 	cd ../test
-	PYTHONPATH=.:../python/src:$pytest python3 -m pytest --quiet --tb=short -p no:cacheprovider -p one_adapter \
+	PYTHONPATH=.:../python/src:$pytest python3 -s -m pytest --quiet --tb=short -p no:cacheprovider -p one_adapter \
 		test_conformance.py test_no_answer.py::test_cases
 }
 

@@ -3,7 +3,10 @@
 import contextlib
 import http.client
 import json
+import os
+import re
 import subprocess
+import tempfile
 import threading
 import time
 import uuid
@@ -12,6 +15,19 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 import pytest
 from stage import eventually, free_address
 from weir_client.testing import serve
+
+# These variables configure weir, or the servers and libraries that the tests run.
+SETTINGS = re.compile(r"(WEIR|OTEL|XDG|DJANGO|FLASK|GUNICORN|UVICORN|NEXT)_.*|NODE_(ENV|OPTIONS)|WEB_CONCURRENCY|"
+                      r"NOTIFY_SOCKET|.*_PROXY", re.IGNORECASE)
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    """Gives the tests and their processes an empty home folder, and none of the user's settings."""
+    for name in filter(SETTINGS.fullmatch, list(os.environ)):
+        del os.environ[name]
+    home = tempfile.TemporaryDirectory()
+    config.add_cleanup(home.cleanup)
+    os.environ["HOME"] = home.name
 
 
 @pytest.fixture(scope="session")

@@ -19,6 +19,7 @@ if [[ ${1:-} == outgoing ]]; then "${GO:-go}" build -o dist/sdk-test/goworker ./
 # The packages are built from a clone of the working tree, so a file that git ignores cannot get into them.
 mkdir "$work/origin"
 git ls-files -z -co --exclude-standard sdk LICENSE | xargs -0 cp --parents -t "$work/origin"
+export GIT_CONFIG_GLOBAL=/dev/null # the user's hooks and filters do not apply to the clone
 git -C "$work/origin" init --quiet
 git -C "$work/origin" add .
 git -C "$work/origin" -c user.name=test -c user.email=test@example.com -c commit.gpgsign=false commit --quiet -m test
@@ -36,6 +37,6 @@ echo '{}' >package.json
 npm install --silent --offline --no-audit --no-update-notifier "$work"/packages/*.tgz
 
 export PATH=$root/bin:$root/dist/sdk-test:$PATH PYTHONPATH=$work/from-wheel
-export CHECKOUT=$root TOOLS=$tools
+export CHECKOUT=$root TOOLS=$tools PYTHONNOUSERSITE=1
 unset "${!WEIR_@}"
 if [[ ${1:-} == bench || ${1:-} == outgoing ]]; then "$python" "$1.py"; else "$python" -m pytest --quiet --tb=short "$@"; fi

@@ -222,7 +222,7 @@ class FaultsTest {
                                 ports[i][1],
                                 ports[i][2],
                                 ports[i][3]);
-        nodes[i] = new ProcessBuilder(command.split(" "))
+        nodes[i] = Nodes.process(command.split(" "))
                 .redirectErrorStream(true)
                 .redirectOutput(ProcessBuilder.Redirect.appendTo(new File("target/faults-n" + i + ".log")))
                 .start();

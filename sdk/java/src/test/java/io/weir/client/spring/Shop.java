@@ -11,6 +11,7 @@ import jakarta.servlet.ServletResponse;
 import jakarta.servlet.http.HttpServletRequest;
 import java.io.IOException;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -20,6 +21,7 @@ import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.annotation.Bean;
+import org.springframework.core.env.StandardEnvironment;
 import org.springframework.security.access.AccessDeniedException;
 import org.springframework.security.authentication.UsernamePasswordAuthenticationToken;
 import org.springframework.security.config.Customizer;
@@ -50,9 +52,21 @@ class Shop {
                 Stream.concat(Stream.of(Shop.class), further.stream()).toArray(Class<?>[]::new);
         Stream<String> usual = Stream.of(
                 "server.port=0", "server.address=127.0.0.1", "logging.level.root=off", "spring.main.banner-mode=off");
-        return SpringApplication.run(
+        return run(
                 sources,
                 Stream.concat(usual, Stream.of(properties)).map(p -> "--" + p).toArray(String[]::new));
+    }
+
+    /** Runs an application that sees none of the user's environment variables. */
+    static ConfigurableApplicationContext run(Class<?>[] sources, String[] arguments) {
+        SpringApplication application = new SpringApplication(sources);
+        application.setEnvironment(new StandardEnvironment() {
+            @Override
+            public Map<String, Object> getSystemEnvironment() {
+                return Map.of();
+            }
+        });
+        return application.run(arguments);
     }
 
     @GetMapping({"/v1/orders", "/v1/report/**", "/me", "/export"})

@@ -178,7 +178,7 @@ class SpringTest {
         int port = Nodes.freePort();
         String command = "weir proxy --listen=127.0.0.1:" + port + " --upstream=http://127.0.0.1:" + port(app)
                 + " --addr=" + GRPC + " --domain=proxied --timeout=20s --no-answer=closed" + flags;
-        Process proxy = new ProcessBuilder(command.split(" "))
+        Process proxy = Nodes.process(command.split(" "))
                 .redirectErrorStream(true)
                 .redirectOutput(new File("target/proxy.log"))
                 .start();
@@ -449,7 +449,7 @@ class SpringTest {
                 .filter(entry -> !entry.matches(".*(spring[^/]*security|micrometer-core)[^/]*\\.jar"))
                 .collect(Collectors.joining(File.pathSeparator));
         int port = Nodes.freePort();
-        Process app = new ProcessBuilder(
+        Process app = Nodes.process(
                         ProcessHandle.current().info().command().orElseThrow(),
                         "-XX:TieredStopAtLevel=1",
                         "-cp",
@@ -554,7 +554,7 @@ class SpringTest {
 
     @Test
     void aGuardThatFindsNoLoginIsReported() {
-        SpringApplication.run(new Class<?>[] {Minimal.class, NoLogin.class}, new String[] {
+        Shop.run(new Class<?>[] {Minimal.class, NoLogin.class}, new String[] {
                     "--server.port=0",
                     "--server.address=127.0.0.1",
                     "--weir.nodes=" + node.url(),
@@ -611,10 +611,10 @@ class SpringTest {
         String[] arguments = {
             "--spring.main.web-application-type=none", "--weir.nodes=" + node.url(), "--weir.domain=jvm"
         };
-        SpringApplication.run(Minimal.class, arguments).close();
+        Shop.run(new Class<?>[] {Minimal.class}, arguments).close();
         assertStops(
                 "SpringTest$Service.work would limit nothing",
-                () -> SpringApplication.run(new Class<?>[] {Minimal.class, Service.class}, arguments));
+                () -> Shop.run(new Class<?>[] {Minimal.class, Service.class}, arguments));
     }
 
     private static void assertStops(String message, Supplier<ConfigurableApplicationContext> start) {

@@ -70,9 +70,16 @@ public final class Nodes {
         return UUID.randomUUID().toString();
     }
 
+    /** Prepares a process that has none of the user's settings. The POM gives HOME a folder of the build. */
+    public static ProcessBuilder process(String... command) {
+        ProcessBuilder builder = new ProcessBuilder(command);
+        builder.environment().keySet().retainAll(List.of("PATH", "HOME", "TMPDIR", "LANG", "LC_ALL"));
+        return builder;
+    }
+
     /** Runs a command whose words have no spaces, and returns its output. */
     public static String run(String command) throws Exception {
-        Process process = new ProcessBuilder(command.split(" "))
+        Process process = process(command.split(" "))
                 .redirectError(ProcessBuilder.Redirect.DISCARD)
                 .start();
         String output = new String(process.getInputStream().readAllBytes(), UTF_8);
