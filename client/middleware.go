@@ -67,7 +67,7 @@ type MiddlewareOptions struct {
 	Legacy bool
 	// Counts reports whether a request that was answered with a status counts; nil counts all. Each request is
 	// reserved first, and given back if it does not count. A panic is status 500, but stays counted if
-	// status 200 does not count. A request whose handler writes nothing stays counted.
+	// no 2xx status counts. A request whose handler writes nothing stays counted.
 	// Limits with a fixed cost always count.
 	Counts func(status int) bool
 	// CostFields names the headers or trailers in which the handler reports what a request cost. Its keys are cost

@@ -27,6 +27,16 @@ var (
 // byResponse reports whether requests are reserved first and settled when their response ends.
 func (o *MiddlewareOptions) byResponse() bool { return o.Counts != nil || len(o.CostFields) > 0 }
 
+// countsSuccess reports whether Counts accepts any 2xx status.
+func (o *MiddlewareOptions) countsSuccess() bool {
+	for status := http.StatusOK; status < http.StatusMultipleChoices; status++ {
+		if o.Counts(status) {
+			return true
+		}
+	}
+	return false
+}
+
 // An admission is a request that counts by its response. docs/sdks.md has the rules, which the packages for
 // Python and Node.js follow too.
 type admission struct {
@@ -76,7 +86,7 @@ func (m *middleware) serveReserved(w http.ResponseWriter, r *http.Request, next 
 func (m *middleware) costs(r *http.Request, a *admission, status int, header http.Header, refused bool) map[string]float64 {
 	uncounted := status != 0 && m.opts.Counts != nil && !m.opts.Counts(status)
 	if uncounted && a.panicked {
-		uncounted = m.opts.Counts(http.StatusOK) // a limiter that counts only failures, as of logins, counts this one
+		uncounted = m.opts.countsSuccess() // a limiter that counts only failures, as of logins, counts this one
 	}
 	costs := map[string]float64{}
 	if uncounted {

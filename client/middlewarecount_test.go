@@ -6,6 +6,7 @@ import (
 	"log"
 	"net/http"
 	"net/http/httptest"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -36,6 +37,34 @@ func testReportedCostCountsBesideARefusal(t *testing.T) {
 	limit(batch).ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/", nil))
 	if v, err := c.Check(t.Context(), client.Request{Domain: "d", Peek: true}); err != nil || v.Remaining != 93 {
 		t.Errorf("%d are left, want 93; the error is %v", v.Remaining, err)
+	}
+}
+
+func TestPanicCountsOnlyIfNoSuccessDoes(t *testing.T) {
+	bubble.Run(t, testPanicCountsOnlyIfNoSuccessDoes)
+}
+
+func testPanicCountsOnlyIfNoSuccessDoes(t *testing.T) {
+	n := apitest.Open(t, "domain: d\npolicies: [{name: p, key: [user], limits: [{algorithm: sliding_log, rate: 2/1h}]}]\n")
+	c := dial(t, n.Addr)
+	const failure = "the handler fails"
+	fails := http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(failure) })
+	for _, tt := range []struct{ counted, left int }{{200, 2}, {201, 2}, {299, 2}, {302, 1}, {401, 1}} {
+		request := client.Request{Domain: "d", Attributes: []client.Attribute{{Key: "user", Value: strconv.Itoa(tt.counted)}}}
+		limit := client.Middleware(c, func(*http.Request) client.Request { return request },
+			client.MiddlewareOptions{Counts: func(status int) bool { return status == tt.counted }})
+		func() {
+			defer func() {
+				if got := recover(); got != failure {
+					t.Errorf("the panic is %v, want %q", got, failure)
+				}
+			}()
+			limit(fails).ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/", nil))
+		}()
+		request.Peek = true
+		if v, err := c.Check(t.Context(), request); err != nil || int(v.Remaining) != tt.left {
+			t.Errorf("if only %d counts, %d are left, want %d; the error is %v", tt.counted, v.Remaining, tt.left, err)
+		}
 	}
 }
 
