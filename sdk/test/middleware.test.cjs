@@ -15,9 +15,10 @@ const { cors } = require("hono/cors");
 const { HTTPException } = require("hono/http-exception");
 const { timeout } = require("hono/timeout");
 const {
-  admissionOf, Client, fastifyLimit, honoLimit, Limit, limitStep, middleware, RateLimitStore, withLimit,
+  admissionOf, Client, endWithResponse, fastifyLimit, honoLimit, Limit, limitStep, middleware, RateLimitStore,
+  withLimit,
 } = require("weir-client");
-const { UnlimitedClient } = require("weir-client/testing");
+const { serve, UnlimitedClient } = require("weir-client/testing");
 
 const { node, relay } = JSON.parse(process.env.STAGE);
 const PREFLIGHT = { "Origin": "https://shop.example", "Access-Control-Request-Method": "POST" };
@@ -64,6 +65,7 @@ test("a thrown value has its status, and one without a status keeps the hit of a
   for (const [thrown, counts, left] of [
     [new HTTPException(401), (s) => s === 401, 2], [new Response("", { status: 403 }), (s) => s === 401, 3],
     [{ statusCode: 422 }, (s) => s < 400, 3], [new Error(), (s) => s === 401, 2], [null, (s) => s < 500, 3],
+    [new Error(), (s) => s === 201, 3], [new Error(), async (s) => s === 299, 3], [new Error(), (s) => s === 302, 2],
   ]) {
     const weir = connect();
     const handler = withLimit(weir, { rate: "3/h", name: "a", key: () => "ann", counts }, () => Promise.reject(thrown));
@@ -157,6 +159,53 @@ test("limiters that are made while serving share a count, and warn", async (t) =
   assert.match(weir.errors.join(), /several limiters share the count/);
 });
 
+for (const made of ["once", "at each call", "with its client"]) {
+  test(`each call of a limiter in a request counts, if it is made ${made}`, async (t) => {
+    for (const options of [{}, { key: () => "ann" }, { reserve: true }, { rate: () => ["3/h", "9/d"] }]) {
+      const domain = randomUUID();
+      const weir = connect({ domain });
+      const client = () => (made === "with its client" ? connect({ domain }) : weir);
+      const make = () => limitStep(client(), { rate: "3/h", ...options });
+      const admit = made === "once" ? make() : (...args) => make()(...args);
+      const send = await listen(t, express().use(async (req, res) => {
+        const incoming = { method: req.method, url: req.url, headers: req.headers, address: req.ip };
+        const steps = await Promise.all(times(20, req).map((context) => admit(context, incoming)));
+        await Promise.all(steps.map((step) => step.end(200)));
+        res.json(steps.filter((step) => step.verdict.allowed).length);
+      }));
+      for (const want of [3, 0]) assert.equal(await (await send("/")).json(), want, `with [${Object.keys(options)}]`);
+    }
+  });
+}
+
+test("a limiter that stands twice on a route takes two hits of one count", async (t) => {
+  const options = { rate: "4/h", clientIp };
+  const twice = (make) => times(2, make(connect(), options));
+  const withHooks = await fastify().get("/", { onRequest: twice(fastifyLimit) }, async () => "served").ready();
+  const handler = withLimit(connect(), options, (request, _, again) => (again ? handler(request) : new Response()));
+  for (const send of [
+    await listen(t, express().get("/", twice(middleware), served)),
+    await listen(t, withHooks.routing),
+    new Hono().get("/", ...twice(honoLimit), (c) => c.text("served")).request,
+    () => handler(new Request("http://shop/"), true),
+  ]) assert.deepEqual(await statuses(send, times(3, "GET /")), [200, 200, 429]);
+});
+
+test("each call of a limiter keeps its cost", async (t) => {
+  const weir = connect();
+  const admit = limitStep(weir, { rate: "100/h", name: "rows", key: () => "ann", reserve: true });
+  const send = await listen(t, express().use(async (req, res) => {
+    for (const cost of [40, 2]) {
+      const step = await admit(req, { method: req.method, url: req.url, headers: req.headers });
+      endWithResponse(step, res);
+      step.setCost(cost);
+    }
+    served(req, res);
+  }));
+  await statuses(send, ["GET /"]);
+  await eventually(async () => (await weir.peek(new Limit("ann", "100/h", { name: "rows" }))).remaining, 58);
+});
+
 test("a preflight that the framework answers uses up no rate", async (t) => {
   const options = { rate: "3/h", clientIp };
   const withCors = fastify().addHook("onRequest", fastifyLimit(connect(), { ...options, name: "all" }));
@@ -245,4 +294,12 @@ test("the unlimited client needs no node", async (t) => {
   assert.deepEqual(await statuses(await listen(t, app), times(21, "GET /")), times(21, 200));
   assert.equal(await weir.send({}, async () => "served", { policy: "any", cost: () => 1 }), "served");
   assert.equal(warn.mock.callCount(), 0);
+});
+
+test("a node for tests ignores the WEIR_ variables", async (t) => {
+  process.env.WEIR_CONFIG = "missing.yaml";
+  t.after(() => delete process.env.WEIR_CONFIG);
+  const { url, stop } = await serve();
+  t.after(stop);
+  assert.equal((await connect({ nodes: url }).limit("ann", "1/h")).reason, "ok");
 });

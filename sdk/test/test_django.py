@@ -6,13 +6,14 @@ import io
 import threading
 import types
 import uuid
+from collections.abc import Callable
 
 import django
 import pytest
 from django.conf import settings
 from django.conf.urls.i18n import i18n_patterns
 from django.core.handlers.asgi import ASGIHandler
-from django.http import FileResponse, HttpResponse, StreamingHttpResponse
+from django.http import FileResponse, HttpRequest, HttpResponse, StreamingHttpResponse
 from django.test import Client as Browser
 from django.test import override_settings
 from django.urls import path
@@ -40,6 +41,16 @@ def site(patterns, *middleware):
 
 def home(request):
     return HttpResponse("served")
+
+
+def test_each_call_of_a_limiter_in_a_request_counts(fresh: Callable[[type], Client]) -> None:
+    resolve = Limiter(fresh(Client), "3/h")(home)
+
+    def batch(request: HttpRequest) -> HttpResponse:
+        return HttpResponse([resolve(request).status_code for _ in range(20)].count(200))
+
+    with site([path("", batch)]) as browser:
+        assert [browser.get("/").content for _ in range(2)] == [b"3", b"0"]
 
 
 def test_a_route_has_one_count_in_all_languages(fresh):

@@ -65,6 +65,11 @@ def test_node_limits_by_user(node_examples, framework):
     assert json.loads(output.splitlines()[-1]) == BY_USER
 
 
+def test_the_guard_for_nest_counts_each_call_of_a_resolver(node_examples: None) -> None:
+    output = subprocess.check_output(["node", "drive.mjs", "nest", "resolver"], cwd=FOLDER, timeout=60)
+    assert json.loads(output.splitlines()[-1]) == [200] * 5 + [429] * 15
+
+
 class Models(BaseHTTPRequestHandler):
     """Answers as OpenAI or Anthropic does, with 30 tokens. Each first attempt gets 429."""
 

@@ -3,15 +3,19 @@
 import asyncio
 import time
 import uuid
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from typing import Any
 
 import pytest
 from fastapi import APIRouter, Depends, FastAPI, HTTPException, Request, routing
 from fastapi.middleware.cors import CORSMiddleware
 from fastapi.responses import PlainTextResponse
-from flask import Flask, copy_current_request_context
+from flask import Flask, copy_current_request_context, g
 from weir_client import AsyncClient, Client, Limit, asgi, fastapi, flask, wsgi
 from weir_client.testing import AsyncUnlimitedClient, UnlimitedClient
+
+Fresh = Callable[[type], Any]
 
 
 async def headers_of(app):
@@ -186,6 +190,49 @@ def test_equal_values_of_two_keys_count_apart(fresh):
 def test_a_missing_key_does_not_use_the_count_of_other_methods(fresh):
     send = stacked(fresh(Client), {"methods": ["POST"], **BY_USER}, {"methods": ["GET"]})
     assert [send("", method) for method in ["GET", "POST"] * 3] == [200] * 4 + [429] * 2
+
+
+@pytest.mark.parametrize("made", ["once", "at each call", "with its client"])
+@pytest.mark.parametrize("options", [{}, BY_USER, {"reserve": True}, {"rate": lambda request: ["3/h", "9/d"]}])
+def test_each_call_of_a_limiter_in_a_request_counts(node: str, made: str, options: dict[str, Any]) -> None:
+    app, domain = Flask("shop"), uuid.uuid4().hex
+    weir = Client(node, domain=domain, timeout=10)
+
+    def limited() -> Callable[[], str]:
+        client = Client(node, domain=domain, timeout=10) if made == "with its client" else weir
+        return flask.Limiter(client, **{"rate": "3/h", **options})(home)
+
+    resolve = limited() if made == "once" else lambda: limited()()
+    app.get("/")(lambda: str([resolve() for _ in range(20)].count("served")))
+    assert [app.test_client().get("/", headers={"User": "ann"}).text for _ in range(2)] == ["3", "0"]
+
+
+def test_each_call_of_a_limiter_keeps_its_cost(fresh: Fresh) -> None:
+    app, weir = Flask("shop"), fresh(Client)
+    limiter = flask.Limiter(weir, "100/h", name="rows", key=lambda request: "ann", reserve=True)
+    resolve = limiter(lambda cost: g.weir.set_cost(cost))
+    app.get("/")(lambda: [resolve(40), resolve(2)])
+    app.test_client().get("/")
+    assert weir.peek(Limit("ann", "100/h", name="rows")).remaining == 58
+
+
+def test_stacked_limiters_of_a_module_that_is_loaded_late_keep_their_counts(fresh: Fresh) -> None:
+    app, weir = Flask("late"), fresh(Client)
+    assert stacked(weir, {})("ann") == 200
+    outer = flask.Limiter(weir, "2/h", **BY_USER)
+    inner = flask.Limiter(weir, "2/h", **BY_USER)
+    app.get("/")(outer(inner(home)))
+    app.test_client().get("/", headers={"User": "ann"})
+    for count in ("home", "home+key1"):
+        assert weir.peek(Limit(f"test_layouts.home late {count} ann", "2/h")).remaining == 1
+    assert not weir.errors
+
+
+@pytest.mark.parametrize("counted, third", [(200, 500), (201, 500), (299, 500), (302, 429), (401, 429)])
+def test_an_exception_counts_only_if_no_success_does(fresh: Fresh, counted: int, third: int) -> None:
+    app = Flask("shop")
+    app.get("/")(flask.Limiter(fresh(Client), "2/h", counts=lambda status: status == counted)(lambda: 1 / 0))
+    assert [app.test_client().get("/").status_code for _ in range(3)] == [500, 500, third]
 
 
 def home():

@@ -62,14 +62,17 @@ function listsMethods(status: number, get: (name: string) => unknown): boolean {
   return bare && Boolean(allow ?? get("access-control-allow-methods"));
 }
 
+/** Tells the limiters of a request apart. A limiter that is made again for each call keeps its identity. */
+export type Identity = string | object;
+
 const visits = new WeakMap<object, Visit>();
 
 /** One request, and the admissions that its limiters have given it. */
 export class Visit {
   readonly tickets: Ticket[] = [];
-  /** How many of those limiters have each kind of key, rate and route. */
-  readonly counts = new Map<string, number>();
-  handlerSkipped = false;
+  /** The numbers of those limiters, for each kind of key, rate and route. */
+  readonly counts = new Map<string, Map<Identity, number>>();
+  private readonly stoppedBy = new Set<Identity | undefined>();
 
   private constructor(readonly method: string) {}
 
@@ -89,9 +92,14 @@ export class Visit {
     }
   }
 
-  /** Records that a limiter does not let the request reach its handler. */
-  skipHandler(): void {
-    this.handlerSkipped = true;
+  /** A limiter that has denied only some of its calls has let the handler run for the others. */
+  get handlerSkipped(): boolean {
+    return [...this.stoppedBy].some((limiter) => !this.tickets.some((t) => t.limiter === limiter && t.verdict.allowed));
+  }
+
+  /** Records that a limiter, or something else, does not let the request reach its handler. */
+  skipHandler(limiter?: Identity): void {
+    this.stoppedBy.add(limiter);
     for (const ticket of this.tickets) void ticket.update();
   }
 }
@@ -135,8 +143,8 @@ export class Ticket implements Step {
   private setAmong = 0; // how many tickets the request had when setCost was last called on this one
 
   constructor(
-    private readonly client: BaseClient, private readonly terms: Terms, private readonly visit: Visit,
-    verdicts: Verdict[], private readonly subjects: Subject[] = [], hits = 1,
+    private readonly client: BaseClient, private readonly terms: Terms, readonly limiter: Identity,
+    private readonly visit: Visit, verdicts: Verdict[], private readonly subjects: Subject[] = [], hits = 1,
   ) {
     const verdict = this.verdict = merged(verdicts);
     const beside = visit.tickets.map((other) => other.fields.find(([name]) => name === "RateLimit")?.[1] ?? "");
@@ -149,12 +157,13 @@ export class Ticket implements Step {
     this.limited = verdict.reason === "limited" || verdict.reason === "blocked";
     if (this.open) this.untrack = client.track(this);
     visit.tickets.push(this);
-    if (!verdict.allowed) visit.skipHandler();
+    if (!verdict.allowed) visit.skipHandler(limiter);
   }
 
   readonly setCost = (cost: Cost): void => {
     const { tickets } = this.visit;
-    let billed = tickets.filter((t) => t.terms.reserve && (t === this || t.setAmong < tickets.length));
+    const hasOwnCost = (t: Ticket) => t.setAmong === tickets.length || (t.limiter === this.limiter && t.setAmong > 0);
+    let billed = tickets.filter((t) => t.terms.reserve && (t === this || !hasOwnCost(t)));
     if (billed.length === 0) billed = [...tickets, this].filter((t) => reserves(t.terms)).slice(-1);
     if (billed.length === 0) throw new WeirError("setCost needs the middleware's option reserve: true");
     const costs = namedCosts(cost);
@@ -225,8 +234,10 @@ export class Ticket implements Step {
     const { rate, counts } = this.terms;
     if (rate && this.visit.method === "OPTIONS" && listsMethods(status, this.header)) return false;
     if (!counts || await counts(status)) return true;
+    if (!this.thrown || status !== 500) return false;
     // A limiter that counts only failures, as of logins, also counts an exception that ends in status 500.
-    return this.thrown && status === 500 && !(await counts(200));
+    for (let success = 200; success < 300; success++) if (await counts(success)) return false;
+    return true;
   }
 
   /** Settles what the request costs as far as is known now, once its response has ended. */

@@ -105,8 +105,8 @@ const seen = (req: ExpressRequest, route: () => string): Seen => ({
 export function middleware<Req extends IncomingMessage = IncomingMessage, Res extends ServerResponse = ServerResponse>(
   client: BaseClient, options: MiddlewareOptions<Req, Res> = {},
 ): Middleware<Req, Res> {
-  const gate = new Gate(client, options, !options.exactPaths);
   const place = ownName(client, options, middleware, 1);
+  const gate = new Gate(client, options, !options.exactPaths, place);
 
   async function passes(req: Req, res: Res, next: unknown): Promise<boolean> {
     const visit = Visit.of(req);

@@ -47,8 +47,8 @@ function ignoresCase({ server }: FastifyRequestLike): boolean {
 export function fastifyLimit<
   Req extends FastifyRequestLike = FastifyRequestLike, Reply extends FastifyReplyLike = FastifyReplyLike,
 >(client: BaseClient, options: FastifyOptions<Req, Reply> = {}): (request: Req, reply: Reply) => Promise<unknown> {
-  const gate = new Gate(client, options, false);
-  const admit = stepOf(gate, ownName(client, options, fastifyLimit, 2));
+  const gate = new Gate(client, options, false, ownName(client, options, fastifyLimit, 2));
+  const admit = stepOf(gate);
   return async (request, reply) => {
     const { method, url, headers, ip: address, hostname: host } = request;
     gate.foldPaths = ignoresCase(request);

@@ -34,8 +34,8 @@ export function withLimit<Req extends Request, Rest extends unknown[]>(
   options: FetchOptions<Req, Rest>,
   handler: (request: Req, admission: Admission, ...rest: Rest) => Response | void | Promise<Response | void>,
 ): (request: Req, ...rest: Rest) => Promise<Response | undefined> {
-  const gate = new Gate<[Req, ...Rest]>(client, options, false);
   const place = ownName(client, options, withLimit, 2);
+  const gate = new Gate<[Req, ...Rest]>(client, options, false, place);
 
   async function serve(visit: Visit, request: Req, rest: Rest): Promise<Response | undefined> {
     const { method, signal } = request;

@@ -1,6 +1,6 @@
 // What all middlewares share: from a request to its admission.
 
-import { reserves, Ticket, Visit } from "./admission.js";
+import { Identity, reserves, Ticket, Visit } from "./admission.js";
 import type { BaseClient } from "./client.js";
 import { BadRequest, WeirError } from "./errors.js";
 import { addressOf, folded, hostOf, networkOf, pathOf, PRIVATE } from "./normalise.js";
@@ -80,8 +80,13 @@ export class Gate<A extends unknown[]> {
   private readonly keys = new KeyWatch((message) => this.warn(message));
   /** These identify the counts of fixed rates, by their periods. A function has one count for each period. */
   readonly rateIds: Map<number, string>;
+  private readonly identity: Identity;
 
-  constructor(readonly client: BaseClient, readonly options: LimitOptions<A>, public foldPaths: boolean) {
+  /** place is the result of ownName. */
+  constructor(
+    readonly client: BaseClient, readonly options: LimitOptions<A>, public foldPaths: boolean, readonly place: string,
+  ) {
+    this.identity = options.rate && !options.name ? place : this;
     const unknown = Object.keys(options).find((name) => !OPTIONS.includes(name));
     if (unknown) throw new TypeError(`weir: ${unknown} is not an option: they are ${OPTIONS.join(", ")}`);
     if (options.rate === undefined ? options.key || options.name : options.attributes) {
@@ -94,17 +99,17 @@ export class Gate<A extends unknown[]> {
   }
 
   async admit(args: A, visit: Visit, seen: Seen, signal?: AbortSignal): Promise<Ticket> {
-    const { client, options } = this;
+    const { client, options, identity } = this;
     client.serving = true;
     const path = pathOf(seen.target);
-    if (!path) return new Ticket(client, options, visit, [malformed()]);
+    if (!path) return new Ticket(client, options, identity, visit, [malformed()]);
     const route = options.rate && !options.name ? seen.route() : "";
     const skipped = this.methods?.has(seen.method) === false || await options.skip?.(...args);
     if (skipped) {
       for (const rate of options.name ? [] : this.rateIds.values()) { // later limiters keep their numbers
         this.countName(visit, route, rate, !options.key);
       }
-      return new Ticket(client, options, visit, [readVerdict({ reason: "exempt" })]);
+      return new Ticket(client, options, identity, visit, [readVerdict({ reason: "exempt" })]);
     }
     try {
       const address = toText("clientIp", await options.clientIp?.(...args));
@@ -116,12 +121,12 @@ export class Gate<A extends unknown[]> {
       if (attributes && sent && verdicts[0].allowed && verdicts[0].degradedReason !== "no_answer") {
         this.paths.compare(attributes, verdicts[0], sent, this.foldPaths ? folded(seen.root) : seen.root);
       }
-      return new Ticket(client, options, visit, verdicts, subjects, hits);
+      return new Ticket(client, options, identity, visit, verdicts, subjects, hits);
     } catch (error) {
-      visit.skipHandler();
+      visit.skipHandler(identity);
       if (!(error instanceof BadRequest)) throw error;
       client.onError(error);
-      return new Ticket(client, options, visit, [malformed()]);
+      return new Ticket(client, options, identity, visit, [malformed()]);
     }
   }
 
@@ -131,12 +136,14 @@ export class Gate<A extends unknown[]> {
 
   /**
    * Returns the route, with a number if an earlier limiter of the request could have the same count. No key equals an
-   * address, so the two kinds are numbered apart. Two keys may be equal in different requests.
+   * address, so the two kinds are numbered apart. Two keys may be equal in different requests. A limiter keeps its
+   * number if the request calls it again.
    */
   private countName({ counts }: Visit, route: string, rate: string, byAddress: boolean): string {
     const numbered = (name: string, kind: string) => {
-      const earlier = counts.get(`${kind} ${rate} ${name}`) ?? 0;
-      counts.set(`${kind} ${rate} ${name}`, earlier + 1);
+      const numbers = counts.get(`${kind} ${rate} ${name}`) ?? new Map<Identity, number>();
+      const earlier = numbers.get(this.identity) ?? numbers.size;
+      counts.set(`${kind} ${rate} ${name}`, numbers.set(this.identity, earlier));
       return earlier ? `${name}+${kind}${earlier}` : name;
     };
     let name = this.methods ? `${route} ${[...this.methods].sort()}` : route;

@@ -29,14 +29,14 @@ export interface StepOptions<Context> extends LimitOptions<[context: Context]> {
 /** Admits a request. The context is the framework's object for it, which hooks and admissionOf get. */
 export type Admit<Context> = (context: Context, request: Incoming) => Promise<Step>;
 
-/** @internal Returns the step of a gate whose limiter was made at a place in the code. */
-export function stepOf<Context extends object>(gate: Gate<[Context]>, place: string): Admit<Context> {
+/** @internal Returns the step of a gate. */
+export function stepOf<Context extends object>(gate: Gate<[Context]>): Admit<Context> {
   return (context, { method, url, headers, address = "", host, route, signal }) => {
     const header = (name: string) =>
       String((typeof headers.get === "function" ? headers.get(name) : Reflect.get(headers, name)) ?? "");
     const absolute = /^https?:\/\//.test(url) ? new URL(url) : undefined;
     return gate.admit([context], Visit.of(context, method), {
-      address, method, target: absolute?.pathname ?? url, root: "", route: () => route || place,
+      address, method, target: absolute?.pathname ?? url, root: "", route: () => route || gate.place,
       host: host || header("host") || Reflect.get(headers, ":authority") || absolute?.host || "",
       forwardedFor: header("x-forwarded-for"),
     }, signal);
@@ -46,5 +46,5 @@ export function stepOf<Context extends object>(gate: Gate<[Context]>, place: str
 /** Returns the step from which middleware for any framework is made. Its caller sends the denial, and ends the step. */
 export function limitStep<Context extends object>(client: BaseClient, options: StepOptions<Context> = {}): Admit<Context> {
   if ("denied" in options) throw new TypeError("weir: limitStep has no option denied: its caller writes the response");
-  return stepOf(new Gate(client, options, !options.exactPaths), ownName(client, options, limitStep, 2));
+  return stepOf(new Gate(client, options, !options.exactPaths, ownName(client, options, limitStep, 2)));
 }

@@ -93,7 +93,8 @@ class Admission:
 
     def _speaks_for(self, other: "Admission") -> bool:
         """Reports whether a cost that is set on this admission is meant for another one too."""
-        has_own_cost = other._set_among == len(self._visit.everyone)
+        same_limiter = other._gate.identity == self._gate.identity
+        has_own_cost = other._set_among == len(self._visit.everyone) or (same_limiter and other._set_among > 0)
         shared = self._gate.shares_costs and other._gate.shares_costs
         return not has_own_cost and (shared or not self._gate.takes_costs)
 
@@ -159,8 +160,8 @@ class Visit:
         self.admissions: list[Admission] = []
         # everyone also has the admissions of the frameworks around and within this one.
         self.everyone: list[Admission] = outer.everyone if outer else []
-        # counts has the number of those limiters for each route, kind of key and rate.
-        self.counts: dict[tuple[str, Hashable], int] = outer.counts if outer else {}
+        # counts numbers those limiters by their identities, for each route, kind of key and rate.
+        self.counts: dict[tuple[str, Hashable], dict[Hashable, int]] = outer.counts if outer else {}
         self.status = 0  # it is 0 while it is not known
         self.raised = False  # the handler has raised an exception
         self.invalid = False  # the framework has rejected the request in place of the handler
@@ -171,7 +172,9 @@ class Visit:
         return any(a._holds for a in self.admissions)
 
     def handler_skipped(self) -> bool:
-        return self.invalid or not all(a.verdict for a in self.everyone)
+        """A limiter that has denied only some of its calls has let the handler run for the others."""
+        passed = {a._gate.identity for a in self.everyone if a.verdict}
+        return self.invalid or any(a._gate.identity not in passed for a in self.everyone)
 
     def turned_away(self) -> bool:
         """Reports whether the response is of the kind that routers and guards send in place of the handler's."""

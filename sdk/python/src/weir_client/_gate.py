@@ -130,6 +130,10 @@ class Gate(Generic[R]):
         self.reserve = bool(reserve or counts or cost_fields)
         self.takes_costs, self.estimates = reserve, bool(reserve or cost_fields)
         self.place = self.own_name() if rate and not name else ""
+        # Tells the limiters of a request apart. A limiter that is made again for each call keeps its identity.
+        self.identity: Hashable = self
+        if self.place:
+            self.identity = (self.place, sys._getframe(1).f_lineno, "" if callable(rate) else str(rate))
         self.compared: set[tuple[str, str]] = set()  # methods and paths
         self.missed: set[str] = set()  # the policies that were reported; the log has room for few messages
         self.compared_until = 0.0
@@ -188,13 +192,14 @@ class Gate(Generic[R]):
     def count_name(self, visit: Visit, route: str, rate: Hashable, by_address: bool) -> str:
         """Returns the route, with a number if an earlier limiter of the request could have the same count.
 
+        A limiter keeps its number if the request calls it again.
         No key equals an address, so the two kinds are numbered apart. Two keys may be equal in different requests.
         """
         name = f"{route} {','.join(sorted(self.methods))}" if self.methods else route
         for kind, applies in ("key", self.key), ("address", by_address):
             if applies:
-                earlier = visit.counts.get((name, (kind, rate)), 0)
-                visit.counts[name, (kind, rate)] = earlier + 1
+                numbers = visit.counts.setdefault((name, (kind, rate)), {})
+                earlier = numbers.setdefault(self.identity, len(numbers))
                 name += f"+{kind}{earlier}" if earlier else ""
         self.core.counts.claim(name, (by_address, rate), self)
         return name
@@ -212,7 +217,9 @@ class Gate(Generic[R]):
     def counted(self, status: int, raised: bool) -> bool:
         """A limiter that counts only failures, as of logins, also counts an exception that ends in status 500."""
         try:
-            return not self.counts or bool(self.counts(status)) or (raised and status == 500 and not self.counts(200))
+            if not self.counts or self.counts(status):
+                return True
+            return raised and status == 500 and not any(map(self.counts, range(200, 300)))
         except Exception as error:
             self.core.report(WeirError(f"counts has failed, so the request stays counted: {error!r:.200}"))
             return True

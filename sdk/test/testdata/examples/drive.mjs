@@ -1,4 +1,4 @@
-// Runs an example that test_examples.py has compiled here: drive.mjs NAME
+// Runs an example that test_examples.py has compiled here: drive.mjs NAME [resolver]
 import assert from "node:assert";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
@@ -32,6 +32,19 @@ if (name === "paced") {
     assert((await api.create(asked)).usage);
     for await (const part of await api.create({ ...asked, stream: true })) assert(part);
   }
+} else if (process.argv[3] === "resolver") {
+  // One request calls the handler 20 times, as @nestjs/graphql does for aliases.
+  const { ExternalContextCreator, NestFactory } = await import("@nestjs/core");
+  const app = await NestFactory.create(example.App, { logger: false });
+  const reports = app.get(Reflect.getMetadata("controllers", example.App)[0]);
+  const defaults = Array(5).fill(undefined);
+  const resolve = app.get(ExternalContextCreator).create(reports, reports.report, "report", ...defaults, "graphql");
+  const send = await listen(app.getHttpAdapter().getInstance().use(async (req, res) => {
+    const call = () => resolve(undefined, {}, { req }, {}).then(() => 200, (error) => error.status ?? error.message);
+    res.json((await Promise.all(Array.from({ length: 20 }, call))).sort());
+  }));
+  console.log(await (await send({ headers: { Authorization: randomUUID() } })).text());
+  process.exit();
 } else {
   const [handle, statuses] = [await handlers[name](), []];
   for (const user of [...Array(6).fill(randomUUID()), randomUUID()]) {
