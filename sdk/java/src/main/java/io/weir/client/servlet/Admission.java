@@ -7,13 +7,17 @@ import io.weir.client.WeirException;
 import io.weir.client.internal.Mutex;
 import jakarta.servlet.AsyncEvent;
 import jakarta.servlet.AsyncListener;
+import jakarta.servlet.DispatcherType;
 import jakarta.servlet.ServletRequest;
 import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpServletResponse;
 import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
@@ -31,7 +35,11 @@ public final class Admission {
     /** Guards all fields. A handler may use its admission on any thread, and after the response. */
     private final Mutex lock = new Mutex();
 
-    private final List<WeirFilter> filters = new ArrayList<>(2);
+    private final Set<WeirFilter> filters = new HashSet<>();
+
+    /** The filters that have let the request pass, each with the dispatch in which it first did so. */
+    private final Map<WeirFilter, DispatcherType> passed = new HashMap<>();
+
     private final List<Ticket> tickets = new ArrayList<>(2);
     private final HttpServletResponse response;
     private final boolean isOptions;
@@ -40,7 +48,6 @@ public final class Admission {
     private int depth;
 
     private boolean failed;
-    private boolean handlerSkipped;
     private boolean followsAsync;
     private boolean ended;
 
@@ -74,14 +81,18 @@ public final class Admission {
 
     /**
      * Sets a cost for each cost attribute, as {@link Reservation#setCost(Map)} does. It reaches each filter with {@link
-     * WeirFilter.Builder#reserve()}, or else the last one that counts by the response.
+     * WeirFilter.Builder#reserve()}, or else the last one that counts by the response. If a filter has admitted the
+     * request several times, it is the cost of the last call.
      *
      * @throws IllegalStateException if the request has passed no such filter
      */
     public void setCost(Map<String, ? extends Number> costs) {
         lock.run(() -> {
             if (filters.stream().anyMatch(filter -> filter.terms.reserve())) {
-                tickets.stream().filter(ticket -> ticket.terms.reserve()).forEach(ticket -> ticket.setCost(costs));
+                filters.stream()
+                        .filter(filter -> filter.terms.reserve())
+                        .flatMap(filter -> last(ticket -> ticket.filter == filter).stream())
+                        .forEach(ticket -> ticket.setCost(costs));
             } else if (filters.stream().anyMatch(filter -> filter.terms.needsReservation())) {
                 last(ticket -> ticket.terms.needsReservation()).ifPresent(ticket -> ticket.setCost(costs));
             } else {
@@ -120,16 +131,15 @@ public final class Admission {
         return admission;
     }
 
-    /** Records that the request enters a filter. It returns false if it has done so before, as in another dispatch. */
-    boolean enter(WeirFilter filter) {
+    /** Records that the request enters a filter. It returns the dispatch in which it first passed it, if any. */
+    @Nullable
+    DispatcherType enter(WeirFilter filter) {
         return lock.get(() -> {
-            depth++;
-            if (filters.contains(filter)) {
-                return false;
-            }
-            filters.add(filter);
-            return true;
-        });
+                    depth++;
+                    filters.add(filter);
+                    return Optional.ofNullable(passed.get(filter));
+                })
+                .orElse(null);
     }
 
     void add(Ticket ticket) {
@@ -139,9 +149,9 @@ public final class Admission {
         });
     }
 
-    /** Records that a filter does not let the request reach its handler. */
-    void skipHandler() {
-        lock.run(() -> handlerSkipped = true);
+    /** Records that a filter lets the request reach its handler. */
+    void pass(WeirFilter filter, DispatcherType dispatch) {
+        lock.run(() -> passed.putIfAbsent(filter, dispatch));
     }
 
     /** Records that the request leaves a filter. Without an {@link AdmissionListener}, the outermost one ends it. */
@@ -179,6 +189,7 @@ public final class Admission {
                 // The container may not have set the status of an exception yet.
                 boolean statusIsPending = failed && !response.isCommitted() && response.getStatus() < 300;
                 int status = statusIsPending ? 500 : response.getStatus();
+                boolean handlerSkipped = passed.size() < filters.size();
                 ending.forEach(ticket ->
                         ticket.decideCost(response, status, failed && status == 500, isOptions, handlerSkipped));
             });

@@ -23,11 +23,11 @@ final class Hook {
         this.function = function;
     }
 
-    /** Returns null in place of an empty string. */
+    /** Returns null in place of an empty string, and of the description of a principal without a name. */
     @Nullable
     Object valueOf(HttpServletRequest request) {
         Object value = function.apply(request);
-        if (value != null && !value.equals("")) {
+        if (value != null && !value.equals("") && !RequestAttributes.describesPrincipal(value, request, weir)) {
             untilWarning.lazySet(0);
             return value;
         }

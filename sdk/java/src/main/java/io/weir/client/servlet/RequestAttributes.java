@@ -5,6 +5,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.weir.client.Weir;
 import io.weir.client.internal.Addresses;
+import io.weir.client.internal.Principals;
 import jakarta.servlet.http.HttpServletRequest;
 import java.net.InetAddress;
 import java.net.URLDecoder;
@@ -23,9 +24,6 @@ final class RequestAttributes {
     private static final Pattern AMBIGUOUS = Pattern.compile(
             "(/|%2f)(\\.|%2e){1,2}([/;]|%2f|%3b|$)|[\\\\#]|%(?![\\da-f]{2})|^//|^(?!/|\\*$)|;[^/;]*%2f|/;[^/]*/",
             Pattern.CASE_INSENSITIVE);
-
-    /** Matches the result of Object.toString, which Spring Security uses for a principal of an unknown type. */
-    private static final Pattern OBJECT_IDENTITY = Pattern.compile("[a-z][\\w.]*\\.[A-Z][\\w$]*@[\\da-f]{1,8}");
 
     private static final Pattern PARAMETERS = Pattern.compile(";[^/]*");
     private static final Pattern SLASHES = Pattern.compile("/{2,}");
@@ -81,16 +79,28 @@ final class RequestAttributes {
         return address;
     }
 
-    /** Returns the principal's name, unless that would give each request a count of its own. */
+    /** Returns the principal's name, unless that is only the result of an object's toString. */
     static @Nullable String user(HttpServletRequest request, Weir weir) {
         Principal principal = request.getUserPrincipal();
-        String name = principal == null ? null : principal.getName();
-        if (name != null && OBJECT_IDENTITY.matcher(name).matches()) {
-            weir.warn("the principal " + name.substring(0, name.indexOf('@')) + " has no name, so rates count by "
+        if (principal == null) {
+            return null;
+        }
+        String nameless = Principals.namelessType(principal);
+        if (nameless != null) {
+            weir.warn("the principal " + nameless + " has no name, so rates count by "
                     + "address and policies see no user: let it implement java.security.Principal");
             return null;
         }
-        return name;
+        return principal.getName();
+    }
+
+    /** Reports whether a value describes a principal without a name, as that of getRemoteUser may. It then warns. */
+    static boolean describesPrincipal(Object value, HttpServletRequest request, Weir weir) {
+        if (!(value instanceof String text) || !Principals.describesObject(text)) {
+            return false;
+        }
+        Principal principal = request.getUserPrincipal();
+        return principal != null && text.equals(principal.getName()) && user(request, weir) == null;
     }
 
     /** Returns the first value of a header. Containers read its bytes as Latin-1, and weir reads them as UTF-8. */

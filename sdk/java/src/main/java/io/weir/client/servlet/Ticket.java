@@ -12,6 +12,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.function.IntPredicate;
+import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
 /** What one filter holds for a request that it has let in. The lock of its {@link Admission} guards it. */
@@ -20,6 +21,7 @@ final class Ticket {
     private static final Set<Integer> ROUTERS_REDIRECTS = Set.of(301, 307, 308);
 
     final Weir weir;
+    final WeirFilter filter;
     final Terms terms;
 
     /** The checks of a limit in code. It is empty for policies. */
@@ -31,9 +33,10 @@ final class Ticket {
     private boolean hasBadCost;
     private boolean counted = true;
 
-    Ticket(Weir weir, Terms terms, List<Check> limits, Permit permit, @Nullable Reservation reservation) {
+    Ticket(Weir weir, WeirFilter filter, List<Check> limits, Permit permit, @Nullable Reservation reservation) {
         this.weir = weir;
-        this.terms = terms;
+        this.filter = filter;
+        this.terms = filter.terms;
         this.limits = limits;
         this.permit = permit;
         this.reservation = reservation;
@@ -84,11 +87,13 @@ final class Ticket {
         permit.close();
     }
 
-    /** A limit on failures, which does not count the status 200, keeps the hit of an exception. */
+    /** A limit on failures, which counts no 2xx status, keeps the hit of an exception. */
     private boolean counts(int status, boolean failed) {
         IntPredicate counts = terms.counts();
         try {
-            return counts == null || counts.test(status) || (failed && !counts.test(200));
+            return counts == null
+                    || counts.test(status)
+                    || (failed && IntStream.range(200, 300).noneMatch(counts));
         } catch (RuntimeException e) {
             weir.warn("counts has failed, so the request stays counted: " + e);
             return true;

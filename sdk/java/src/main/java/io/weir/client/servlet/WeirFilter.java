@@ -76,7 +76,7 @@ public final class WeirFilter implements Filter {
             chain.doFilter(request, response);
             return;
         }
-        if (admit((HttpServletRequest) request, (HttpServletResponse) response)) {
+        if (admit((HttpServletRequest) request, (HttpServletResponse) response, true)) {
             boolean threw = true;
             try {
                 chain.doFilter(request, response);
@@ -90,17 +90,27 @@ public final class WeirFilter implements Filter {
     /**
      * Decides a request outside a filter chain, as in an interceptor. If it returns true, serve the request and then
      * call {@link #finish}. Otherwise it has written the response.
+     *
+     * <p>Each call counts, as for the parts of a batch. A call is free if the request has first passed this filter in
+     * another type of dispatch, as before a forward or an asynchronous result.
      */
     public boolean admit(HttpServletRequest request, HttpServletResponse response) throws IOException {
+        return admit(request, response, false);
+    }
+
+    private boolean admit(HttpServletRequest request, HttpServletResponse response, boolean inChain)
+            throws IOException {
         Admission admission = Admission.findOrCreate(request, response);
-        boolean isFirstDispatch = admission.enter(this);
+        DispatcherType passedIn = admission.enter(this);
+        boolean isCounted = passedIn != null && (inChain || passedIn != request.getDispatcherType());
         boolean passes = false;
         try {
-            passes = !isFirstDispatch || decide(request, response, admission);
+            passes = isCounted || decide(request, response, admission);
             return passes;
         } finally {
-            if (!passes) {
-                admission.skipHandler();
+            if (passes) {
+                admission.pass(this, request.getDispatcherType());
+            } else {
                 admission.leave(request, false);
             }
         }
@@ -162,7 +172,7 @@ public final class WeirFilter implements Filter {
         }
         Reservation reservation = terms.needsReservation() ? weir.reserve(checks) : null;
         Permit permit = reservation == null ? weir.permit(checks) : reservation.permit();
-        return new Ticket(weir, terms, hasRate ? checks : List.of(), permit, reservation);
+        return new Ticket(weir, this, hasRate ? checks : List.of(), permit, reservation);
     }
 
     /** The options of a filter. If a function throws {@link IllegalArgumentException}, the request gets 400. */

@@ -6,6 +6,8 @@ import io.weir.client.Reservation;
 import io.weir.client.Verdict;
 import io.weir.client.Weir;
 import io.weir.client.internal.Addresses;
+import io.weir.client.internal.Digest;
+import io.weir.client.internal.Principals;
 import io.weir.client.internal.Rate;
 import java.net.InetAddress;
 import java.text.Normalizer;
@@ -14,13 +16,15 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
 import java.util.Objects;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
+import org.springframework.security.authentication.AnonymousAuthenticationToken;
 import org.springframework.security.authentication.AuthenticationManager;
 import org.springframework.security.authentication.AuthenticationServiceException;
-import org.springframework.security.authentication.ProviderNotFoundException;
 import org.springframework.security.authentication.UsernamePasswordAuthenticationToken;
 import org.springframework.security.core.Authentication;
 import org.springframework.web.context.request.RequestContextHolder;
@@ -28,7 +32,8 @@ import org.springframework.web.context.request.ServletRequestAttributes;
 
 /**
  * Limits the failed logins of each account and of each address. It reserves a hit before a password is compared, so
- * parallel guesses cannot overrun the limit, and gives it back if the password is right.
+ * parallel guesses cannot overrun the limit, and gives it back only if the login succeeds. The type of a failure
+ * does not show whether a provider has compared the password, so every failure counts.
  */
 final class LoginGuard {
     /** By default an address may fail so many times as often as an account, since an office has many users. */
@@ -63,6 +68,9 @@ final class LoginGuard {
      */
     private final List<Semaphore> turns;
 
+    /** The types of logins that were reported as not counted. */
+    private final Set<String> reported = ConcurrentHashMap.newKeySet();
+
     LoginGuard(Weir weir, String accountRate, @Nullable String addressRate) {
         Rate rate = Rate.parse(accountRate);
         this.weir = weir;
@@ -76,30 +84,62 @@ final class LoginGuard {
     }
 
     Authentication authenticate(AuthenticationManager manager, Authentication login) {
-        if (!(login instanceof UsernamePasswordAuthenticationToken) || guarding.get() != null) {
+        if (guarding.get() != null) {
             return manager.authenticate(login);
+        } else if (!(login instanceof UsernamePasswordAuthenticationToken)) {
+            return authenticateUncounted(manager, login);
         }
+        String account = accountOf(login);
+        Semaphore turn = turns.get(Math.floorMod(account.hashCode(), STRIPES));
+        boolean hasTurn = awaitTurn(turn);
+        guarding.set(true);
+        try (Reservation reservation = reserve(account)) {
+            Authentication result = manager.authenticate(login);
+            if (isSuccess(result)) {
+                reservation.cancel();
+            }
+            return result;
+        } finally {
+            guarding.remove();
+            turn.release(hasTurn ? 1 : 0);
+        }
+    }
+
+    /** Reports the first failure of each type that may hold a password or a short code. */
+    private Authentication authenticateUncounted(AuthenticationManager manager, Authentication login) {
+        Authentication result = null;
+        try {
+            result = manager.authenticate(login);
+            return result;
+        } finally {
+            String type = login.getClass().getName();
+            boolean mayBeGuessed = !type.startsWith("org.springframework.security.") || type.contains("OneTimeToken");
+            if (!isSuccess(result) && mayBeGuessed && reported.add(type)) {
+                weir.warn("weir.login.rate does not count failed logins of the type " + type
+                        + ": if they can be guessed, "
+                        + "use a UsernamePasswordAuthenticationToken, or a policy with weir.filter.order=-101");
+            }
+        }
+    }
+
+    private static boolean isSuccess(@Nullable Authentication result) {
+        return result != null && result.isAuthenticated() && !(result instanceof AnonymousAuthenticationToken);
+    }
+
+    private String accountOf(Authentication login) {
         // Stores of users often ignore such differences, so they must not give an account further counts.
         String account = Normalizer.normalize(login.getName(), Normalizer.Form.NFKD)
                 .replaceAll("\\p{M}", "")
                 .strip()
                 .toLowerCase(Locale.ROOT);
-        Semaphore turn = turns.get(Math.floorMod(account.hashCode(), STRIPES));
-        boolean hasTurn = awaitTurn(turn);
-        guarding.set(true);
-        try (Reservation reservation = reserve(account)) {
-            try {
-                Authentication result = manager.authenticate(login);
-                reservation.cancel();
-                return result;
-            } catch (AuthenticationServiceException | ProviderNotFoundException e) {
-                reservation.cancel(); // no password was compared
-                throw e;
-            }
-        } finally {
-            guarding.remove();
-            turn.release(hasTurn ? 1 : 0);
+        // The client chooses a string, so it may look like the description of an object.
+        String nameless = login.getPrincipal() instanceof String ? null : Principals.namelessType(login);
+        if (nameless == null) {
+            return account;
         }
+        weir.warn("the principal " + nameless + " of a login has no name, so each change of its fields begins a new "
+                + "count for the account: let it implement java.security.Principal");
+        return Digest.of(account); // the fields may hold secrets
     }
 
     /** A login that gets no turn in time goes on without one. The limit still holds for it. */
