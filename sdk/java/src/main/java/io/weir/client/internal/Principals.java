@@ -44,7 +44,7 @@ public final class Principals {
     }
 
     /** Reports whether a string looks like the result of a default or generated toString. */
-    public static boolean describesObject(String text) {
+    private static boolean describesObject(String text) {
         return FIELDS.matcher(text).lookingAt()
                 || (text.indexOf('@') > 0 && OBJECT_IDENTITY.matcher(text).matches());
     }

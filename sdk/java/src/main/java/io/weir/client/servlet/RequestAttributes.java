@@ -96,11 +96,8 @@ final class RequestAttributes {
 
     /** Reports whether a value describes a principal without a name, as that of getRemoteUser may. It then warns. */
     static boolean describesPrincipal(Object value, HttpServletRequest request, Weir weir) {
-        if (!(value instanceof String text) || !Principals.describesObject(text)) {
-            return false;
-        }
         Principal principal = request.getUserPrincipal();
-        return principal != null && text.equals(principal.getName()) && user(request, weir) == null;
+        return principal != null && value.equals(principal.getName()) && user(request, weir) == null;
     }
 
     /** Returns the first value of a header. Containers read its bytes as Latin-1, and weir reads them as UTF-8. */
@@ -113,10 +110,14 @@ final class RequestAttributes {
         return decoded.indexOf(0xfffd) < 0 ? decoded : value;
     }
 
+    /** A browser sends a preflight without cookies and without a body. */
     static boolean isPreflight(HttpServletRequest request) {
         return request.getMethod().equals("OPTIONS")
                 && request.getHeader("Origin") != null
-                && request.getHeader("Access-Control-Request-Method") != null;
+                && request.getHeader("Access-Control-Request-Method") != null
+                && request.getHeader("Cookie") == null
+                && request.getContentLengthLong() <= 0
+                && request.getHeader("Transfer-Encoding") == null;
     }
 
     private static boolean isPrivate(InetAddress address) {

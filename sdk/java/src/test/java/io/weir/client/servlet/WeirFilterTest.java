@@ -298,6 +298,21 @@ class WeirFilterTest {
     }
 
     @Test
+    void aRequestWithACookieOrABodyIsNoPreflight() throws IOException {
+        String from = "X-Forwarded-For: 2001:db8:7::1";
+        String cors = "Origin: https://a.example\r\nAccess-Control-Request-Method: GET";
+        assertEquals(200, Http.get(port, "/route", from).status());
+        assertEquals(200, Http.send(port, "OPTIONS /route", "", from, cors).status());
+        assertEquals(418, Http.send(port, "OPTIONS /route", "a=1", from, cors).status());
+        for (String header : List.of("Cookie: session=1", "Transfer-Encoding: chunked")) {
+            assertEquals(
+                    418,
+                    Http.send(port, "OPTIONS /route", "", from, cors, header).status(),
+                    header);
+        }
+    }
+
+    @Test
     void theStatusIsTheOneThatTheClientGets() throws IOException {
         assertEquals(
                 List.of(200, 200, 200, 401, 401, 429),

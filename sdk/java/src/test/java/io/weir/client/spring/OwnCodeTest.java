@@ -243,6 +243,13 @@ class OwnCodeTest {
         }
     }
 
+    record Account(String name, String passwordHash) {
+        @Override
+        public String toString() {
+            return name + ":" + passwordHash;
+        }
+    }
+
     private static Customer customer() {
         return new Customer("ann@example.com", HASH, SERIAL.incrementAndGet());
     }
@@ -263,6 +270,7 @@ class OwnCodeTest {
     static Stream<Supplier<Authentication>> nameless() {
         return Stream.of(
                 () -> token(customer()),
+                () -> token(new Account("ann", HASH)),
                 () -> token(new Wrapper<>(customer())),
                 () -> token(token(customer())),
                 () -> token(Map.of("hash", HASH, "issued", SERIAL.incrementAndGet())),
