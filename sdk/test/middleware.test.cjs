@@ -161,7 +161,9 @@ test("limiters that are made while serving share a count, and warn", async (t) =
 
 for (const made of ["once", "at each call", "with its client"]) {
   test(`each call of a limiter in a request counts, if it is made ${made}`, async (t) => {
-    for (const options of [{}, { key: () => "ann" }, { reserve: true }, { rate: () => ["3/h", "9/d"] }]) {
+    for (const options of [
+      {}, { key: () => "ann" }, { reserve: true }, { reserve: true, name: "rows" }, { rate: () => ["3/h", "9/d"] },
+    ]) {
       const domain = randomUUID();
       const weir = connect({ domain });
       const client = () => (made === "with its client" ? connect({ domain }) : weir);
@@ -177,6 +179,21 @@ for (const made of ["once", "at each call", "with its client"]) {
     }
   });
 }
+
+test("late limiters from one line count apart", async (t) => {
+  const weir = connect();
+  const app = express().get("/", middleware(weir, { rate: "2/h" }), served);
+  const send = await listen(t, app);
+  await statuses(send, ["GET /"]);
+  const by = (name) => middleware(weir, { rate: "2/h", key: (req) => req.query[name] });
+  const keys = [(req) => req.query.user, (req) => req.query.team];
+  app.get("/factory", by("user"), by("team"), served);
+  app.get("/loop", keys.map((key) => middleware(weir, { rate: "2/h", key })), served);
+  for (const path of ["/factory", "/loop"]) {
+    assert.deepEqual(await statuses(send, times(3, `GET ${path}?user=7&team=7`)), [200, 200, 429], path);
+  }
+  assert.deepEqual(weir.errors, []);
+});
 
 test("a limiter that stands twice on a route takes two hits of one count", async (t) => {
   const options = { rate: "4/h", clientIp };

@@ -228,6 +228,39 @@ def test_stacked_limiters_of_a_module_that_is_loaded_late_keep_their_counts(fres
     assert not weir.errors
 
 
+@pytest.mark.parametrize("layout", ["two calls of a factory", "one line", "a loop over keys"])
+def test_late_limiters_from_one_line_count_apart(fresh: Fresh, layout: str) -> None:
+    app, weir = Flask("late"), fresh(Client)
+    assert stacked(weir, {})("ann") == 200
+
+    def by(header: str) -> flask.Limiter:
+        return flask.Limiter(weir, "2/h", key=lambda request: request.headers[header])
+
+    if layout == "two calls of a factory":
+        outer, inner = by("User"), by("Team")
+    elif layout == "one line":
+        outer, inner = flask.Limiter(weir, "2/h"), flask.Limiter(weir, "2/h")
+    else:
+        keys = [lambda request: request.headers["User"], lambda request: request.headers["Team"]]
+        outer, inner = [flask.Limiter(weir, "2/h", key=key) for key in keys]
+    app.get("/")(outer(inner(home)))
+    headers = {"User": "7", "Team": "7"}
+    assert [app.test_client().get("/", headers=headers).status_code for _ in range(3)] == [200, 200, 429]
+    assert not weir.errors
+
+
+@pytest.mark.parametrize("by_policy", [False, True])
+def test_a_denied_call_gives_no_other_call_back(node: str, by_policy: bool) -> None:
+    app, weir, user = Flask("shop"), Client(node, domain="site", timeout=10), uuid.uuid4().hex
+    options = {"attributes": lambda request: {"user": user}} if by_policy else {"rate": "2/h", "name": user}
+
+    def resolve() -> Any:
+        return flask.Limiter(weir, reserve=True, **options)(home)()
+
+    app.get("/two")(lambda: str([resolve() for _ in range(20)].count("served")))
+    assert [app.test_client().get("/two").text for _ in range(3)] == ["2", "0", "0"]
+
+
 @pytest.mark.parametrize("counted, third", [(200, 500), (201, 500), (299, 500), (302, 429), (401, 429)])
 def test_an_exception_counts_only_if_no_success_does(fresh: Fresh, counted: int, third: int) -> None:
     app = Flask("shop")
@@ -277,6 +310,18 @@ def test_preflights_use_up_no_rate_in_asgi(fresh, cors, want):
         app.add_middleware(CORSMiddleware, allow_origins=["*"], allow_methods=["*"])
     app.add_middleware(asgi.Limiter(fresh(AsyncClient), "4/h"))
     assert [call(app, "/", method, PREFLIGHT) for method in ["OPTIONS", "POST"] * 5] == want
+
+
+@pytest.mark.parametrize("header, second", [
+    ({"Cookie": "session=1"}, 429), ({"Content-Length": "3"}, 429), ({"Transfer-Encoding": "chunked"}, 429),
+    ({"Content-Length": "0"}, 200),
+])
+def test_a_request_with_a_cookie_or_a_body_is_no_preflight(fresh: Fresh, header: dict[str, str], second: int) -> None:
+    app = FastAPI()
+    app.post("/")(home)
+    app.add_middleware(CORSMiddleware, allow_origins=["*"], allow_methods=["*"])
+    app.add_middleware(asgi.Limiter(fresh(AsyncClient), "1/h"))
+    assert [call(app, "/", "OPTIONS", PREFLIGHT | header), call(app, "/", "POST")] == [200, second]
 
 
 def test_middleware_around_the_application_shares_its_state(fresh):

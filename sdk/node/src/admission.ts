@@ -62,8 +62,8 @@ function listsMethods(status: number, get: (name: string) => unknown): boolean {
   return bare && Boolean(allow ?? get("access-control-allow-methods"));
 }
 
-/** Tells the limiters of a request apart. A limiter that is made again for each call keeps its identity. */
-export type Identity = string | object;
+/** The identity of a limiter's Origin. */
+export type Identity = string;
 
 const visits = new WeakMap<object, Visit>();
 

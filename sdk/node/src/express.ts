@@ -2,7 +2,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { Admission, Visit } from "./admission.js";
 import type { BaseClient } from "./client.js";
 import { Gate, LimitOptions, Seen } from "./gate.js";
-import { ownName } from "./place.js";
+import { originOf } from "./place.js";
 import { endWithResponse } from "./server-response.js";
 import type { Verdict } from "./verdict.js";
 
@@ -105,8 +105,9 @@ const seen = (req: ExpressRequest, route: () => string): Seen => ({
 export function middleware<Req extends IncomingMessage = IncomingMessage, Res extends ServerResponse = ServerResponse>(
   client: BaseClient, options: MiddlewareOptions<Req, Res> = {},
 ): Middleware<Req, Res> {
-  const place = ownName(client, options, middleware, 1);
-  const gate = new Gate(client, options, !options.exactPaths, place);
+  const origin = originOf(client, options, middleware, 1);
+  const gate = new Gate(client, options, !options.exactPaths, origin);
+  const { place } = origin;
 
   async function passes(req: Req, res: Res, next: unknown): Promise<boolean> {
     const visit = Visit.of(req);

@@ -2,7 +2,7 @@ import type { IncomingHttpHeaders, ServerResponse } from "node:http";
 import type { Ticket } from "./admission.js";
 import type { BaseClient } from "./client.js";
 import { Gate, LimitOptions } from "./gate.js";
-import { ownName } from "./place.js";
+import { originOf } from "./place.js";
 import { endWithResponse } from "./server-response.js";
 import { stepOf } from "./step.js";
 import type { Json, Verdict } from "./verdict.js";
@@ -47,7 +47,7 @@ function ignoresCase({ server }: FastifyRequestLike): boolean {
 export function fastifyLimit<
   Req extends FastifyRequestLike = FastifyRequestLike, Reply extends FastifyReplyLike = FastifyReplyLike,
 >(client: BaseClient, options: FastifyOptions<Req, Reply> = {}): (request: Req, reply: Reply) => Promise<unknown> {
-  const gate = new Gate(client, options, false, ownName(client, options, fastifyLimit, 2));
+  const gate = new Gate(client, options, false, originOf(client, options, fastifyLimit, 2));
   const admit = stepOf(gate);
   return async (request, reply) => {
     const { method, url, headers, ip: address, hostname: host } = request;

@@ -1,7 +1,7 @@
 import { Admission, Visit } from "./admission.js";
 import type { BaseClient } from "./client.js";
 import { Gate, LimitOptions } from "./gate.js";
-import { ownName } from "./place.js";
+import { originOf } from "./place.js";
 import type { Verdict } from "./verdict.js";
 import { denialResponse, respond } from "./web-response.js";
 
@@ -34,8 +34,9 @@ export function withLimit<Req extends Request, Rest extends unknown[]>(
   options: FetchOptions<Req, Rest>,
   handler: (request: Req, admission: Admission, ...rest: Rest) => Response | void | Promise<Response | void>,
 ): (request: Req, ...rest: Rest) => Promise<Response | undefined> {
-  const place = ownName(client, options, withLimit, 2);
-  const gate = new Gate<[Req, ...Rest]>(client, options, false, place);
+  const origin = originOf(client, options, withLimit, 2);
+  const gate = new Gate<[Req, ...Rest]>(client, options, false, origin);
+  const { place } = origin;
 
   async function serve(visit: Visit, request: Req, rest: Rest): Promise<Response | undefined> {
     const { method, signal } = request;

@@ -4,6 +4,7 @@ import { Identity, reserves, Ticket, Visit } from "./admission.js";
 import type { BaseClient } from "./client.js";
 import { BadRequest, WeirError } from "./errors.js";
 import { addressOf, folded, hostOf, networkOf, pathOf, PRIVATE } from "./normalise.js";
+import type { Origin } from "./place.js";
 import { PathWatch } from "./paths.js";
 import { needsUpgrade } from "./reason.js";
 import { Attributes, entriesOf, Limit, parseRate, Subject, toText, Value } from "./request.js";
@@ -80,13 +81,10 @@ export class Gate<A extends unknown[]> {
   private readonly keys = new KeyWatch((message) => this.warn(message));
   /** These identify the counts of fixed rates, by their periods. A function has one count for each period. */
   readonly rateIds: Map<number, string>;
-  private readonly identity: Identity;
 
-  /** place is the result of ownName. */
   constructor(
-    readonly client: BaseClient, readonly options: LimitOptions<A>, public foldPaths: boolean, readonly place: string,
+    readonly client: BaseClient, readonly options: LimitOptions<A>, public foldPaths: boolean, readonly origin: Origin,
   ) {
-    this.identity = options.rate && !options.name ? place : this;
     const unknown = Object.keys(options).find((name) => !OPTIONS.includes(name));
     if (unknown) throw new TypeError(`weir: ${unknown} is not an option: they are ${OPTIONS.join(", ")}`);
     if (options.rate === undefined ? options.key || options.name : options.attributes) {
@@ -99,7 +97,7 @@ export class Gate<A extends unknown[]> {
   }
 
   async admit(args: A, visit: Visit, seen: Seen, signal?: AbortSignal): Promise<Ticket> {
-    const { client, options, identity } = this;
+    const { client, options, origin: { identity } } = this;
     client.serving = true;
     const path = pathOf(seen.target);
     if (!path) return new Ticket(client, options, identity, visit, [malformed()]);
@@ -142,8 +140,8 @@ export class Gate<A extends unknown[]> {
   private countName({ counts }: Visit, route: string, rate: string, byAddress: boolean): string {
     const numbered = (name: string, kind: string) => {
       const numbers = counts.get(`${kind} ${rate} ${name}`) ?? new Map<Identity, number>();
-      const earlier = numbers.get(this.identity) ?? numbers.size;
-      counts.set(`${kind} ${rate} ${name}`, numbers.set(this.identity, earlier));
+      const earlier = numbers.get(this.origin.identity) ?? numbers.size;
+      counts.set(`${kind} ${rate} ${name}`, numbers.set(this.origin.identity, earlier));
       return earlier ? `${name}+${kind}${earlier}` : name;
     };
     let name = this.methods ? `${route} ${[...this.methods].sort()}` : route;

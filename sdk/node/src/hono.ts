@@ -1,7 +1,7 @@
 import type { Ticket } from "./admission.js";
 import type { BaseClient } from "./client.js";
 import { Gate, LimitOptions } from "./gate.js";
-import { ownName } from "./place.js";
+import { originOf } from "./place.js";
 import { stepOf } from "./step.js";
 import type { Json, Verdict } from "./verdict.js";
 import { denialResponse, respond } from "./web-response.js";
@@ -24,7 +24,7 @@ export interface HonoOptions<Context> extends LimitOptions<[c: Context]> {
 export function honoLimit<Context extends HonoContext = HonoContext>(
   client: BaseClient, options: HonoOptions<Context> = {},
 ): (c: Context, next: () => Promise<void>) => Promise<void> {
-  const admit = stepOf(new Gate(client, options, false, ownName(client, options, honoLimit, 2)));
+  const admit = stepOf(new Gate(client, options, false, originOf(client, options, honoLimit, 2)));
   return async (c, next) => {
     const { method, url, headers, signal } = c.req.raw;
     const address = (c.env as Json | undefined)?.incoming?.socket?.remoteAddress;

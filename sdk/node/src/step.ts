@@ -3,7 +3,7 @@
 import { Step, Visit } from "./admission.js";
 import type { BaseClient } from "./client.js";
 import { Gate, LimitOptions } from "./gate.js";
-import { ownName } from "./place.js";
+import { originOf } from "./place.js";
 
 /** A request as its framework sees it. */
 export interface Incoming {
@@ -36,7 +36,7 @@ export function stepOf<Context extends object>(gate: Gate<[Context]>): Admit<Con
       String((typeof headers.get === "function" ? headers.get(name) : Reflect.get(headers, name)) ?? "");
     const absolute = /^https?:\/\//.test(url) ? new URL(url) : undefined;
     return gate.admit([context], Visit.of(context, method), {
-      address, method, target: absolute?.pathname ?? url, root: "", route: () => route || gate.place,
+      address, method, target: absolute?.pathname ?? url, root: "", route: () => route || gate.origin.place,
       host: host || header("host") || Reflect.get(headers, ":authority") || absolute?.host || "",
       forwardedFor: header("x-forwarded-for"),
     }, signal);
@@ -46,5 +46,5 @@ export function stepOf<Context extends object>(gate: Gate<[Context]>): Admit<Con
 /** Returns the step from which middleware for any framework is made. Its caller sends the denial, and ends the step. */
 export function limitStep<Context extends object>(client: BaseClient, options: StepOptions<Context> = {}): Admit<Context> {
   if ("denied" in options) throw new TypeError("weir: limitStep has no option denied: its caller writes the response");
-  return stepOf(new Gate(client, options, !options.exactPaths, ownName(client, options, limitStep, 2)));
+  return stepOf(new Gate(client, options, !options.exactPaths, originOf(client, options, limitStep, 2)));
 }

@@ -161,7 +161,7 @@ class Visit:
         # everyone also has the admissions of the frameworks around and within this one.
         self.everyone: list[Admission] = outer.everyone if outer else []
         # counts numbers those limiters by their identities, for each route, kind of key and rate.
-        self.counts: dict[tuple[str, Hashable], dict[Hashable, int]] = outer.counts if outer else {}
+        self.counts: dict[tuple[str, Hashable], dict[str, int]] = outer.counts if outer else {}
         self.status = 0  # it is 0 while it is not known
         self.raised = False  # the handler has raised an exception
         self.invalid = False  # the framework has rejected the request in place of the handler

@@ -3,10 +3,12 @@
 import functools
 import inspect
 import ipaddress
+import itertools
 import re
 import sys
 import time
 from collections.abc import Awaitable, Callable, Hashable, Iterable, Mapping, Sequence
+from types import FrameType
 from typing import Any, Generic, NamedTuple, TypeVar
 
 from ._admission import Admission, Visit
@@ -60,6 +62,12 @@ def parse_address(text: str) -> Address | None:
 def route_of(handler: object) -> str:
     handler = getattr(handler, "view_class", handler)
     return f"{getattr(handler, '__module__', '')}.{getattr(handler, '__qualname__', '')}"
+
+
+def position_of(frame: FrameType) -> str:
+    """Returns the file, lines and columns of the call that a frame is making."""
+    positions = itertools.islice(frame.f_code.co_positions(), max(frame.f_lasti, 0) // 2, None)  # one for two bytes
+    return f"{frame.f_code.co_filename} {next(positions, None)}"
 
 
 def read_rates(rates: Rates) -> dict[int, str]:
@@ -130,10 +138,7 @@ class Gate(Generic[R]):
         self.reserve = bool(reserve or counts or cost_fields)
         self.takes_costs, self.estimates = reserve, bool(reserve or cost_fields)
         self.place = self.own_name() if rate and not name else ""
-        # Tells the limiters of a request apart. A limiter that is made again for each call keeps its identity.
-        self.identity: Hashable = self
-        if self.place:
-            self.identity = (self.place, sys._getframe(1).f_lineno, "" if callable(rate) else str(rate))
+        self.identity = self.own_identity()
         self.compared: set[tuple[str, str]] = set()  # methods and paths
         self.missed: set[str] = set()  # the policies that were reported; the log has room for few messages
         self.compared_until = 0.0
@@ -144,19 +149,33 @@ class Gate(Generic[R]):
         """Does what a framework needs before its first request."""
 
     def own_name(self) -> str:
-        """Names this limiter after the code that makes it, so that the name is the same in all processes.
-
-        Those that are made once requests are served get no number, since each request may make another.
-        """
+        """Names this limiter after the code that makes it, so that the name is the same in all processes."""
         frame = sys._getframe(2)
         module = str(frame.f_globals.get("__name__")).replace("__mp_main__", "__main__")
         place = f"{module}.{frame.f_code.co_qualname}"
+        return place + self.next_number(f"{place} {'' if callable(self.rate) else self.rate}")
+
+    def own_identity(self) -> str:
+        """Tells the limiters of a request apart. A limiter that is made again for each call keeps its identity.
+
+        It includes two callers, since the first may be a helper that makes several limiters.
+        """
+        frame = sys._getframe(2)
+        calls = [position_of(caller) for caller in (frame, frame.f_back) if caller]
+        hooks = [getattr(hook, "__code__", None) for hook in (self.rate, self.key, self.attributes)]
+        alike = f"{calls} {self.core.domain} {self.name} {self.rate_ids} {hooks}"
+        return alike + self.next_number(alike)
+
+    def next_number(self, alike: str) -> str:
+        """Returns a suffix such as "#1" if an earlier limiter had the same description.
+
+        Limiters that are made once requests are served get no number, since each request may make another.
+        """
         if self.core.serving:
-            return place
-        alike = f"{place} {'' if callable(self.rate) else self.rate}"
+            return ""
         earlier = self.core.places.get(alike, 0)
         self.core.places[alike] = earlier + 1
-        return f"{place}#{earlier}" if earlier else place
+        return f"#{earlier}" if earlier else ""
 
     async def admit(self, request: R, visit: Visit, seen: Seen, route: str = "") -> Admission:
         self.core.serving = True

@@ -64,8 +64,11 @@ def _with_cors(inner: Any, response: App) -> App:
 
 
 def _is_preflight(scope: Scope) -> bool:
-    return scope.get("method") == "OPTIONS" and \
-        bool(header(scope, "origin") and header(scope, "access-control-request-method"))
+    """A browser sends a preflight without cookies and without a body."""
+    if scope.get("method") != "OPTIONS" or header(scope, "cookie"):
+        return False
+    has_body = header(scope, "content-length") not in ("", "0") or header(scope, "transfer-encoding")
+    return not has_body and bool(header(scope, "origin") and header(scope, "access-control-request-method"))
 
 
 def _watched(send: Send, visit: Visit, ends: bool) -> Send:
