@@ -147,7 +147,7 @@ func (l *Limit) quota() int64 {
 	if whole := math.Ceil(exact); whole-exact <= exact/float64(l.Window) {
 		exact = whole
 	}
-	return int64(min(exact, 1e15))
+	return max(int64(min(exact, 1e15)), l.Most) // the rounding of floats must not make it less than what remains
 }
 
 // appendItem appends a name to a list of RFC 9651.
