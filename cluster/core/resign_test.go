@@ -84,6 +84,7 @@ func TestLeaderResigns(t *testing.T) {
 		{"its first barrier hangs", func(c *term) { c.tick.Raft.Leading = false }, 3},
 		{"it is the sole voter", func(c *term) { c.tick.Raft.Leading, c.tick.Raft.Voters = false, []string{"a"} }, -1},
 		{"one member does not renew", func(c *term) { delete(c.renews, "e") }, -1},
+		{"two members do not renew", func(c *term) { delete(c.renews, "d"); delete(c.renews, "e") }, 3},
 		{"most members do not renew", onlyB, 3},
 		{"gossip has lost them", func(c *term) { onlyB(c); c.tick.Candidates.Absent = []string{"c", "d", "e"} }, -1},
 		{"b does not reach them either", func(c *term) { onlyB(c); c.reportOfB = &reach.Report{Silent: []string{"c", "d", "e"}} }, -1},
