@@ -2,6 +2,7 @@ package io.weir.client.servlet;
 
 import static io.weir.client.testing.Nodes.eventually;
 import static io.weir.client.testing.Nodes.newKey;
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 import static org.junit.jupiter.api.DynamicTest.dynamicTest;
@@ -20,6 +21,7 @@ import jakarta.servlet.http.HttpServlet;
 import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpServletResponse;
 import java.io.IOException;
+import java.net.InetAddress;
 import java.net.Socket;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -304,11 +306,17 @@ class WeirFilterTest {
         assertEquals(200, Http.get(port, "/route", from).status());
         assertEquals(200, Http.send(port, "OPTIONS /route", "", from, cors).status());
         assertEquals(418, Http.send(port, "OPTIONS /route", "a=1", from, cors).status());
-        for (String header : List.of("Cookie: session=1", "Transfer-Encoding: chunked")) {
-            assertEquals(
-                    418,
-                    Http.send(port, "OPTIONS /route", "", from, cors, header).status(),
-                    header);
+        assertEquals(
+                418,
+                Http.send(port, "OPTIONS /route", "", from, cors, "Cookie: session=1")
+                        .status());
+        // Http.send uses HTTP/1.0, which has no chunks.
+        String chunked = "OPTIONS /route HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n" + from + "\r\n"
+                + cors + "\r\n\r\n3\r\na=1\r\n0\r\n\r\n";
+        try (Socket socket = new Socket(InetAddress.getLoopbackAddress(), port)) {
+            socket.setSoTimeout(60_000);
+            socket.getOutputStream().write(chunked.getBytes(UTF_8));
+            assertEquals("HTTP/1.1 418", new String(socket.getInputStream().readNBytes(12), UTF_8));
         }
     }
 
