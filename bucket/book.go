@@ -27,7 +27,8 @@ type Extra struct {
 	// Reservation, unless it is 0, is the id of the reservation that a charge opens, or that a charge with Once settles.
 	// If the charge's intent is Return, it cancels that reservation.
 	Reservation uint64
-	// Issued is when the reservation of a settlement was made, in nanoseconds since the Unix epoch, or 0.
+	// Issued is when the reservation of a settlement was made, in nanoseconds since the Unix epoch, or 0. Beside a Name,
+	// it is the time of a call that has waited for the replica, and makes the name wait too.
 	Issued int64
 	// Age, unless it is 0, makes a report a late one: its hits happened so long ago, and put no token bucket in debt.
 	Age time.Duration
@@ -164,6 +165,12 @@ func (p *partition) openDeferred(now int64, t *Tally) {
 	counted := t.Base >= generation(&sl)
 	switch {
 	case d.Used > 0:
+		if dropped := p.books.DropRetake(now, &k, d.Reservation, d.Used); dropped {
+			if counted {
+				p.giveBackOrCredit(now, k.Bucket, k.Rule, d.Used, now)
+			}
+			return
+		}
 		p.books.ReserveDeferred(now, &k, d.Reservation, d.Used, counted)
 		if p.books.Cancelled(now, &k, d.Reservation) {
 			p.cancel(now, &k, d.Reservation)

@@ -228,7 +228,7 @@ func (b *Batch) extra(l *Limiter, op operation, by *issuer) *bucket.Extra {
 	switch op {
 	case opReserve:
 		if by.issued != 0 && len(b.choice.Winners) > 0 {
-			return l.open(by, b.At)
+			return l.open(by, b.At, b.meetsMeteredLimit())
 		}
 	case opCancel:
 		id := by.reservationID()

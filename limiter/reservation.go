@@ -99,14 +99,27 @@ func trackingSize(limits int) int {
 }
 
 // open returns what makes the owners keep a reservation until it is settled, or nil if a member would not close it then.
-func (l *Limiter) open(by *issuer, now int64) *bucket.Extra {
+func (l *Limiter) open(by *issuer, now int64, metered bool) *bucket.Extra {
 	if !l.greetedMembers.speak(format.Reservations, now) {
 		return nil
 	}
 	by.opens.Reservation = by.reservationID()
-	// Only a reservation with an id can be cancelled, which is worth a record at a node that decides without the owner.
-	by.opens.Deferred = by.request.ReservationID != "" && l.greetedMembers.speak(format.Bills, now)
+	// A record at a node that decides without the owner pays off if the reservation can be cancelled, or could be billed twice.
+	by.opens.Deferred = (by.request.ReservationID != "" || metered) && l.greetedMembers.speak(format.Bills, now)
 	return &by.opens
+}
+
+// meetsMeteredLimit reports whether one of the limits of b.choice is metered.
+func (b *Batch) meetsMeteredLimit() bool {
+	for i := range b.choice.Winners {
+		limits := b.choice.Winners[i].Limits
+		for j := range limits {
+			if limits[j].Rule.Meter.Days != 0 {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // sealSize returns the bytes of fieldNonce and fieldSeal.

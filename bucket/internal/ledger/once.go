@@ -107,8 +107,12 @@ func (b *Books) OpenEstimates(now int64) (hits map[rules.Hash]int64) {
 	return hits
 }
 
-// Withdraw removes a take that is to be given back from its reservation. It reports false if Cancel has given it back.
+// Withdraw removes a take that is to be given back from its reservation. It reports false if Cancel or DropRetake has
+// given it back.
 func (b *Books) Withdraw(now int64, k *Booking, id uint64, hits int64) bool {
+	if absorbed := b.absorbWithdrawal(now, k, id); absorbed {
+		return false
+	}
 	r := record.ReservationOf(b.table, k.Bucket, id)
 	if e, open := r.Estimate(now); open && e.Hits > hits {
 		r.SetHits(e.Hits - hits)
@@ -257,6 +261,8 @@ func (b *Books) Once(now int64, k *Booking, c Claim) (first bool) {
 		if _, open := r.Estimate(now); !open { // a missing record proves no earlier settlement
 			r.CloseAhead(meteredReservations, now)
 			c.Reservation = 0
+		} else if k.Day != 0 {
+			b.apply(now, k, c.Reservation+settledOpen)
 		}
 	}
 	first, sure := b.settle(now, k, c)
