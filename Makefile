@@ -123,7 +123,7 @@ root-test: ## Tests: the tests of go test ./... that skip or do less without roo
 .PHONY: long
 long: export RAPID_SEED ?= 0
 long: ## Tests: the long runs of which CI has only a short one; run it after a change of the cluster, the ledger or a format
-	$(MAKE) -j1 race stalled fuzz sim mistakes lives swarm-tours swarm compat
+	$(MAKE) -j1 race stalled fuzz sim mistakes lives crashes swarm-tours swarm compat
 
 # In the order in which the steps of .ci/run need them. Those steps report the errors. The tools go to a
 # folder of their own, so that no step runs a file that is being written.
@@ -177,6 +177,11 @@ swarm-tours: ## Faults: the swarm with fixed sequences: every kind of event, the
 	rm -f dist/weir-released
 	$(GO) test -tags slow ./internal/test/compat -count=1 -run=TestSaveLastRelease -args -slow-builds -save='$(CURDIR)/dist/weir-released'
 	$(MAKE) swarm SWARM=tours OLD="$$(ls dist/weir-released 2>/dev/null)"
+
+.PHONY: crashes
+crashes: build ## Faults: metered calls through 100 crashes in virtual time and 10 of real processes, against their caller's books
+	$(GO) test ./internal/test/integration -count=1 -run=TestConfirmedCalls -timeout=0 -args -crashes=100
+	$(GO) test -tags slow ./internal/test/drill -count=1 -run=TestConfirmedCalls -timeout=0 -args -weir='$(CURDIR)/bin/weir' -crashes=10
 
 .PHONY: half-failed
 half-failed: ## Faults: one node fails in part, in each way and for an hour of virtual time; CASES=peer-port/leader/3 for some, LASTS=5m
@@ -313,6 +318,10 @@ bench-idle: build ## Measurements: the memory of an idle HTTP connection, withou
 .PHONY: bench-overload
 bench-overload: build ## Measurements: verdicts a second under overload and a flood on one key, and what another domain sees meanwhile
 	$(GO) test -tags slow ./internal/test/drill -count=1 -v -run='Overload|HotKey' -timeout=20m -args -weir='$(CURDIR)/bin/weir' -flood=6s
+
+.PHONY: bench-confirmed
+bench-confirmed: build ## Measurements: metered calls on three nodes, as ratios to those of the binary OTHER
+	$(GO) test -tags slow ./internal/test/drill -count=1 -v -run=TestConfirmedCost -args -weir='$(CURDIR)/bin/weir' -other='$(abspath $(OTHER))'
 
 .PHONY: bench-ledger
 bench-ledger: build ## Measurements: what metering, own months and grants cost, with KEYS (100000) metered keys

@@ -47,6 +47,13 @@ func (s *Store) Changes(now int64, partition, receiver int, dst []byte, most int
 	return out, more
 }
 
+// ExpediteLogs lets the next call of Changes for a receiver read the long logs too.
+func (s *Store) ExpediteLogs(partition, receiver int) {
+	p := s.locked(partition)
+	defer p.Unlock()
+	p.ExpediteLogs(receiver)
+}
+
 // ColdChanges is Changes for the receiver ColdCopy. It also returns for how long the
 // buckets that it appended say anything, if they are not charged again. Long logs do not wait.
 func (s *Store) ColdChanges(now int64, partition int, dst []byte, most int) (out []byte, lasts time.Duration, more bool) {

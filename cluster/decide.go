@@ -15,9 +15,13 @@ import (
 // Decide decides every item of b by ctx's deadline, each all or nothing, and fills in
 // Allowed, Err and the statuses. Charges this node owns are decided here, on one reading
 // of the clock; the others travel to their owners. Charges that no owner answers are
-// decided on rights or by their limits' fail modes, and the statuses say so.
+// decided on rights or by their limits' fail modes, and the statuses say so. Metered reservations, and
+// metered charges that act once, also wait for their replicas.
 func (n *Node) Decide(ctx context.Context, b *charge.Batch) {
 	v, tenure := n.view.Load(), n.control.Tenure()
+	if len(v.Table.Members) > 1 {
+		defer n.awaitBatch(ctx, b)
+	}
 	frees := len(v.Table.Members) > 1 && givesBack(b.Charges)
 	if frees {
 		defer n.voidDenials(b.Charges)

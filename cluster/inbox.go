@@ -66,6 +66,13 @@ func (s *inboxes) share(r *exchange.Received) {
 	r.Share()
 }
 
+// hold records a part of an answer that is added later.
+func (s *inboxes) hold(r *exchange.Received, part []byte) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r.Hold(part)
+}
+
 // add notes a part of an answer and returns where to send it.
 func (s *inboxes) add(b *exchange.Inbox, r *exchange.Received, part []byte) *peer.Stream {
 	s.mu.Lock()

@@ -25,6 +25,9 @@ func (n *Node) Reset(ctx context.Context, charges []bucket.Charge) error {
 // It is an error if one of the owners does not answer; others may have refunded then.
 func (n *Node) Refund(ctx context.Context, charges []bucket.Charge, receipts []bucket.Receipt) error {
 	_, err := n.forEach(ctx, wire.Refund, charges, receipts)
+	if err == nil {
+		n.awaitOwn(ctx, n.view.Load().AppendAwaited(nil, charges))
+	}
 	return err
 }
 

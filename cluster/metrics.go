@@ -12,6 +12,7 @@ type metrics struct {
 	node          *Node
 	batchItems    prometheus.Histogram
 	refundsUnsure prometheus.Counter
+	unreplicated  prometheus.Counter
 
 	queueItems, breakerState               *prometheus.Desc
 	epoch, members, buckets, bytes, rights *prometheus.Desc
@@ -34,6 +35,11 @@ func newMetrics(n *Node) *metrics {
 		refundsUnsure: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "weir_refunds_unsure_total",
 			Help: "Denied or failed requests that may still be counted, because an answer or a refund was lost. Too few hits may be admitted as a result.",
+		}),
+		unreplicated: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "weir_unreplicated_calls_total",
+			Help: "Metered reservations, settlements and keyed calls that this node answered as their owner although the replica " +
+				"was missing or late, once for each limit. A crash of this node can lose them.",
 		}),
 		queueItems:      desc("weir_peer_queue_items", "Charges that wait to be sent to a peer.", "peer"),
 		breakerState:    desc("weir_peer_breaker_state", "Whether the circuit breaker of a peer is open: 0 closed, 1 open.", "peer"),
@@ -58,6 +64,7 @@ func (m *metrics) Describe(ch chan<- *prometheus.Desc) {
 	m.node.control.Describe(ch)
 	m.batchItems.Describe(ch)
 	m.refundsUnsure.Describe(ch)
+	m.unreplicated.Describe(ch)
 	for _, d := range []*prometheus.Desc{m.queueItems, m.breakerState, m.epoch, m.members, m.buckets, m.bytes, m.rights, m.policyConflicts, m.skew, m.cancelsIgnored, m.protocol, m.repeated} {
 		ch <- d
 	}
@@ -68,6 +75,7 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	m.node.control.Collect(ch)
 	m.batchItems.Collect(ch)
 	m.refundsUnsure.Collect(ch)
+	m.unreplicated.Collect(ch)
 	gauge := func(d *prometheus.Desc, v float64, labels ...string) {
 		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
 	}

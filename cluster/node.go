@@ -124,7 +124,7 @@ func New(cfg Config) (*Node, error) {
 		peers: map[string]*peer.Peer{},
 	}
 	n.stores.Overlay.OnDefer = cfg.AtRisk
-	n.routing = route.Config{Stores: n.stores, Hop: cfg.ForwardTimeout, Overloaded: overload(cfg.Overloaded)}
+	n.routing = route.Config{Stores: n.stores, Hop: cfg.ForwardTimeout, Overloaded: overload(cfg.Overloaded), HoldsAnswers: true}
 	n.view.Store(&view{View: route.View{Table: &ring.Table{}, Self: ring.None, Named: ring.None}})
 	n.metrics = newMetrics(n)
 	n.keeper = newKeeper(keeperConfig{

@@ -73,6 +73,7 @@ type frameServer struct {
 	stop    context.CancelFunc
 	waiting sync.WaitGroup // frames with items that wait
 	count   atomic.Int32   // of these
+	held    atomic.Int32   // parts that wait for replicas; they are in waiting too
 }
 
 // serve answers a frame: what can be decided now in one part, the rest in later ones. kept says that f
@@ -93,6 +94,7 @@ func (s *frameServer) serve(f *wire.Frame) (kept bool, err error) {
 	m = n.moment(s.ctx)
 	part, todo := receiver.Confirm(&m)
 	spans.answered(f, part)
+	s.sendHeld(receiver, f, r, spans)
 	if !todo.Done {
 		n.inboxes.share(r)
 	}
@@ -120,6 +122,7 @@ func (s *frameServer) serveLater(receiver *route.Receiver, f *wire.Frame, r *exc
 		var part []byte
 		if part, todo = receiver.Confirm(&m); part != nil {
 			spans.answered(f, part)
+			s.sendHeld(receiver, f, r, spans)
 			_ = n.inboxes.add(s.box, r, part).Send(part) // the stream's end is its reader's to see
 		}
 	}

@@ -47,10 +47,11 @@ func (b *Batch) sendNames(ctx, bounded context.Context, l *Limiter, snapshot *po
 			s := &v.Limits[j]
 			if s.wantsName(r, v) {
 				b.reader.Load(snapshot, b.factsOf(r), r.Domain, r.Attributes)
-				charges = append(charges, bucket.Charge{
-					Hash: s.Hash, Rule: s.Limit.Rule, Intent: bucket.Report, Day: s.day,
-					Extra: &bucket.Extra{Name: l.namer(snapshot, &b.reader, s)},
-				})
+				name := &bucket.Extra{Name: l.namer(snapshot, &b.reader, s)}
+				if r.Reserve || r.IdempotencyKey != "" { // hits that outlast a crash need their payer afterwards
+					name.Issued = b.At
+				}
+				charges = append(charges, bucket.Charge{Hash: s.Hash, Rule: s.Limit.Rule, Intent: bucket.Report, Day: s.day, Extra: name})
 			}
 		}
 	}

@@ -233,9 +233,7 @@ func (p *Plane) step(ev core.Event) {
 	for _, effect := range effects {
 		switch e := effect.(type) {
 		case core.Send:
-			if to := p.peers[e.To.ID]; to != nil && (e.To.Boot == 0 || e.To.Boot == to.process.Boot) {
-				to.put(p.encodeLocked(now, e.Message))
-			}
+			p.sendLocked(now, e.To, e.Message)
 		case core.Propose:
 			p.proposeLocked(e)
 		case core.Judged:
@@ -256,6 +254,13 @@ func (p *Plane) step(ev core.Event) {
 	}
 	if p.core.Rows().Stopped() < stopped || l.Good(now, &p.cfg.Timings) && !was.Good(now, &p.cfg.Timings) {
 		p.cfg.Served()
+	}
+}
+
+// sendLocked queues a message for a process. Without a boot, any process of that node gets it.
+func (p *Plane) sendLocked(now event.Time, process event.Process, m core.Message) {
+	if to := p.peers[process.ID]; to != nil && (process.Boot == 0 || process.Boot == to.process.Boot) {
+		to.put(p.encodeLocked(now, m))
 	}
 }
 

@@ -168,7 +168,7 @@ func (b *Inbox) answersTo(number wire.Number) map[uint32]wire.Answer {
 	if i < 0 {
 		return answers
 	}
-	for _, bytes := range b.frames[i].parts {
+	for _, bytes := range slices.Concat(b.frames[i].parts, b.frames[i].held) {
 		part, err := wire.ReadPart(bytes)
 		for more := true; more && err == nil; {
 			var a wire.Answer

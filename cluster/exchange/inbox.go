@@ -44,12 +44,17 @@ type Received struct {
 	number wire.Number
 	until  time.Duration // when it may be forgotten
 	parts  [][]byte
-	gone   bool // forgotten: later parts are sent, and not kept
-	shared bool // parts of it may still be sent when it is forgotten
+	held   [][]byte // see Hold
+	gone   bool     // forgotten: later parts are sent, and not kept
+	shared bool     // parts of it may still be sent when it is forgotten
 }
 
 // Share says that another goroutine will answer items of the frame later.
 func (r *Received) Share() { r.shared = true }
+
+// Hold records a part that is decided, and that another goroutine will add later. A cancel can undo its takes already, but a
+// frame that comes again does not get it yet.
+func (r *Received) Hold(part []byte) { r.held, r.shared = append(r.held, part), true }
 
 // A Fate says what must be done with a frame that has arrived.
 type Fate uint8

@@ -26,6 +26,7 @@ type Receiver struct {
 
 	// Of the round:
 	part     []byte
+	held     heldPart
 	epoch    ring.Epoch
 	answered []answered
 	until    time.Duration   // when the first of the open items waits no longer
@@ -52,6 +53,7 @@ func (r *Receiver) Decide(m *Moment, memory []byte) {
 	f := r.frame
 	r.epoch, r.answered, r.until = m.View.Table.Epoch, r.answered[:0], 0
 	r.part = wire.AppendPart(slices.Grow(memory[:0], 16+32*len(r.open)), f.Number, r.epoch)
+	r.held = heldPart{}
 	r.passBack()
 	for _, p := range r.parked {
 		r.cfg.parked[p].Add(-1)
@@ -97,7 +99,7 @@ func (r *Receiver) decide(m *Moment, place uint32) {
 	case d.wait:
 		r.park(m, place, charges[0].Hash.Partition())
 	case d.Outcome != wire.NotOwner:
-		r.answer(place, &d.Answer, d.basis)
+		r.answerOrHold(m, place, &d)
 	case r.epoch < f.Epoch:
 		r.wait(m, place, m.tableWait(it), wire.Behind)
 	case maySplit(it) && m.View.severalOwners(charges):
@@ -241,7 +243,7 @@ func (r *Receiver) Confirm(m *Moment) (part []byte, todo Todo) {
 	if slices.ContainsFunc(r.answered, func(a answered) bool {
 		return !a.basis.holds(m, f.Charges[f.Items[a.place].First:f.Items[a.place].End])
 	}) {
-		r.part = wire.AppendPart(r.part[:0], f.Number, r.epoch)
+		r.part, r.held = wire.AppendPart(r.part[:0], f.Number, r.epoch), heldPart{}
 		for _, a := range r.answered {
 			r.part = wire.AppendAnswer(r.part, &wire.Answer{Place: a.place, Outcome: wire.Silent})
 		}

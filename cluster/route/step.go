@@ -24,6 +24,8 @@ type Config struct {
 	// Overloaded tells whether overload explains why a peer does not answer in time; nil = it never does. A function
 	// would keep programs from comparing a Config.
 	Overloaded interface{ Delays(Peer) bool }
+	// HoldsAnswers is set if the user of a Receiver also sends the parts of [Receiver.Held].
+	HoldsAnswers bool
 
 	parked [bucket.Partitions]atomic.Int32 // items that receivers hold back for a hand-over
 }

@@ -21,6 +21,7 @@ type link struct {
 	acked   int64  // the receiver has every change from before this time
 	seen    int64  // when the receiver was last known to answer pings
 	pass    pass
+	unread  []awaited // rows that callers of Await need, and that no flush has yet
 }
 
 // A pass reads the changes of all rows of a link once. It takes as many flushes as they need.
@@ -47,9 +48,11 @@ const costShare = 32
 
 // A sent is a flush without an acknowledgement. Times are monotonic.
 type sent struct {
-	number uint64
-	at     int64
-	covers int64 // when the pass began that the flush completes; 0 = it completes none
+	number  uint64
+	at      int64
+	covers  int64     // when the pass began that the flush completes; 0 = it completes none
+	early   bool      // it was sent for callers of Await, outside of a pass
+	awaited []awaited // what its acknowledgement confirms
 }
 
 // A Send is a flush on its way.
@@ -101,12 +104,16 @@ func (m *Machine) prune() {
 			}
 		}
 	}
+	for _, l := range m.links {
+		if !used[l] {
+			m.endWaits(l)
+		}
+	}
 	m.links = slices.DeleteFunc(m.links, func(l *link) bool { return !used[l] })
 }
 
 // restart begins a session anew: every row of the link is sent again.
 func (m *Machine) restart(now event.Time, l *link) {
-	*l = link{to: l.to, session: max(l.session, uint64(now.Mono)) + 1, last: now.Mono, heard: l.heard, acked: l.acked, seen: l.seen}
 	for p := range m.rows {
 		for i := range m.rows[p].to {
 			if c := &m.rows[p].to[i]; c.link == l {
@@ -114,6 +121,8 @@ func (m *Machine) restart(now event.Time, l *link) {
 			}
 		}
 	}
+	m.endWaits(l)
+	*l = link{to: l.to, session: max(l.session, uint64(now.Mono)) + 1, last: now.Mono, heard: l.heard, acked: l.acked, seen: l.seen}
 }
 
 // again sends a row to its i-th receiver anew, after a while. A row that was stopped to be
@@ -147,14 +156,19 @@ func (m *Machine) Flushes(now event.Time) []Send {
 		if lost && !m.unleased {
 			m.restart(now, l)
 		}
+		sends = m.appendAwaited(sends, now, l)
 		for len(l.open) < m.window() && (l.pass.left > 0 || l.pass.due(now, m.t, len(m.links))) {
 			if l.pass.left == 0 {
 				l.pass = pass{began: now.Mono, left: ring.Partitions}
 			}
 			frames := m.frames(now, l)
 			if l.pass.bytes == 0 && now.Mono-l.last < int64(m.t.Mark) {
-				if len(l.open) == 0 && !l.pass.skipped {
+				switch {
+				case l.pass.skipped:
+				case len(l.open) == 0:
 					l.acked = l.pass.began // the receiver has all there is
+				default:
+					l.open[len(l.open)-1].covers = l.pass.began
 				}
 				break
 			}
@@ -188,11 +202,11 @@ func (m *Machine) frames(now event.Time, l *link) []Frame {
 				l.pass.skipped = l.pass.skipped || c.link == l
 				continue
 			}
-			if left <= 0 {
+			if left <= c.room() {
 				return frames
 			}
 			f, more := m.frame(now, p, i, left)
-			if f.Begin || f.Filled || f.Header.ColdSince != 0 || len(f.Entries) > 0 {
+			if !f.empty() {
 				frames = append(frames, f)
 				left -= len(f.Entries) + frameBytes
 				l.pass.bytes += len(f.Entries) + frameBytes
@@ -203,6 +217,19 @@ func (m *Machine) frames(now event.Time, l *link) []Frame {
 		}
 	}
 	return frames
+}
+
+// room returns how many bytes a flush must have left to begin with the receiver's row. A call changes its bucket and several
+// records. If the owner crashed between two flushes that have a part of them each, a repetition could count twice.
+func (c *receiver) room() int {
+	if c.phase == inSync {
+		return maxBytes / 4
+	}
+	return 0
+}
+
+func (f *Frame) empty() bool {
+	return !f.Begin && !f.Filled && f.Header.ColdSince == 0 && len(f.Entries) == 0
 }
 
 // frameBytes is about what a frame takes besides its entries.
@@ -257,6 +284,7 @@ func (m *Machine) Acked(now event.Time, from event.Process, a *Ack) {
 		return
 	}
 	l.heard, l.acked = now.Mono, max(l.acked, l.open[0].covers)
+	confirmed := l.open[0].awaited
 	l.open = slices.Delete(l.open, 0, 1)
 	for _, refused := range a.Refused {
 		if refused.Partition < 0 || refused.Partition >= ring.Partitions {
@@ -280,6 +308,7 @@ func (m *Machine) Acked(now event.Time, from event.Process, a *Ack) {
 			r.done = true
 		}
 	}
+	m.acknowledged(confirmed)
 }
 
 // Lag returns how far the replicas are behind at most: they have acknowledged every change that is older.
@@ -325,3 +354,5 @@ func (m *Machine) failing(yield func(event.Process, int64) bool) {
 var _ Store = (*bucket.Store)(nil)
 
 var _ ledgerStore = (*bucket.Store)(nil)
+
+var _ logStore = (*bucket.Store)(nil)

@@ -180,6 +180,9 @@ func (x *Exporter) finish(c *capture, receiver int, at int64) {
 	}
 }
 
+// ExpediteLogs lets a receiver's next read have the long logs too. The table's lock is held.
+func (t *Table) ExpediteLogs(receiver int) { t.capture.heavy[receiver] = 0 }
+
 // cellsOf returns how many cells a slot holds.
 func (t *Table) cellsOf(s *Slot) int { return t.ruleOf(s).Limit.Cells(&s.State) }
 

@@ -1,0 +1,71 @@
+package cluster
+
+// This file delays the answers to metered calls until replicas have them: see docs/adr/0073.
+
+import (
+	"context"
+	"math"
+	"time"
+
+	"github.com/weir-io/weir/charge"
+	"github.com/weir-io/weir/cluster/exchange"
+	"github.com/weir-io/weir/cluster/route"
+	"github.com/weir-io/weir/cluster/wire"
+)
+
+// maxHeld is how many parts of one stream may wait for replicas. Each occupies one of the sender's flights, and plain
+// checks need the others.
+const maxHeld = exchange.MaxFlights - 4
+
+// awaitBatch waits for the replicas of what this node has applied of a batch.
+func (n *Node) awaitBatch(ctx context.Context, b *charge.Batch) {
+	v := n.view.Load()
+	var partitions []int
+	for i := range b.Items {
+		if it := &b.Items[i]; it.Allowed && !it.Peek {
+			partitions = v.AppendAwaited(partitions, b.Charges[it.First:it.End])
+		}
+	}
+	n.awaitOwn(ctx, partitions)
+}
+
+// awaitOwn waits for the replicas of some partitions, for at most half of the time that the caller has left.
+func (n *Node) awaitOwn(ctx context.Context, partitions []int) {
+	if len(partitions) == 0 {
+		return
+	}
+	most := time.Duration(math.MaxInt64)
+	if end, ok := ctx.Deadline(); ok {
+		most = time.Until(end) / 2
+	}
+	n.awaitReplicas(ctx, partitions, most)
+}
+
+func (n *Node) awaitReplicas(ctx context.Context, partitions []int, most time.Duration) {
+	copied := n.control.AwaitReplicas(ctx, partitions, most)
+	if !copied {
+		n.metrics.unreplicated.Add(float64(len(partitions)))
+	}
+}
+
+// sendHeld sends the held part of a receiver's round, if there is one, when the replicas have its charges.
+func (s *frameServer) sendHeld(receiver *route.Receiver, f *wire.Frame, r *exchange.Received, spans frameSpans) {
+	n := s.node
+	part, partitions, most := receiver.Held()
+	if part == nil {
+		return
+	}
+	spans.answered(f, part)
+	n.inboxes.hold(r, part)
+	held := s.held.Add(1)
+	send := func(most time.Duration) {
+		n.awaitReplicas(context.Background(), partitions, most) // if this stream ends, the frame may come on another
+		s.held.Add(-1)
+		_ = n.inboxes.add(s.box, r, part).Send(part) // the stream's reader handles its end
+	}
+	if held > maxHeld {
+		send(0)
+		return
+	}
+	s.waiting.Go(func() { send(most) })
+}

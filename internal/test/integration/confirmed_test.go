@@ -1,0 +1,168 @@
+package integration
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"net/netip"
+	"os"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/memnet"
+	"github.com/weir-io/weir/internal/test/sales"
+	"github.com/weir-io/weir/node"
+	"github.com/weir-io/weir/node/nodetest"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+var crashes = flag.Int("crashes", 1, "runs of TestConfirmedCallsOutlastACrash")
+
+// startSales starts three nodes on hosts of their own, and waits until their replicas are in sync.
+func startSales(t *testing.T) (*nodetest.Cluster, *sales.Books) {
+	c := nodetest.Start(t, 3, func(c *node.Config) {
+		host := "127.0.1." + c.NodeID[1:]
+		c.GRPCAddr, c.PeerAddr, c.GossipAddr, c.Watch = host+":9070", host+":9072", host+":9073", false
+	})
+	c.Apply(c.Nodes[0], sales.Policy)
+	time.Sleep(10 * time.Second)
+	books := new(sales.Books)
+	for _, n := range c.Nodes {
+		books.Nodes = append(books.Nodes, nodetest.Dial(t, n.Addresses().GRPC))
+	}
+	return c, books
+}
+
+func hostOf(n *nodetest.Node) netip.Addr { return netip.MustParseAddrPort(n.Addresses().Peer).Addr() }
+
+func unreplicatedCalls(t *testing.T, nodes ...*nodetest.Node) (sum float64) {
+	for _, n := range nodes {
+		families, err := n.Config.Registry.Gather()
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, f := range families {
+			if f.GetName() == "weir_unreplicated_calls_total" {
+				sum += f.GetMetric()[0].GetCounter().GetValue()
+			}
+		}
+	}
+	return sum
+}
+
+// The seed chooses the node, whether it keeps its disk, whether its connections end or go silent, and when it returns.
+func TestConfirmedCallsOutlastACrash(t *testing.T) {
+	for seed := range uint64(*crashes) {
+		bubble.Subtest(t, fmt.Sprint(seed), func(t *testing.T) {
+			random := rand.New(rand.NewPCG(seed, 0))
+			c, books := startSales(t)
+			// With this delay, each crash meets several calls that are under way.
+			bubble.Network().Add(memnet.Fault{Delay: 3 * time.Millisecond})
+			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+			defer cancel()
+			stop := books.Start(ctx, seed, 25, 30*time.Millisecond) // about 500 calls a second
+			time.Sleep(time.Second + time.Duration(random.Int64N(int64(time.Second))))
+			if got := unreplicatedCalls(t, c.Nodes...); got != 0 {
+				t.Errorf("%v calls were answered without their replica before the crash", got)
+			}
+
+			killed, losesDisk, silent := c.Nodes[seed%3], seed/3%2 == 0, seed/6%2 == 0
+			if silent {
+				host := hostOf(killed)
+				bubble.Network().Add(memnet.Fault{From: host, OpenOnly: true, Drop: true}, memnet.Fault{To: host, OpenOnly: true, Drop: true})
+			}
+			t.Logf("node %d crashes at %s", seed%3, time.Now().Format("04:05.000"))
+			c.Kill(killed)
+			if losesDisk {
+				if err := os.RemoveAll(killed.Config.DataDir); err != nil {
+					t.Fatal(err)
+				}
+			}
+			time.Sleep(time.Duration(random.Int64N(int64(10 * time.Second))))
+			back := c.Restart(killed)
+			time.Sleep(time.Second)
+			stop()
+			time.Sleep(takeoverTime)
+			if err := books.Compare(ctx, back.Conn); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
+
+func TestCallsAreReplicatedWhilePartitionsMove(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		c, books := startSales(t)
+		stop := books.Start(t.Context(), 1, 10, 50*time.Millisecond)
+		joined := c.Join("n4")
+		time.Sleep(3 * time.Second)
+		c.Leave(joined)
+		stop()
+		if got := unreplicatedCalls(t, c.Running()...); got != 0 {
+			t.Errorf("%v calls were answered without their replica", got)
+		}
+		if err := books.Compare(t.Context(), c.Nodes[0].Conn); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestOnlyKeyedCallsWaitForTheReplica(t *testing.T) {
+	bubble.Run(t, testOnlyKeyedCallsWaitForTheReplica)
+}
+
+func testOnlyKeyedCallsWaitForTheReplica(t *testing.T) {
+	const clients, roundTrip = 30, 2 * memnet.Latency
+	c, _ := startSales(t)
+	// times reports a hit for each client at once, and returns how long the calls took, in order.
+	times := func(key string, timeout, spacing time.Duration) (took []time.Duration) {
+		ended := make(chan time.Duration, clients)
+		for i := range clients {
+			go func() {
+				ctx, cancel := context.WithTimeout(t.Context(), timeout)
+				defer cancel()
+				in, began := apitest.Request("sales", "client", fmt.Sprint(i)), time.Now()
+				in.Report, in.IdempotencyKey = true, key
+				v, err := c.Nodes[0].Limiter.Check(ctx, in)
+				if err != nil || v.GetDegradedReason() != weirv1.DegradedReason_DEGRADED_REASON_UNSPECIFIED {
+					t.Errorf("key %q: got %v, %v; want an exact answer", key, v, err)
+				}
+				ended <- time.Since(began)
+			}()
+			time.Sleep(spacing)
+		}
+		for range clients {
+			took = append(took, <-ended)
+		}
+		slices.Sort(took)
+		return took
+	}
+	times("", time.Second, 0) // gives the rows their names
+	plain, keyed := times("", time.Second, 7*roundTrip)[clients/2], times("a", time.Second, 7*roundTrip)[clients/2]
+	if keyed != plain+roundTrip {
+		t.Errorf("the median is %v with a key and %v without, want a difference of %v", keyed, plain, roundTrip)
+	}
+
+	// The asked node reaches both others, which do not reach each other.
+	bubble.Network().Cut(hostOf(c.Nodes[1]), hostOf(c.Nodes[2]))
+	times("short deadline", 20*time.Millisecond, 0)
+	waited := make(chan time.Duration)
+	go func() { waited <- slices.Max(times("b", time.Second, 0)) }()
+	if got := slices.Max(times("", time.Second, roundTrip)); got > plain+roundTrip {
+		t.Errorf("a plain call took %v beside calls that wait", got)
+	}
+	if got := <-waited; got < 100*time.Millisecond || got > 110*time.Millisecond {
+		t.Errorf("the first calls waited up to %v for a replica that is cut off, want 100ms", got)
+	}
+	before := unreplicatedCalls(t, c.Nodes...)
+	if got := slices.Max(times("c", time.Second, 0)); got > 10*roundTrip {
+		t.Errorf("a call waited %v for a replica that is known to be late", got)
+	}
+	if got := unreplicatedCalls(t, c.Nodes...); got <= before || before == 0 {
+		t.Errorf("the metric went from %v to %v, want it to count each round of calls", before, got)
+	}
+}
