@@ -41,11 +41,13 @@ func (n *Node) awaitOwn(ctx context.Context, partitions []int) {
 	n.awaitReplicas(ctx, partitions, most)
 }
 
-func (n *Node) awaitReplicas(ctx context.Context, partitions []int, most time.Duration) {
-	copied := n.control.AwaitReplicas(ctx, partitions, most)
+// awaitReplicas reports whether the node has stopped replicating before the replicas had the changes.
+func (n *Node) awaitReplicas(ctx context.Context, partitions []int, most time.Duration) (stopped bool) {
+	copied, stopped := n.control.AwaitReplicas(ctx, partitions, most)
 	if !copied {
 		n.metrics.unreplicated.Add(float64(len(partitions)))
 	}
+	return stopped
 }
 
 // sendHeld sends the held part of a receiver's round, if there is one, when the replicas have its charges.
@@ -59,8 +61,11 @@ func (s *frameServer) sendHeld(receiver *route.Receiver, f *wire.Frame, r *excha
 	n.inboxes.hold(r, part)
 	held := s.held.Add(1)
 	send := func(most time.Duration) {
-		n.awaitReplicas(context.Background(), partitions, most) // if this stream ends, the frame may come on another
+		stopped := n.awaitReplicas(context.Background(), partitions, most) // if this stream ends, the frame may come on another
 		s.held.Add(-1)
+		if stopped { // the sender fails over, and the calls count once there
+			return
+		}
 		_ = n.inboxes.add(s.box, r, part).Send(part) // the stream's reader handles its end
 	}
 	if held > maxHeld {

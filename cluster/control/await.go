@@ -8,8 +8,9 @@ import (
 )
 
 // AwaitReplicas waits until the replicas of some partitions have all changes that were made before the call, and reports
-// whether they do. It gives up after most or after [rows.AwaitTime], whichever is shorter.
-func (p *Plane) AwaitReplicas(ctx context.Context, partitions []int, most time.Duration) (copied bool) {
+// whether they do. It gives up after most or after [rows.AwaitTime], whichever is shorter. closed is set if the Plane was
+// closed first, so that the replicas will never get the changes.
+func (p *Plane) AwaitReplicas(ctx context.Context, partitions []int, most time.Duration) (copied, closed bool) {
 	result := make(chan bool, 1)
 	p.mu.Lock()
 	now := p.Now()
@@ -21,7 +22,7 @@ func (p *Plane) AwaitReplicas(ctx context.Context, partitions []int, most time.D
 	defer late.Stop()
 	select {
 	case copied = <-result:
-		return copied
+		return copied, false
 	case <-late.C:
 	case <-ctx.Done():
 	case <-p.ctx.Done():
@@ -30,5 +31,5 @@ func (p *Plane) AwaitReplicas(ctx context.Context, partitions []int, most time.D
 	case copied = <-result:
 	default:
 	}
-	return copied
+	return copied, !copied && p.ctx.Err() != nil
 }
