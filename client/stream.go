@@ -36,6 +36,7 @@ const (
 // frames are under way share the next one. There is no timer: the frames grow with the load.
 // A frame that a later one has overtaken waits for something slow, as an owner that died, and
 // does not hold the others back. Neither do slow frames hold back a check whose caller hurries it.
+// Reservations may wait for a replica, so they have frames of their own, which hold back no other check.
 type stream struct {
 	conn *grpc.ClientConn
 	wake chan struct{} // tells the sender that there may be something to send
@@ -88,6 +89,8 @@ func (q *question) unrepeatable() bool { return q.countsEachTime() && q.sent.Loa
 // countsEachTime reports whether the check is a reservation or a report, which must reach only one node.
 func (q *question) countsEachTime() bool { return q.request.GetReserve() || q.request.GetReport() }
 
+func (q *question) reserves() bool { return q.request.GetReserve() }
+
 type answer struct {
 	response *weirv1.CheckResponse
 	err      error // a status
@@ -101,6 +104,7 @@ func (s *stream) ask(life *life, q *question) {
 		q.deliver(answer{err: s.refusal})
 		return
 	}
+	firstOfKind := len(s.waiting) == 0 || s.waiting[len(s.waiting)-1].reserves() != q.reserves()
 	s.waiting, s.refusal = append(s.waiting, q), nil
 	if s.stop == nil {
 		ctx, stop := context.WithCancelCause(life.ctx)
@@ -110,7 +114,7 @@ func (s *stream) ask(life *life, q *question) {
 			s.stop, s.waiting = nil, nil
 			q.deliver(answer{err: errClosed})
 		}
-	} else if len(s.waiting) == 1 && s.free() {
+	} else if firstOfKind && s.free(q.reserves()) {
 		s.notify()
 	}
 }
@@ -202,15 +206,18 @@ func (s *stream) presentKey(ctx context.Context) string {
 	return key
 }
 
-// free reports whether a frame may be sent. The caller holds mu.
-func (s *stream) free() bool {
-	fresh := 0
-	for id := range s.frames {
-		if id > s.passed {
+// free reports whether a frame of reservations may be sent, or one of other checks. The caller holds mu.
+func (s *stream) free(reserves bool) bool {
+	fresh, most := 0, mostFrames
+	for id, frame := range s.frames {
+		if id > s.passed && frame[0].reserves() == reserves {
 			fresh++
 		}
 	}
-	return (fresh < framesAhead || s.urgent) && len(s.frames) < mostFrames
+	if reserves && !s.urgent {
+		most -= framesAhead
+	}
+	return (fresh < framesAhead || s.urgent) && len(s.frames) < most
 }
 
 // notify wakes the sender.
@@ -332,23 +339,14 @@ func (s *stream) next() (id uint64, requests []*weirv1.CheckRequest) {
 	runtime.Gosched() // callers that are ready to ask come into this frame
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.waiting) == 0 || !s.free() {
+	frame := s.takeFrame()
+	if len(frame) == 0 {
 		return 0, nil
 	}
-	n, size := 0, 0
-	for _, q := range s.waiting {
-		size += sizeOf(q.request)
-		if n > 0 && (n == bounds.MaxItems || size > frameBytes) {
-			break
-		}
-		n++
-	}
-	frame := s.waiting[:n:n]
-	s.waiting = s.waiting[n:]
 	if len(s.waiting) == 0 {
 		s.waiting, s.urgent = nil, false
 	}
-	requests = make([]*weirv1.CheckRequest, n)
+	requests = make([]*weirv1.CheckRequest, len(frame))
 	for i, q := range frame {
 		requests[i] = q.request
 		q.sent.Store(true)
@@ -356,6 +354,36 @@ func (s *stream) next() (id uint64, requests []*weirv1.CheckRequest) {
 	s.last++
 	s.frames[s.last] = frame
 	return s.last, requests
+}
+
+// takeFrame removes the checks of the next frame from those that wait. The caller holds mu.
+func (s *stream) takeFrame() []*question {
+	if len(s.waiting) == 0 {
+		return nil
+	}
+	reserves := s.waiting[0].reserves()
+	if !s.free(reserves) {
+		reserves = !reserves
+	}
+	ofKind := func(q *question) bool { return q.reserves() == reserves }
+	if !s.free(reserves) || !slices.ContainsFunc(s.waiting, ofKind) {
+		return nil
+	}
+	var left []*question
+	frame, size := s.waiting[:0], 0
+	for _, q := range s.waiting {
+		if ofKind(q) {
+			size += sizeOf(q.request)
+		}
+		full := len(frame) == bounds.MaxItems || (len(frame) > 0 && size > frameBytes)
+		if ofKind(q) && !full {
+			frame = append(frame, q)
+		} else {
+			left = append(left, q)
+		}
+	}
+	s.waiting = left
+	return frame
 }
 
 // sizeOf estimates the bytes of a request, not too low.

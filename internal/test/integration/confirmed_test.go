@@ -8,10 +8,12 @@ import (
 	"net/netip"
 	"os"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/memnet"
 	"github.com/weir-io/weir/internal/test/sales"
@@ -165,4 +167,33 @@ func testOnlyKeyedCallsWaitForTheReplica(t *testing.T) {
 	if got := unreplicatedCalls(t, c.Nodes...); got <= before || before == 0 {
 		t.Errorf("the metric went from %v to %v, want it to count each round of calls", before, got)
 	}
+}
+
+func TestTheGoClientsChecksDoNotWaitForItsReservations(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		c, _ := startSales(t)
+		weir, err := client.New([]string{c.Nodes[0].Addresses().GRPC})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = weir.Close() }()
+		bubble.Network().Cut(hostOf(c.Nodes[1]), hostOf(c.Nodes[2]))
+		var callers sync.WaitGroup
+		for i := range 100 {
+			request := client.Request{Domain: "sales", Attributes: []client.Attribute{client.Attr("client", fmt.Sprint(i))}}
+			callers.Go(func() {
+				if _, err := weir.Reserve(t.Context(), request); err != nil {
+					t.Error(err)
+				}
+			})
+			callers.Go(func() {
+				defer bubble.Within(t, 10*time.Millisecond)("a check")
+				if _, err := weir.Check(t.Context(), request); err != nil {
+					t.Error(err)
+				}
+			})
+			time.Sleep(memnet.Latency)
+		}
+		callers.Wait()
+	})
 }
