@@ -50,7 +50,14 @@ func (n *Node) notes() alert.Notes {
 	if !n.started.Load() { // peers are answered before the limiter exists
 		return alert.Notes{}
 	}
-	notes := alert.Notes{Troubles: n.troubles.All(), UnknownDomains: n.limiter.UnknownDomains(), Settings: map[string]string{}}
+	notes := alert.Notes{UnknownDomains: n.limiter.UnknownDomains(), Settings: map[string]string{}}
+	for _, t := range n.troubles.All() {
+		if t.Note {
+			notes.Harmless = append(notes.Harmless, t)
+		} else {
+			notes.Troubles = append(notes.Troubles, t)
+		}
+	}
 	if err := n.Ready(); err != nil {
 		notes.NotReady = err.Error()
 	}
@@ -93,7 +100,9 @@ func (m stateMetrics) Collect(ch chan<- prometheus.Metric) {
 	ch <- prometheus.MustNewConstMetric(readyDesc, prometheus.GaugeValue, ready)
 	troubles := map[string]float64{}
 	for _, t := range m.node.troubles.All() {
-		troubles[t.Message]++
+		if !t.Note {
+			troubles[t.Message]++
+		}
 	}
 	for message, count := range troubles {
 		ch <- prometheus.MustNewConstMetric(troublesDesc, prometheus.GaugeValue, count, message)

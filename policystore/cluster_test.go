@@ -17,6 +17,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/security/seal"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/internal/test/suite"
@@ -105,6 +106,7 @@ func (c *testCluster) tryStart(id, path string) (*testNode, error) {
 	if err != nil {
 		return nil, err
 	}
+	log, _ := trouble.Attach(slog.New(slog.NewTextHandler(c.t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})))
 	n := &testNode{id: id, addr: l.Addr().String(), path: path, c: c}
 	if path != "" {
 		if n.dir, err = datadir.OpenSealed(path, id, c.keys[id]); err != nil {
@@ -118,7 +120,7 @@ func (c *testCluster) tryStart(id, path string) (*testNode, error) {
 	opened, err := Open(Config{
 		NodeID: id, Boot: ring.Boot(boot), Dir: n.dir, wrapDisk: c.wrapDisk, beforeCompile: c.beforeCompile, Layer: memberLayer{layer{l}, c}, Forward: c.forward, Address: c.address,
 		Kinds: c.kinds, Protocol: c.protocol, Clock: c.clock, OnTable: n.onTable, OnPolicies: n.onPolicies, OnDamage: func(error) { n.damages.Add(1) },
-		Log: slog.New(slog.NewTextHandler(c.t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})).With("node", id),
+		Log: log.With("node", id),
 	})
 	if err != nil {
 		if n.dir != nil {

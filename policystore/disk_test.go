@@ -17,6 +17,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/policystore/raftdisk"
@@ -330,5 +331,27 @@ func TestVoterWithoutItsLogDoesNotVote(t *testing.T) {
 			behind.stop()
 			leader.mustApply(change(documentOf("shop", "d")))
 		})
+	}
+}
+
+func TestASlowDiskIsATrouble(t *testing.T) { bubble.Run(t, testASlowDiskIsATrouble) }
+
+func testASlowDiskIsATrouble(t *testing.T) {
+	c, disks := faulty(t)
+	n := c.voters(1)[0]
+	_, troubles := trouble.Attach(n.log)
+	for i, name := range []string{"a", "b", "c"} {
+		if got := troubles.All(); len(got) > 0 {
+			t.Errorf("got the troubles %v after %d slow writes", got, i)
+		}
+		time.AfterFunc(900*time.Millisecond, diskOf(n, *disks).freeze())
+		n.mustApply(change(documentOf("shop", name)))
+	}
+	if got := troubles.All(); len(got) != 1 || !strings.Contains(got[0].Message, "take over half a second") {
+		t.Errorf("got the troubles %v, want one of slow writes", got)
+	}
+	time.Sleep(2 * time.Minute)
+	if got := troubles.All(); len(got) > 0 {
+		t.Errorf("got the troubles %v two minutes later", got)
 	}
 }

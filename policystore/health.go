@@ -3,6 +3,7 @@ package policystore
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"time"
 
 	"github.com/weir-io/weir/clock"
@@ -13,6 +14,7 @@ import (
 const (
 	diskLook  = 250 * time.Millisecond
 	hungLooks = 8 // looks at one and the same write: 2 s, and longer on a machine that is too busy to look
+	slowLooks = 3 // looks at one and the same write: at least 0.5 s
 	diskProbe = 4 // looks between two writes that try a disk which failed
 )
 
@@ -25,6 +27,7 @@ func (s *Store) watchDisk() {
 	d := s.group.disk
 	var last uint64 // the write that was under way at the last look
 	looks := 0      // at that write, or since the disk failed
+	var slow slowWrites
 	for {
 		select {
 		case <-s.ctx.Done():
@@ -36,6 +39,9 @@ func (s *Store) watchDisk() {
 			last, looks = writing, 0
 		}
 		looks++
+		if writing != 0 && looks == slowLooks {
+			slow.record(s.log)
+		}
 		switch {
 		case writing != 0 && looks >= hungLooks:
 			s.diskFails(fmt.Errorf("%w: one hangs", errDisk))
@@ -48,6 +54,19 @@ func (s *Store) watchDisk() {
 		default:
 			s.diskFails(nil)
 		}
+	}
+}
+
+// slowWrites has the times of the last slow writes, the oldest first.
+type slowWrites [3]time.Time
+
+// record adds a slow write. Three within a minute are a trouble for the next two minutes.
+func (w *slowWrites) record(log *slog.Logger) {
+	now := time.Now()
+	*w = slowWrites{w[1], w[2], now}
+	if now.Sub(w[0]) < time.Minute {
+		log.Warn("writes to the data dir take over half a second: changes and drains are slow, and may run out of time",
+			trouble.While(func() bool { return time.Since(now) < 2*time.Minute }), trouble.Alert("DiskFails"))
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/weir-io/weir/internal/base/fairqueue"
 	"github.com/weir-io/weir/internal/base/noverdict"
 	"github.com/weir-io/weir/internal/base/shed"
+	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/limiter"
 )
 
@@ -80,9 +81,10 @@ type Client struct {
 	// heldUntil is the time since budget.began until which refusals are held back.
 	heldUntil atomic.Int64
 
-	host        string            // the client's address without its port
-	encrypted   bool              // the connection has TLS
-	certificate *x509.Certificate // see Certificate
+	host        string                      // the client's address without its port
+	encrypted   bool                        // the connection has TLS
+	certificate *x509.Certificate           // see Certificate
+	caller      atomic.Pointer[auth.Caller] // see SetCaller
 
 	used    int64 // guarded by budget.mu
 	refused bool  // guarded by budget.mu: the last batch of a stream found no memory

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/peer"
 
 	"github.com/weir-io/weir/internal/base/noverdict"
+	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/internal/security/certs"
 )
 
@@ -66,8 +67,20 @@ func (c *Client) Encrypted() bool { return c != nil && c.encrypted }
 
 // NoVerdict records that a check of the client gets no verdict, and why. call names its method or route. c may be nil.
 func (c *Client) NoVerdict(call, reason string) {
+	if c == nil {
+		return
+	}
+	var domains []string
+	if caller := c.caller.Load(); caller.Limited() {
+		domains = caller.Scope
+	}
+	c.budget.Refusals.Call(c.host, call, reason, domains...)
+}
+
+// SetCaller records whose credential the connection has shown last. c may be nil.
+func (c *Client) SetCaller(caller *auth.Caller) {
 	if c != nil {
-		c.budget.Refusals.Call(c.host, call, reason)
+		c.caller.Store(caller)
 	}
 }
 

@@ -55,7 +55,8 @@ func protectedStream(call *access.Call, next grpc.StreamHandler) grpc.StreamHand
 
 // requestOf returns the credentials and the address of a call.
 func requestOf(ctx context.Context) access.Request {
-	r := access.Request{Certificate: admission.Of(ctx).Certificate()}
+	client := admission.Of(ctx)
+	r := access.Request{Certificate: client.Certificate(), Connection: client}
 	if fields := metadata.ValueFromIncomingContext(ctx, "authorization"); len(fields) > 0 {
 		r.Bearer = access.Bearer(fields[0])
 	}

@@ -35,7 +35,8 @@ const keyField = "Weir-Authorization"
 
 // Credentials returns the credentials and the address of a request.
 func Credentials(r *http.Request) access.Request {
-	out := access.Request{Certificate: admission.OfHTTP(r).Certificate(), Address: r.RemoteAddr}
+	client := admission.OfHTTP(r)
+	out := access.Request{Certificate: client.Certificate(), Connection: client, Address: r.RemoteAddr}
 	fields := r.Header[keyField]
 	switch {
 	case out.Certificate != nil && r.URL.Path == decidePath:

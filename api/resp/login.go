@@ -26,7 +26,7 @@ func callsOf(guard *access.Guard) map[string]*access.Call {
 }
 
 func (c *connection) request(bearer string) access.Request {
-	return access.Request{Bearer: bearer, Certificate: c.client.Certificate(), Address: c.conn.RemoteAddr().String()}
+	return access.Request{Bearer: bearer, Certificate: c.client.Certificate(), Connection: c.client, Address: c.conn.RemoteAddr().String()}
 }
 
 // admit reports whether the caller may send a command, and answers it if not. Credentials are checked once

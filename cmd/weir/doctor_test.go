@@ -1,12 +1,14 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc/metadata"
 
@@ -162,4 +164,34 @@ func testBundleHasNoSecretAndNoCustomer(t *testing.T) {
 	result{out: string(text)}.want(t, 0, `"WeirFeedFails"`, `"list": "list-1"`, `"notify": "(set)"`, `"bucket_memory"`,
 		`weir_checks_total{domain=\"domain-1\",outcome=\"denied\"`, "goroutine profile", `"raft_suffrage"`,
 		`"`+c.Nodes[1].ID()+`": {`, " go1.")
+}
+
+func TestATeamSeesItsOwnCallersWithoutVerdicts(t *testing.T) {
+	bubble.Run(t, testATeamSeesItsOwnCallersWithoutVerdicts)
+}
+
+func testATeamSeesItsOwnCallersWithoutVerdicts(t *testing.T) {
+	n := nodetest.Start(t, 1, func(cfg *node.Config) { cfg.Auth = "on" }).Nodes[0]
+	at := func(line string, args ...string) result {
+		return weir(t, slices.Concat(splitArgs(line), args, []string{"--addr", n.Addresses().GRPC})...)
+	}
+	admin := file(t, "admin.key", at("auth bootstrap").want(t, exitOK).out)
+	keyOf := func(role, domain string) string {
+		return at("auth key create --role", role, "--name", role+"-"+domain, "--domain", domain, "--key-file", admin).want(t, exitOK).out
+	}
+	service := strings.TrimSpace(keyOf("limiter", "shop"))
+	shop, blog := file(t, "shop.key", keyOf("reader", "shop")), file(t, "blog.key", keyOf("reader", "blog"))
+	repeat(t, time.Second, func(ctx context.Context) {
+		ctx = metadata.AppendToOutgoingContext(ctx, "authorization", "Bearer "+service)
+		_, _ = n.Limiter.Check(ctx, &weirv1.CheckRequest{Domain: "shop", Report: true, Refund: true}) // it is meant to fail
+	})
+	time.Sleep(5 * time.Second)
+	at("doctor --key-file", shop).want(t, exitOK, "note: at n1: a caller has begun to get no verdict")
+	time.Sleep(50 * time.Second)
+	if r := at("doctor --key-file", shop).want(t, exitDenied, "a caller steadily gets no verdict"); strings.Contains(r.out, "note:") {
+		t.Errorf("the note stays beside the problem:\n%s", r.out)
+	}
+	if r := at("doctor --key-file", blog).want(t, exitOK); !strings.HasPrefix(r.out, "no problem in your domains") {
+		t.Errorf("another team sees:\n%s", r.out)
+	}
 }

@@ -184,6 +184,7 @@ func testAllIsWellAfterARollingRestart(t *testing.T) {
 			time.Sleep(5 * time.Second)
 		}
 	}
+	weir(t, "doctor", "--addr", addressesOf(nodes...)).want(t, exitOK, "note: at n1, n2, n3: this node has restarted often")
 	time.Sleep(2*time.Minute - 5*time.Second)
 	weir(t, "doctor", "--addr", addressesOf(nodes...)).want(t, exitOK, "all is well: 3 nodes")
 }
@@ -238,4 +239,15 @@ func testDoctorNamesBlockedGossip(t *testing.T) {
 	end()
 	time.Sleep(20 * time.Second)
 	weir(t, "doctor", "--addr", addressesOf(c.Nodes...)).want(t, exitOK, "all is well")
+}
+
+func TestLatePingsAloneAreANote(t *testing.T) { bubble.Run(t, testLatePingsAloneAreANote) }
+
+func testLatePingsAloneAreANote(t *testing.T) {
+	c := nodetest.Start(t, 3)
+	time.Sleep(5 * time.Second)
+	end := bubble.Network().Add(memnet.Fault{Delay: 80 * time.Millisecond})
+	time.Sleep(10 * time.Second)
+	end()
+	weir(t, "doctor", "--addr", addressesOf(c.Nodes...)).want(t, exitOK, "note: about n1: node has answered many of its last pings late")
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
+	"github.com/weir-io/weir/cmd/weir/internal/serverlog"
 	"github.com/weir-io/weir/collapse"
 	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/attribute/httpsource"
@@ -73,10 +74,12 @@ Examples:
 
 // Run runs the proxy until it is told to stop.
 func (c *proxyCmd) Run(ctx context.Context, s *console.Streams) (err error) {
-	logger, err := newLogger(s.Err, "info", c.LogFormat)
+	log, err := serverlog.Open(s.Out, s.Err, "info", c.LogFormat)
 	if err != nil {
 		return &console.Exit{Code: console.ExitUsage, Err: err}
 	}
+	defer closeLog(log, s)
+	logger := log.Logger
 	cfg := proxy.Config{Domain: c.Domain, Proxies: c.TrustedProxies, Logger: logger, AccessLog: c.AccessLog}
 	if cfg.Upstream, err = url.Parse(c.Upstream); err != nil || cfg.Upstream.Host == "" ||
 		cfg.Upstream.Scheme != "http" && cfg.Upstream.Scheme != "https" {
@@ -136,7 +139,9 @@ func (c *proxyCmd) Run(ctx context.Context, s *console.Streams) (err error) {
 		cfg.Checker = async
 	}
 	cfg.Checker = explaining{cfg.Checker}
-	return c.serve(ctx, cfg, newProxyStatus(weir.Conn(), c.Domain, c.NoAnswer))
+	status := newProxyStatus(weir.Conn(), c.Domain, c.NoAnswer)
+	status.metrics.MustRegister(log.Dropped)
+	return c.serve(ctx, cfg, status)
 }
 
 // serve opens the access log and the listeners, and serves until ctx ends.

@@ -7,17 +7,17 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"math"
 	"os"
-	"runtime/debug"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/alecthomas/kong"
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/weir-io/weir/api/envoy"
+	"github.com/weir-io/weir/cmd/weir/internal/cgroup"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
+	"github.com/weir-io/weir/cmd/weir/internal/serverlog"
 	"github.com/weir-io/weir/cmd/weir/internal/settings"
 	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/base/systemd"
@@ -133,20 +133,24 @@ A settings file:
 // Run runs a node until it is told to stop.
 func (c *serveCmd) Run(ctx context.Context, s *console.Streams, env *environment) error {
 	cfg := c.config()
+	stdout, stderr := s.Out, s.Err
 	if systemd.IsJournal(os.Stderr) { // main has marked all of s.Err as errors
-		s = &console.Streams{In: s.In, Out: s.Out, Err: os.Stderr, JSON: s.JSON}
+		stderr = os.Stderr
 	}
 	if jsonlog.IsStandardOutput(cfg.DecisionLog) { // it holds nothing but that log
-		s = &console.Streams{In: s.In, Out: s.Err, Err: s.Err, JSON: s.JSON}
+		stdout = stderr
 	}
-	logger, err := newLogger(s.Err, cfg.LogLevel, cfg.LogFormat)
+	log, err := serverlog.Open(console.Unchecked(stdout), stderr, cfg.LogLevel, cfg.LogFormat)
 	if err != nil {
 		return &console.Exit{Code: console.ExitUsage, Err: err}
 	}
-	logger, _ = trouble.Attach(logger) // the node then lists the warnings of this command too
+	defer closeLog(log, s)
+	logger := log.Logger
+	s = &console.Streams{In: s.In, Out: stdout, Err: log.Err, JSON: s.JSON}
 	cfg.Logger, cfg.Version = logger, version()
 	for _, v := range env.unknown {
-		logger.Warn("unknown variable in the environment", "variable", v.Name, "did_you_mean", v.Meant, trouble.UntilRestart)
+		logger.Warn("unknown variable in the environment", "variable", v.Name, "did_you_mean", v.Meant,
+			trouble.UntilRestart, trouble.Note)
 	}
 	if err := cfg.Validate(); err != nil {
 		return &console.Exit{Code: console.ExitUsage, Err: err}
@@ -154,7 +158,11 @@ func (c *serveCmd) Run(ctx context.Context, s *console.Streams, env *environment
 	if c.Check || c.CheckValues {
 		return c.checkSettings(ctx, s, cfg)
 	}
+	s.Out = log.Out
+	cfg.Registry = prometheus.NewRegistry()
+	cfg.Registry.MustRegister(log.Dropped)
 	limitHeap(cfg, logger)
+	compareMemory(cfg, cgroup.MemoryLimit(os.DirFS("/")), logger)
 	signals := catchHangups()
 	n, err := node.Start(ctx, cfg)
 	if err != nil {
@@ -197,17 +205,6 @@ func (c *serveCmd) checkSettings(ctx context.Context, s *console.Streams, cfg no
 	}
 	s.Printf("the settings are valid\n")
 	return nil
-}
-
-// limitHeap has the garbage collector keep the process within its settings, unless GOMEMLIMIT
-// says otherwise. Without a limit the heap may grow to twice of what is in use.
-func limitHeap(cfg node.Config, log *slog.Logger) {
-	if debug.SetMemoryLimit(-1) != math.MaxInt64 { // -1 only reads it
-		return
-	}
-	limit := cfg.MemoryLimit()
-	debug.SetMemoryLimit(limit)
-	log.Info("memory limit set; GOMEMLIMIT overrides it", "bytes", limit)
 }
 
 // config returns the settings as the node takes them.
@@ -323,24 +320,9 @@ func stop(n *node.Node) error {
 	return nil
 }
 
-// newLogger returns a logger of a level and format.
-func newLogger(w io.Writer, level, format string) (*slog.Logger, error) {
-	var l slog.Level
-	if err := l.UnmarshalText([]byte(level)); err != nil || strings.ContainsAny(level, "+-") {
-		return nil, fmt.Errorf("--log-level: %q is not debug, info, warn or error", level)
+// closeLog closes a log. If its reader has stalled, printing the command's error would keep the process from ending.
+func closeLog(log *serverlog.Log, s *console.Streams) {
+	if stalled := log.Close(); stalled {
+		s.Err = io.Discard
 	}
-	opts := &slog.HandlerOptions{Level: l}
-	var handler func(io.Writer) slog.Handler
-	switch format {
-	case "text":
-		handler = func(w io.Writer) slog.Handler { return slog.NewTextHandler(w, opts) }
-	case "json":
-		handler = func(w io.Writer) slog.Handler { return slog.NewJSONHandler(w, opts) }
-	default:
-		return nil, fmt.Errorf("--log-format: %q is not text or json", format)
-	}
-	if systemd.IsJournal(w) {
-		return slog.New(systemd.Handler(w, handler)), nil
-	}
-	return slog.New(handler(w)), nil
 }

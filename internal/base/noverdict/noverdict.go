@@ -11,6 +11,7 @@ import (
 	"maps"
 	"net"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
@@ -22,6 +23,9 @@ const (
 	// or a mistake at a terminal is over before that.
 	steadyCount = 6
 	steadyAfter = 45 * time.Second
+	// A series is a note from pendingCount refusals over pendingAfter on, until it is steady.
+	pendingCount = 3
+	pendingAfter = 2 * time.Second
 	// callPause and connectionPause end a series of refusals. A gRPC client may wait 144 s before it connects again.
 	callPause       = 30 * time.Second
 	connectionPause = 150 * time.Second
@@ -43,12 +47,14 @@ type Tally struct {
 	swept  time.Time
 }
 
-type source struct{ host, call string }
+// A source is who is refused. domains has those of a credential that is limited to some, separated by spaces.
+type source struct{ host, call, domains string }
 
 // A series is refusals of one source that follow each other closely.
 type series struct {
 	first, ends time.Time // it ends unless another refusal comes before
 	count       int
+	noted       bool
 	logged      time.Time
 	reason      string // the one that was logged
 }
@@ -57,11 +63,14 @@ type series struct {
 func New(log *slog.Logger) *Tally { return &Tally{log: log, series: map[source]*series{}} }
 
 // Call records that a call from a host got no verdict. call names the method or route, and must not be the caller's text.
-func (t *Tally) Call(host, call, reason string) { t.record(source{host, call}, reason, callPause) }
+// domains are those of its credential, if that is limited to some.
+func (t *Tally) Call(host, call, reason string, domains ...string) {
+	t.record(source{host, call, strings.Join(domains, " ")}, reason, callPause)
+}
 
 // Connection records that a connection failed before its first call.
 func (t *Tally) Connection(c net.Conn, reason string) {
-	t.record(source{Host(c), "connect to " + c.LocalAddr().String()}, reason, connectionPause)
+	t.record(source{host: Host(c), call: "connect to " + c.LocalAddr().String()}, reason, connectionPause)
 }
 
 // Plaintext records a connection that begins with a TLS handshake, at a listener that has no TLS. head is its first bytes.
@@ -93,20 +102,28 @@ func (t *Tally) record(from source, reason string, pause time.Duration) {
 	if t == nil {
 		return
 	}
-	s, shown := t.count(from, reason, pause)
+	s, shown, steady := t.count(from, reason, pause)
 	if s == nil {
 		return
 	}
-	t.log.Warn("a caller steadily gets no verdict", "caller", from.host, "call", from.call, "reason", shown,
-		trouble.While(func() bool {
-			t.mu.Lock()
-			defer t.mu.Unlock()
-			return time.Now().Before(s.ends)
-		}))
+	lasts := func() bool {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		return time.Now().Before(s.ends) && (steady || s.logged.IsZero())
+	}
+	log, domains := t.log.With("caller", from.host, "call", from.call, "reason", shown), trouble.Domains(strings.Fields(from.domains))
+	if steady {
+		log.Warn("a caller steadily gets no verdict", domains, trouble.While(lasts))
+		return
+	}
+	// A port scan gets this far too, so the log has no line for it.
+	r := slog.NewRecord(time.Now(), slog.LevelWarn, "a caller has begun to get no verdict, which is a problem if it goes on for 45 s", 0)
+	r.AddAttrs(domains, trouble.While(lasts), trouble.Note)
+	trouble.Withheld(log.Handler(), r)
 }
 
-// count adds a refusal to its series. If that is to be logged now, it returns the series and a bounded copy of the reason.
-func (t *Tally) count(from source, reason string, pause time.Duration) (due *series, shown string) {
+// count adds a refusal to its series. If that is to be noted or logged now, it returns the series and a bounded copy of the reason.
+func (t *Tally) count(from source, reason string, pause time.Duration) (due *series, shown string, steady bool) {
 	now := time.Now()
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -117,20 +134,25 @@ func (t *Tally) count(from source, reason string, pause time.Duration) (due *ser
 	s := t.series[from]
 	if s == nil {
 		if len(t.series) >= maxSeries {
-			return nil, ""
+			return nil, "", false
 		}
 		s = &series{first: now}
 		t.series[from] = s
 	}
 	s.count, s.ends = s.count+1, now.Add(pause)
 	steady, quiet := s.count >= steadyCount && now.Sub(s.first) >= steadyAfter, now.Sub(s.logged)
+	pending := !steady && s.count >= pendingCount && now.Sub(s.first) >= pendingAfter
+	if pending && !s.noted {
+		s.noted = true
+		return s, fmt.Sprintf("%.400s", reason), false
+	}
 	if !steady || quiet < logChanged {
-		return nil, ""
+		return nil, "", false
 	}
 	shown = fmt.Sprintf("%.400s", reason)
 	if shown == s.reason && quiet < logAgain {
-		return nil, ""
+		return nil, "", false
 	}
 	s.logged, s.reason = now, shown
-	return s, shown
+	return s, shown, true
 }

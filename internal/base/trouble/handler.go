@@ -62,19 +62,21 @@ func (h *handler) Handle(ctx context.Context, r slog.Record) error {
 // record updates the list, and returns the attributes of r that are not marks.
 func (h *handler) record(r slog.Record) (own []slog.Attr) {
 	var lasts mark
-	var alert string
 	for a := range r.Attrs {
 		m, isMark := markOf(a)
 		switch {
 		case !isMark:
 			own = append(own, a)
 		case m.alert != "":
-			alert = m.alert
+			lasts.alert = m.alert
+		case m.note:
+			lasts.note = true
+		case m.domains != nil:
+			lasts.domains = m.domains
 		default:
-			lasts = *m
+			lasts.event, lasts.every, lasts.while, lasts.until = m.event, m.every, m.while, m.until
 		}
 	}
-	lasts.alert = alert
 	if r.Level >= slog.LevelWarn && !lasts.event {
 		h.list.add(r.Level, r.Message, slices.Concat(h.attrs, own), lasts)
 	}

@@ -33,6 +33,8 @@ type Trouble struct {
 	Peer    string    `json:"peer,omitempty"`    // the other node that it is about
 	Alert   string    `json:"alert,omitempty"`   // see [Alert]
 	Error   bool      `json:"error,omitempty"`   // it was logged as an error, and not as a warning
+	Note    bool      `json:"note,omitempty"`    // see [Note]
+	Domains []string  `json:"domains,omitempty"` // see [Domains]
 	Since   time.Time `json:"since"`
 }
 
@@ -62,7 +64,7 @@ func (e *entry) stopped(now time.Time) bool {
 func (e *entry) pending() bool { return e.repeats() && e.last.Sub(e.Since) < steadyAfter }
 
 func (l *List) add(level slog.Level, message string, attrs []slog.Attr, lasts mark) {
-	k, now := kind{message: message}, time.Now()
+	k, now := kind{message: message, subject: strings.Join(lasts.domains, ",")}, time.Now()
 	for _, a := range attrs {
 		if slices.Contains(subjectKeys, a.Key) {
 			k.subject += describe(a)
@@ -71,6 +73,7 @@ func (l *List) add(level slog.Level, message string, attrs []slog.Attr, lasts ma
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	e := &entry{Trouble{Message: message, Alert: lasts.alert, Error: level >= slog.LevelError, Since: now}, lasts, now}
+	e.Note, e.Domains = lasts.note, lasts.domains
 	switch old := l.entries[k]; {
 	case old == nil:
 		if !l.makeRoomLocked(message, now) {
@@ -83,8 +86,11 @@ func (l *List) add(level slog.Level, message string, attrs []slog.Attr, lasts ma
 	}
 	for _, a := range attrs {
 		e.Details += describe(a)
-		if a.Key == "peer" {
+		switch a.Key {
+		case "peer":
 			e.Peer = fmt.Sprintf("%.*s", maxValue, a.Value)
+		case "domain":
+			e.Domains = []string{fmt.Sprintf("%.*s", maxValue, a.Value)}
 		}
 	}
 	e.Details = strings.TrimSpace(e.Details)

@@ -19,11 +19,13 @@ import (
 
 // A mark is the value of this package's attributes. Each attribute sets one field.
 type mark struct {
-	event bool
-	every time.Duration
-	while func() bool
-	until any
-	alert string
+	event   bool
+	every   time.Duration
+	while   func() bool
+	until   any
+	alert   string
+	note    bool
+	domains []string
 }
 
 // LogValue returns an empty group, which handlers leave out.
@@ -41,6 +43,8 @@ var (
 	UntilRestart = While(func() bool { return true })
 	// Repeats is [Every] for a record that comes with each failed request or attempt.
 	Repeats = Every(usualPause)
+	// Note marks a state that harms no check now, which the doctor prints without failing. It does not say how long that lasts.
+	Note = mark{note: true}.attr()
 )
 
 // Every marks a record that is logged at least once in each period while its state lasts. It is listed once it has
@@ -56,6 +60,10 @@ func Until(key any) slog.Attr { return mark{until: key}.attr() }
 // Alert names the alert that reports the same state or its cause, without the prefix Weir. The doctor then prints the
 // record below that problem. It does not say how long the state lasts.
 func Alert(name string) slog.Attr { return mark{alert: name}.attr() }
+
+// Domains lets a reader who is limited to domains see a record, if it has all of these. A record with the attribute domain
+// needs none. It does not say how long the state lasts.
+func Domains(names []string) slog.Attr { return mark{domains: append([]string{}, names...)}.attr() }
 
 // End takes the records with the attribute Until(key) off the list of a logger. The logger may be nil or have no list.
 func End(log *slog.Logger, key any) {

@@ -6,12 +6,11 @@ package jsonlog
 
 import (
 	"bytes"
+	"io"
 	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/weir-io/weir/broadcast"
 	"github.com/weir-io/weir/internal/base/trouble"
@@ -27,16 +26,19 @@ type Config struct {
 	Name        string               // in messages, as "the decision log"
 	Path        string               // a file, or - for standard output
 	Memory      int64                // the most bytes of the queue
-	Dropped     prometheus.Counter   // counts the lines that are missing
+	Dropped     Counter              // counts the lines that are missing
 	DroppedLine func(n int64) []byte // returns the line that tells of n missing ones
 	Logger      *slog.Logger
 }
+
+// A Counter counts lines, as a counter of Prometheus does.
+type Counter interface{ Add(float64) }
 
 // A Log is a file of lines. It is safe for concurrent use.
 type Log struct {
 	cfg     Config
 	queue   queue
-	out     *output
+	out     sink
 	failing bool // the latest write failed; owned by run
 
 	untold atomic.Int64 // dropped lines that no line has told of yet
@@ -49,15 +51,23 @@ type Log struct {
 
 // Open opens the file and starts to write to it. The caller closes the Log.
 func Open(cfg Config) (*Log, error) {
-	l := &Log{
-		cfg: cfg, queue: queue{most: int(cfg.Memory / 2)}, out: &output{path: cfg.Path},
-		wake: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{}),
-	}
-	if err := l.out.open(); err != nil {
+	out := &output{path: cfg.Path}
+	if err := out.open(); err != nil {
 		return nil, err
 	}
+	return start(out, cfg), nil
+}
+
+// New is Open for a writer, which the Log does not close. cfg needs no Path.
+func New(w io.Writer, cfg Config) *Log { return start(writer{w}, cfg) }
+
+func start(out sink, cfg Config) *Log {
+	l := &Log{
+		cfg: cfg, queue: queue{most: int(cfg.Memory / 2)}, out: out,
+		wake: make(chan struct{}, 1), stop: make(chan struct{}), done: make(chan struct{}),
+	}
 	go l.run()
-	return l, nil
+	return l
 }
 
 // Full reports whether a line has found no room since the queue was last emptied.

@@ -2,6 +2,7 @@ package jsonlog
 
 import (
 	"bytes"
+	"io"
 	"os"
 	"os/signal"
 	"sync/atomic"
@@ -15,6 +16,21 @@ var newline = []byte{'\n'}
 // brokenPipe takes SIGPIPE, and is never read. Unless that signal is asked for, Go ends the process when the reader
 // of its standard output has gone.
 var brokenPipe = make(chan os.Signal, 1)
+
+// SurviveBrokenPipes makes a write to a standard stream without a reader return an error, and not end the process.
+func SurviveBrokenPipes() { signal.Notify(brokenPipe, syscall.SIGPIPE) }
+
+// A sink takes the lines of a log.
+type sink interface {
+	write(text []byte) (int, error)
+	close()
+}
+
+// A writer is a sink that belongs to the log's user.
+type writer struct{ io.Writer }
+
+func (w writer) write(text []byte) (int, error) { return w.Write(text) }
+func (writer) close()                           {}
 
 // IsStandardOutput reports whether a path names standard output.
 func IsStandardOutput(path string) bool { return path == "-" || path == "/dev/stdout" }
@@ -30,7 +46,7 @@ type output struct {
 // open opens the path in place of the file that is open.
 func (o *output) open() error {
 	if IsStandardOutput(o.path) {
-		signal.Notify(brokenPipe, syscall.SIGPIPE)
+		SurviveBrokenPipes()
 		o.file.Store(os.Stdout)
 		return nil
 	}

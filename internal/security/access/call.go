@@ -33,6 +33,8 @@ type Request struct {
 	Certificate *x509.Certificate // the verified one of the connection; nil = none
 	Address     string            // of the connection's other end: IP:PORT, or anything else for a Unix socket
 	Session     bool              // see [auth.Credentials]
+	// Connection, unless it is nil, is told of the caller once it is admitted.
+	Connection interface{ SetCaller(*auth.Caller) }
 }
 
 // Bearer returns the key or token of an authorization field. A field of another scheme is returned whole,
@@ -92,6 +94,9 @@ func (p *Pass) Renew(ctx context.Context) *limiter.Error {
 		c.logReads(ctx, admitted)
 	}
 	p.caller = admitted
+	if p.request.Connection != nil {
+		p.request.Connection.SetCaller(admitted)
+	}
 	return nil
 }
 

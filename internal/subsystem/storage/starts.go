@@ -47,13 +47,17 @@ func (s *starts) begin(now time.Time, log *slog.Logger) {
 	s.file.Load(func(content []byte) error { return json.Unmarshal(content, s) })
 	earlier := slices.DeleteFunc(s.Times, func(at time.Time) bool { return now.Sub(at) > restartWindow || at.After(now) })
 	earlier = earlier[max(len(earlier)-manyRestarts, 0):]
-	if len(earlier) == manyRestarts {
-		began, stable := time.Now(), stableAfter
-		if !s.Stopped {
-			stable = max(stable, 2*now.Sub(earlier[len(earlier)-1]))
-		}
+	began := time.Now()
+	switch {
+	case len(earlier) < manyRestarts:
+	case s.Stopped:
+		log.Warn("this node has restarted often, the last time in order", "restarts", manyRestarts,
+			"within", now.Sub(earlier[0]).Round(time.Second),
+			trouble.While(func() bool { return time.Since(began) < stableAfter }), trouble.Note)
+	default:
+		stable := max(stableAfter, 2*now.Sub(earlier[len(earlier)-1]))
 		log.Warn("this node keeps restarting: read the end of its last process's log, and what its supervisor reports",
-			"restarts", manyRestarts, "within", now.Sub(earlier[0]).Round(time.Second), "last_stop_was_orderly", s.Stopped,
+			"restarts", manyRestarts, "within", now.Sub(earlier[0]).Round(time.Second), "last_stop_was_orderly", false,
 			trouble.While(func() bool { return time.Since(began) < stable }))
 	}
 	s.Times = append(earlier, now)

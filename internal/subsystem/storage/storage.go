@@ -149,7 +149,7 @@ func (s *Storage) Start() {
 		s.marker.start(s.unsent.safe, s.localCopy.Lag)
 	} else if s.Dir != nil {
 		if err := localcopy.Remove(s.Dir.CountsFile()); err != nil {
-			s.cfg.Log.Warn("the local copy of counts is turned off, but its file stays", "err", err, trouble.UntilRestart)
+			s.cfg.Log.Warn("the local copy of counts is turned off, but its file stays", "err", err, trouble.UntilRestart, trouble.Note)
 		}
 	}
 	if s.snapshots != nil {

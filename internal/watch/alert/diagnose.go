@@ -59,6 +59,7 @@ func (a *Alerter) Diagnose(ctx context.Context, facts func() Facts) (*weirv1.Dia
 	for _, p := range problems {
 		p.Silenced = silenced.until(p.GetName(), p.GetLabels()).After(r.now)
 	}
+	troubles := &weirv1.ClusterProblem{Name: troubleRule.name, Troubles: r.troubles(domains)} // Merge gives each its place
 	if domains != nil {
 		foreign := func(p *weirv1.ClusterProblem) bool {
 			if OfIncidents(p) {
@@ -68,9 +69,8 @@ func (a *Alerter) Diagnose(ctx context.Context, facts func() Facts) (*weirv1.Dia
 			name, ofDomain := p.GetLabels()[domain]
 			return !ofDomain || !watch.Covers(domains, name)
 		}
-		return &weirv1.DiagnoseResponse{Problems: ranked(slices.DeleteFunc(problems, foreign))}, nil
+		return Merge(&weirv1.DiagnoseResponse{Problems: append(ranked(slices.DeleteFunc(problems, foreign)), troubles)}), nil
 	}
-	troubles := &weirv1.ClusterProblem{Name: troubleRule.name, Troubles: r.troubles()} // Merge gives each its place
 	return Merge(&weirv1.DiagnoseResponse{
 		NodeId: a.cfg.NodeID, Nodes: answers.Nodes(), Missing: answers.Missing(), Leader: leader,
 		Problems: append(ranked(problems), troubles), Promises: r.promises(problems, pending, answers.Missing()),

@@ -19,13 +19,14 @@ func Merge(views ...*weirv1.DiagnoseResponse) *weirv1.DiagnoseResponse {
 	for _, view := range views {
 		all.NodeId = cmp.Or(all.GetNodeId(), view.GetNodeId())
 		all.Nodes, all.Missing = union(all.GetNodes(), view.GetNodes()), union(all.GetMissing(), view.GetMissing())
-		troubles = withTroubles(troubles, TroublesOf(view))
+		troubles = withTroubles(troubles, slices.Concat(TroublesOf(view), notedTroubles(view)))
 		for _, p := range view.GetProblems() {
 			if !isDisproved(p, all.GetLeader()) && p.GetName() != troubleRule.name && p.GetName() != linksRule.name {
 				all.Problems = withProblem(all.GetProblems(), p, view.GetNodeId())
 			}
 		}
 	}
+	troubles, all.Notes = separateNotes(views, troubles)
 	running := runningNodes(all)
 	all.Missing = slices.DeleteFunc(all.GetMissing(), func(id string) bool { return slices.Contains(all.GetNodes(), id) })
 	links := linkProblems(failingLinks(views, all.GetNodes(), running, troubles), all.GetMissing())

@@ -108,6 +108,8 @@ type Notes struct {
 	Leader         string            `json:"leader,omitempty"`    // the one that it knows
 	Troubles       []trouble.Trouble `json:"troubles,omitempty"`
 	UnknownDomains []string          `json:"unknown_domains,omitempty"` // some that checks have named lately
+	// Harmless has the troubles that are notes. A node of v0.7.0 would take them for problems if they were in Troubles.
+	Harmless []trouble.Trouble `json:"harmless,omitempty"`
 	// Settings has the settings in which the nodes must agree. A value that may be secret is "set", and one that is not
 	// set is "".
 	Settings map[string]string `json:"settings,omitempty"`

@@ -20,10 +20,16 @@ var troubleRule = rule{
 	},
 }
 
-// troubles returns the lasting troubles of all nodes that have answered.
-func (r *round) troubles() (all []*weirv1.NodeTrouble) {
+// troubles returns the lasting troubles of all nodes that have answered. Unless domains is nil, it leaves out
+// those that are about anything else.
+func (r *round) troubles(domains []string) (all []*weirv1.NodeTrouble) {
+	foreign := func(name string) bool { return !slices.Contains(domains, name) }
 	for _, id := range slices.Sorted(maps.Keys(r.notes)) {
-		for _, t := range r.notes[id].Troubles {
+		for _, t := range slices.Concat(r.notes[id].Troubles, r.notes[id].Harmless) {
+			ofOthers := len(t.Domains) == 0 || slices.ContainsFunc(t.Domains, foreign)
+			if domains != nil && ofOthers {
+				continue
+			}
 			one := &weirv1.NodeTrouble{
 				NodeId: id, Severity: warning, Message: t.Message, Details: t.Details, Peer: t.Peer, Since: timestamppb.New(t.Since),
 			}
@@ -32,6 +38,9 @@ func (r *round) troubles() (all []*weirv1.NodeTrouble) {
 			}
 			if t.Alert != "" {
 				one.Alert = "Weir" + t.Alert
+			}
+			if t.Note || (isLateLink(one) && len(degradedChecks.eval(r)) == 0) {
+				one.Severity = noteSeverity
 			}
 			all = append(all, one)
 		}

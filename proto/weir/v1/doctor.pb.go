@@ -73,7 +73,9 @@ type DiagnoseResponse struct {
 	// What holds in a healthy cluster, and whether it was seen to hold. Nodes of v0.5.0 send none.
 	Promises []*ClusterPromise `protobuf:"bytes,40,rep,name=promises,proto3" json:"promises,omitempty"`
 	// The id of the asked node. Nodes of v0.6.0 send none.
-	NodeId        string `protobuf:"bytes,41,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	NodeId string `protobuf:"bytes,41,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	// States that harm no check now. Their severity is note. Nodes of v0.7.0 send none.
+	Notes         []*ClusterProblem `protobuf:"bytes,42,rep,name=notes,proto3" json:"notes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -150,6 +152,13 @@ func (x *DiagnoseResponse) GetNodeId() string {
 	return ""
 }
 
+func (x *DiagnoseResponse) GetNotes() []*ClusterProblem {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
+}
+
 // One thing that holds in a healthy cluster.
 type ClusterPromise struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -220,7 +229,7 @@ type ClusterProblem struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The name of its rule, like WeirNodeDown.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// critical or warning.
+	// critical, warning or note.
 	Severity string `protobuf:"bytes,2,opt,name=severity,proto3" json:"severity,omitempty"`
 	// They tell the instances of the rule apart.
 	Labels map[string]string `protobuf:"bytes,3,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
@@ -356,7 +365,7 @@ type NodeTrouble struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The id of the node that has logged it.
 	NodeId string `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
-	// critical for an error, or warning.
+	// critical for an error, note if it harms no check, or warning.
 	Severity string `protobuf:"bytes,2,opt,name=severity,proto3" json:"severity,omitempty"`
 	// The message of the log line.
 	Message string `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
@@ -575,14 +584,15 @@ var File_weir_v1_doctor_proto protoreflect.FileDescriptor
 const file_weir_v1_doctor_proto_rawDesc = "" +
 	"\n" +
 	"\x14weir/v1/doctor.proto\x12\aweir.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\x11\n" +
-	"\x0fDiagnoseRequest\"\xdd\x01\n" +
+	"\x0fDiagnoseRequest\"\x8c\x02\n" +
 	"\x10DiagnoseResponse\x123\n" +
 	"\bproblems\x18\x01 \x03(\v2\x17.weir.v1.ClusterProblemR\bproblems\x12\x14\n" +
 	"\x05nodes\x18\x02 \x03(\tR\x05nodes\x12\x18\n" +
 	"\amissing\x18\x03 \x03(\tR\amissing\x12\x16\n" +
 	"\x06leader\x18\x04 \x01(\tR\x06leader\x123\n" +
 	"\bpromises\x18( \x03(\v2\x17.weir.v1.ClusterPromiseR\bpromises\x12\x17\n" +
-	"\anode_id\x18) \x01(\tR\x06nodeId\"N\n" +
+	"\anode_id\x18) \x01(\tR\x06nodeId\x12-\n" +
+	"\x05notes\x18* \x03(\v2\x17.weir.v1.ClusterProblemR\x05notes\"N\n" +
 	"\x0eClusterPromise\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x12\n" +
@@ -654,22 +664,23 @@ var file_weir_v1_doctor_proto_goTypes = []any{
 	(*timestamppb.Timestamp)(nil), // 9: google.protobuf.Timestamp
 }
 var file_weir_v1_doctor_proto_depIdxs = []int32{
-	3, // 0: weir.v1.DiagnoseResponse.problems:type_name -> weir.v1.ClusterProblem
-	2, // 1: weir.v1.DiagnoseResponse.promises:type_name -> weir.v1.ClusterPromise
-	7, // 2: weir.v1.ClusterProblem.labels:type_name -> weir.v1.ClusterProblem.LabelsEntry
-	9, // 3: weir.v1.ClusterProblem.since:type_name -> google.protobuf.Timestamp
-	4, // 4: weir.v1.ClusterProblem.troubles:type_name -> weir.v1.NodeTrouble
-	9, // 5: weir.v1.NodeTrouble.since:type_name -> google.protobuf.Timestamp
-	8, // 6: weir.v1.GetNodeReportResponse.settings:type_name -> weir.v1.GetNodeReportResponse.SettingsEntry
-	0, // 7: weir.v1.Doctor.Diagnose:input_type -> weir.v1.DiagnoseRequest
-	5, // 8: weir.v1.Doctor.GetNodeReport:input_type -> weir.v1.GetNodeReportRequest
-	1, // 9: weir.v1.Doctor.Diagnose:output_type -> weir.v1.DiagnoseResponse
-	6, // 10: weir.v1.Doctor.GetNodeReport:output_type -> weir.v1.GetNodeReportResponse
-	9, // [9:11] is the sub-list for method output_type
-	7, // [7:9] is the sub-list for method input_type
-	7, // [7:7] is the sub-list for extension type_name
-	7, // [7:7] is the sub-list for extension extendee
-	0, // [0:7] is the sub-list for field type_name
+	3,  // 0: weir.v1.DiagnoseResponse.problems:type_name -> weir.v1.ClusterProblem
+	2,  // 1: weir.v1.DiagnoseResponse.promises:type_name -> weir.v1.ClusterPromise
+	3,  // 2: weir.v1.DiagnoseResponse.notes:type_name -> weir.v1.ClusterProblem
+	7,  // 3: weir.v1.ClusterProblem.labels:type_name -> weir.v1.ClusterProblem.LabelsEntry
+	9,  // 4: weir.v1.ClusterProblem.since:type_name -> google.protobuf.Timestamp
+	4,  // 5: weir.v1.ClusterProblem.troubles:type_name -> weir.v1.NodeTrouble
+	9,  // 6: weir.v1.NodeTrouble.since:type_name -> google.protobuf.Timestamp
+	8,  // 7: weir.v1.GetNodeReportResponse.settings:type_name -> weir.v1.GetNodeReportResponse.SettingsEntry
+	0,  // 8: weir.v1.Doctor.Diagnose:input_type -> weir.v1.DiagnoseRequest
+	5,  // 9: weir.v1.Doctor.GetNodeReport:input_type -> weir.v1.GetNodeReportRequest
+	1,  // 10: weir.v1.Doctor.Diagnose:output_type -> weir.v1.DiagnoseResponse
+	6,  // 11: weir.v1.Doctor.GetNodeReport:output_type -> weir.v1.GetNodeReportResponse
+	10, // [10:12] is the sub-list for method output_type
+	8,  // [8:10] is the sub-list for method input_type
+	8,  // [8:8] is the sub-list for extension type_name
+	8,  // [8:8] is the sub-list for extension extendee
+	0,  // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_weir_v1_doctor_proto_init() }

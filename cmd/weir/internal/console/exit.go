@@ -72,6 +72,14 @@ func (o *output) Write(p []byte) (int, error) {
 	return n, err
 }
 
+// Unchecked returns a stream as a writer whose errors do not fail the command.
+func Unchecked(w io.Writer) io.Writer {
+	if o, ok := w.(*output); ok {
+		return o.w
+	}
+	return w
+}
+
 // An ErrorJSON is how an error is printed where JSON is wanted: on standard error, in one
 // line.
 type ErrorJSON struct {

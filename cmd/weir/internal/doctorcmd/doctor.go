@@ -31,7 +31,7 @@ type Doctor struct {
 
 // Help is shown by --help.
 func (Doctor) Help() string {
-	return `Asks all members, and prints only what is wrong, the worst first: its cause, who sees it, its effect on users, and what to do next. It needs no leader. It exits 0 if all is well, and 3 if there is a problem or a node does not answer. Give the addresses of all nodes, since each may see something else.
+	return `Asks all members, and prints only what is wrong, the worst first: its cause, who sees it, its effect on users, and what to do next. It needs no leader. It exits 0 if all is well, and 3 if there is a problem or a node does not answer. A note is about a state that harms no check now, and does not change the exit code. Give the addresses of all nodes, since each may see something else.
 
 The bundle has versions, settings, members, alerts, metrics and goroutines. It has no secrets or keys, and numbers stand for the names of domains, policies, lists and callers. It does have the ids and addresses of the nodes.
 
@@ -213,12 +213,16 @@ func unconfirmed(found *weirv1.DiagnoseResponse) string {
 }
 
 func printProblems(s *console.Streams, found *weirv1.DiagnoseResponse) {
-	for i, p := range found.GetProblems() {
+	for i, p := range slices.Concat(found.GetProblems(), found.GetNotes()) {
 		if i > 0 {
 			s.Printf("\n")
 		}
 		s.Printf("%s: %s\n", printable.Text(p.GetSeverity()), printable.Text(p.GetCause()))
-		line := func(name, text string) { s.Printf("  %-8s %s\n", name, printable.Text(text)) }
+		line := func(name, text string) {
+			if text != "" {
+				s.Printf("  %-8s %s\n", name, printable.Text(text))
+			}
+		}
 		if len(p.GetSeenBy()) > 0 && len(found.GetNodes()) > 1 {
 			line("seen by", strings.Join(p.GetSeenBy(), ", "))
 		}
@@ -233,9 +237,10 @@ func printProblems(s *console.Streams, found *weirv1.DiagnoseResponse) {
 		if p.GetSilenced() {
 			line("alert", p.GetName()+" is silenced")
 		}
-		if p.GetRunbookUrl() != "" {
-			line("runbook", p.GetRunbookUrl())
-		}
+		line("runbook", p.GetRunbookUrl())
+	}
+	if len(found.GetProblems()) == 0 && len(found.GetNotes()) > 0 {
+		s.Printf("\n")
 	}
 	switch missing := printable.Text(strings.Join(found.GetMissing(), ", ")); {
 	case missing != "" && len(found.GetProblems()) > 0:
@@ -247,6 +252,9 @@ func printProblems(s *console.Streams, found *weirv1.DiagnoseResponse) {
 		s.Printf("no problem in your domains; your credential does not show the rest of the cluster\n")
 	case unconfirmed(found) != "":
 		s.Printf("no problem so far, but %s\n", printable.Text(unconfirmed(found)))
+	case len(found.GetNotes()) > 0:
+		s.Printf("otherwise ")
+		fallthrough
 	default:
 		s.Printf("all is well: %s, led by %s\n", console.Counted(len(found.GetNodes()), "node"), printable.Text(found.GetLeader()))
 	}

@@ -1,0 +1,47 @@
+package main
+
+import (
+	"fmt"
+	"log/slog"
+	"math"
+	"runtime/debug"
+
+	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/node"
+)
+
+const (
+	// beyondHeap is the bytes that a node takes beside [node.Config.MemoryLimit].
+	beyondHeap = 64 << 20
+	// leastAdvised is the smallest memory setting that is proposed, in bytes.
+	leastAdvised = 32 << 20
+)
+
+// limitHeap has the garbage collector keep the process within its settings, unless GOMEMLIMIT
+// says otherwise. Without a limit the heap may grow to twice of what is in use.
+func limitHeap(cfg node.Config, log *slog.Logger) {
+	if debug.SetMemoryLimit(-1) != math.MaxInt64 { // -1 only reads it
+		return
+	}
+	limit := cfg.MemoryLimit()
+	debug.SetMemoryLimit(limit)
+	log.Info("memory limit set; GOMEMLIMIT overrides it", "bytes", limit)
+}
+
+// compareMemory logs if the settings allow more bytes than the process's control group does.
+func compareMemory(cfg node.Config, available int64, log *slog.Logger) {
+	needed := cfg.MemoryLimit() + beyondHeap
+	if needed <= available {
+		return
+	}
+	advice := fmt.Sprintf("raise the cgroup's limit to %dMiB", (needed+1<<20-1)>>20)
+	left := cfg.BucketMemory + cfg.RequestMemory - (needed - available)
+	switch {
+	case left >= cfg.RequestMemory+leastAdvised:
+		advice += fmt.Sprintf(", or set bucket_memory to %dMiB", (left-cfg.RequestMemory)>>20)
+	case left >= 2*leastAdvised:
+		advice += fmt.Sprintf(", or set bucket_memory and request_memory to %dMiB each", (left/2)>>20)
+	}
+	log.Warn("the memory settings exceed the cgroup's limit, so the kernel kills this node if they fill",
+		"limit", fmt.Sprintf("%dMiB", available>>20), "advice", advice, trouble.UntilRestart, trouble.Note)
+}
