@@ -40,7 +40,7 @@ func (s *Store) adjust(status *Status, p *partition, now int64, c *Charge, take 
 	}
 	status.Allowed, status.RetryAfter = true, 0
 	if !take && c.Hits == 0 && c.once() {
-		status.Tracked = p.books.Applied(p.Time(now), new(c.booking()), c.Extra.Once)
+		status.Tracked = p.books.Repeats(p.Time(now), new(c.booking()), c.Extra.claim())
 	}
 	if take {
 		p.bookApplied(status, p.Time(now), c)
@@ -66,6 +66,7 @@ func (s *Store) adjustFull(status *Status, now int64, c *Charge) {
 // adjustIn adjusts one bucket at a time of its partition, and reports false if memory has
 // no room for what is to be remembered.
 func (s *Store) adjustIn(status *Status, p *partition, name Hash, now int64, c *Charge) (ok bool) {
+	c = p.withoutLackedHits(now, c)
 	rule := s.adapted(c.Rule)
 	mayOwe := rule.Limit.IsBalance() && rule.Terms.Known // later grants pay the debt
 	addsNothing := c.Intent == Return || c.Hits == 0 || (rule.Limit.Count == 0 && !mayOwe)
@@ -103,11 +104,14 @@ func (s *Store) adjustIn(status *Status, p *partition, name Hash, now int64, c *
 // apply changes a state by a report or a refund at a time, and reports false if memory has no room for that.
 func (c *Charge) apply(l *Limit, st *limit.State, m *limit.Place, at int64) (room bool) {
 	switch {
+	case c.Intent == Return && c.late():
+		l.GiveBackFrom(st, m, at, c.usedAt(at), stillCounted(l, c.Hits, c.usedAt(at), at))
+		return true
 	case c.Intent == Return:
 		l.GiveBack(st, m, at, c.Hits)
 		return true
 	case c.late() && c.Hits > 0 && !l.IsBalance():
-		happened := limit.Cell{At: limit.Clamp(at - int64(c.Extra.Age)), Val: uint64(c.Hits)}
+		happened := limit.Cell{At: c.usedAt(at), Val: uint64(c.Hits)}
 		return l.Add(l, st, m, at, 0, limit.Tally{Cells: []limit.Cell{happened}})
 	}
 	return l.Report(st, m, at, c.Hits)

@@ -30,7 +30,8 @@ type Extra struct {
 	// Issued is when the reservation of a settlement was made, in nanoseconds since the Unix epoch, or 0. Beside a Name,
 	// it is the time of a call that has waited for the replica, and makes the name wait too.
 	Issued int64
-	// Age, unless it is 0, makes a report a late one: its hits happened so long ago, and put no token bucket in debt.
+	// Age, unless it is 0, makes a report or a refund a late one: its hits happened so long ago. Such a report puts no token
+	// bucket in debt, and such a refund frees nothing in a later window.
 	Age time.Duration
 	// Quiet makes the notices that a late report causes count as sent.
 	Quiet bool
@@ -68,7 +69,7 @@ func (c *Charge) Kind() chargekind.Kind {
 // once reports whether a charge has an effect only once.
 func (c *Charge) once() bool { return c.Kind().ActsOnce() }
 
-// late reports whether a charge is a late report.
+// late reports whether a charge is a late report or refund.
 func (c *Charge) late() bool { return c.Kind() == chargekind.Late }
 
 // opens returns the id of the reservation that a charge opens, or 0.
@@ -146,14 +147,19 @@ func (p *partition) applies(now int64, c *Charge) bool {
 	if x.Name != "" && c.Day != 0 {
 		p.books.Name(now, &k, x.Name)
 	}
-	return x.Once == 0 || p.books.Once(now, &k, ledger.Claim{Number: x.Once, Reservation: x.Reservation, Issued: x.Issued, Deferred: x.Deferred})
+	return x.Once == 0 || p.books.Once(now, &k, x.claim())
+}
+
+func (x *Extra) claim() ledger.Claim {
+	return ledger.Claim{Number: x.Once, Reservation: x.Reservation, Issued: x.Issued, Deferred: x.Deferred, Age: x.Age}
 }
 
 // cancel gives back the estimate of a reservation without its receipt, as far as the bucket still counts it.
 func (p *partition) cancel(now int64, k *ledger.Booking, id uint64) {
 	e := p.books.Cancel(now, k, id)
 	if sl, _ := p.Get(k.Bucket); Generation(e.Generation) == generation(&sl) {
-		p.recordChange(now, k.Cancelling(id), e.Hits, func() { p.giveBackOrCredit(now, k.Bucket, k.Rule, e.Hits, e.At) })
+		hits := p.oweLacked(now, k, e.Hits, e.At)
+		p.recordChange(now, k.Cancelling(id), hits, func() { p.giveBackOrCredit(now, k.Bucket, k.Rule, hits, e.At) })
 	}
 }
 
@@ -217,6 +223,10 @@ func (s *Store) addDeferred(p *partition, now, shift int64, t *Tally) (room bool
 	c := &Charge{Hash: t.Hash, Rule: t.Rule, Intent: d.Intent, Day: d.Day, Extra: &d.Extra}
 	for _, cell := range t.Cells {
 		c.Hits += int64(cell.Val)
+	}
+	if c.late() && len(t.Cells) > 0 { // the hits have aged while the sender kept them
+		c.Extra = new(d.Extra)
+		c.Extra.Age = max(d.Age, time.Duration(now-limit.Clamp(t.Cells[0].At)))
 	}
 	if d.LostSince != 0 {
 		p.books.Lost(d.LostCause, d.LostSince, d.LostUntil, now)

@@ -50,6 +50,7 @@ func (p *partition) undoDuplicates(now int64, base, newer *slots.Table) map[Hash
 		added := stillCounted(&rule.Limit, max(d.Counted, 0), d.At, now)
 		returned := stillCounted(&rule.Limit, max(-d.Counted, 0), d.At, now)
 		if p.AwaitsCopy() && p.LacksCopy(&sl) {
+			added = p.oweLacked(now, &ledger.Booking{Bucket: name, Rule: rule, Day: d.Day}, added, d.At)
 			p.giveBackHeld(now, name, added, d.At)
 			p.changeHits(name, now, func(sl *slots.Slot, l *Limit, at int64) bool {
 				return l.Report(&sl.State, &limit.Place{Heap: p.Heap()}, at, returned)

@@ -40,6 +40,10 @@ func resetSince(e *record.Estimate, in *slots.Table) bool {
 // refundOrOwe is refund for a partition that awaits a copy. If a quota or a balance lacks hits that a settlement gives
 // back, the closed reservation records them.
 func (p *partition) refundOrOwe(now int64, c *Charge, by *Limit, receipt Receipt) (back bool) {
+	if c.mayOwe() && p.tookEstimate(now, c, receipt) { // a refund may have taken those hits out again
+		c = new(*c)
+		c.Hits = p.oweLacked(now, new(c.booking()), c.Hits, c.Extra.Issued)
+	}
 	before := p.heldHits(c.Bucket(), now)
 	back = p.refund(now, c.Bucket(), c, by, receipt)
 	owed := c.Hits - (before - p.heldHits(c.Bucket(), now))
@@ -47,6 +51,13 @@ func (p *partition) refundOrOwe(now int64, c *Charge, by *Limit, receipt Receipt
 		p.owe(now, c, owed)
 	}
 	return back
+}
+
+// tookEstimate reports whether the reservation that a settlement has closed was made after the loss and the last reset.
+func (p *partition) tookEstimate(now int64, c *Charge, receipt Receipt) bool {
+	sl, _ := p.Get(c.Bucket())
+	r := record.ReservationOf(&p.Table, c.Bucket(), c.Extra.Reservation)
+	return stampedBy(receipt, sl.Gen) && (!r.Holds(now) || c.Extra.Issued >= p.Cold().Since)
 }
 
 // mayOwe reports whether a charge settles a tracked reservation of a quota or a balance, whose hits an owner has taken.
@@ -60,16 +71,17 @@ func (p *partition) owe(now int64, c *Charge, hits int64) {
 	r.SetOwed(now, hits)
 }
 
-// lacksEstimate reports whether the bucket of a settlement began after the loss of its reservation. A refund would free
+// lacksEstimate reports whether the hits of a settlement were lost with its reservation. A refund would free
 // the hits of other requests, or those that a cold start has assumed.
 func (p *partition) lacksEstimate(now int64, c *Charge) bool {
-	if !p.AwaitsCopy() || !c.mayOwe() {
+	if !c.mayOwe() {
 		return false
 	}
 	sl, _ := p.Get(c.Bucket())
 	r := record.ReservationOf(&p.Table, c.Bucket(), c.Extra.Reservation)
 	_, open := r.Estimate(now)
-	return !open && p.LacksCopy(&sl)
+	beganAfter := p.AwaitsCopy() && p.LacksCopy(&sl)
+	return !open && (beganAfter || (c.Day != 0 && !c.Extra.Deferred && p.books.LostInFailover(now, c.Extra.Issued)))
 }
 
 // heldHits returns the hits of a bucket, with those that a cold start has assumed.

@@ -147,11 +147,26 @@ func TestRepeatedCancelCountsOnceWithThreeCopies(t *testing.T) {
 	l.owner.wantCounted("the last copy", 28, 0)
 }
 
-func TestLowerCopyFreesAtMostItsSettledEstimates(t *testing.T) {
+func TestLowerCopyBringsItsRefunds(t *testing.T) {
 	l := newLostReservation(t, func(*Rule) {})
-	l.former.do(Return, 20, nil) // a merge cannot tell these from lost hits
+	l.former.do(Return, 20, nil)
 	l.playAll("cancel, loss, open copy, report 5")
-	if left := l.owner.do(Ask, 0, nil).Remaining; left != 72 {
-		t.Errorf("%d hits are left, want 72", left)
+	if left := l.owner.do(Ask, 0, nil).Remaining; left != 92 {
+		t.Errorf("%d hits are left, want 92", left)
+	}
+}
+
+func TestLowerCopyThatHasLostCountsFreesNothing(t *testing.T) {
+	former := newBooks(t)
+	former.do(Ask, 10, nil)
+	behind := former.successor()
+	former.do(Ask, 30, nil)
+	base, live := former.successor(), former.successor()
+	behind.SetHeader(0, Header{Time: behind.now, ColdSince: behind.now})
+	behind.do(Ask, 1, nil)
+	live.do(Ask, 5, nil)
+	live.merge(Merge{From: behind.Store, Base: base.Store})
+	if left := live.do(Ask, 0, nil).Remaining; left != 55 {
+		t.Errorf("%d hits are left, want 55", left)
 	}
 }

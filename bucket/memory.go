@@ -3,6 +3,7 @@ package bucket
 import (
 	"sync"
 
+	"github.com/weir-io/weir/bucket/internal/ledger"
 	"github.com/weir-io/weir/bucket/internal/slots"
 	"github.com/weir-io/weir/bucket/limit"
 )
@@ -26,6 +27,9 @@ func (s *Store) Shortage() (most Shortage, short bool) {
 		return Shortage{}, false
 	}
 	for domain, bytes := range s.Weights() {
+		if domain == ledger.KeysDomain {
+			domain = AppliedDomain
+		}
 		if bytes > most.Bytes {
 			most = Shortage{domain, bytes}
 		}

@@ -57,12 +57,12 @@ func (s *Store) rebase(now int64, partition int, m Merge) (cold bool, err error)
 	}
 	base, at := p, p.Time(now)
 	var baseTable *slots.Table
-	var settled, refundedTwice map[Hash]int64
+	var refundedTwice map[Hash]int64
 	if m.Base != nil {
 		base = &m.Base.partitions[partition]
 		baseTable = &base.Table
 		s.addResentToBase(at, partition, m)
-		settled, refundedTwice = p.books.SettledElsewhere(at, baseTable, &from.Table)
+		refundedTwice = p.books.RefundedTwice(at, baseTable, &from.Table)
 	}
 	duplicated := p.undoDuplicates(at, baseTable, &from.Table)
 	for sl, rule := range from.All() {
@@ -76,7 +76,7 @@ func (s *Store) rebase(now int64, partition int, m Merge) (cold bool, err error)
 			room = s.mendRecord(&live, &older, &newer, at)
 		} else {
 			refunded := min(refundedTwice[sl.Name()], older.hits(at)) // 0 in a later window
-			room = s.mend(&live, &older, &newer, duplicated[sl.Name()]-refunded, settled[sl.Name()], at)
+			room = s.mend(&live, &older, &newer, duplicated[sl.Name()]-refunded, at)
 		}
 		if !room {
 			err = fmt.Errorf("merge into partition %d: %w", partition, ErrNoRoom)
@@ -90,6 +90,7 @@ func (s *Store) rebase(now int64, partition int, m Merge) (cold bool, err error)
 			p.repeatCancels(at, &from.Table)
 		}
 		p.refundOwed(at, &from.Table)
+		p.refundRests(at, from)
 	}
 	return cold, err
 }
@@ -126,6 +127,15 @@ func (v *version) equals(o *version, at int64) bool {
 	return !v.missing() && !o.missing() && v.Last == o.Last && v.Gen == o.Gen && v.hits(at) == o.hits(at)
 }
 
+// continues reports whether a version of a quota or a balance has all hits of an older one, except those that were given back.
+func (v *version) continues(older *version) bool {
+	if older.missing() || v.rule.Limit.Algorithm != FixedWindow || v.Last < older.Last {
+		return false
+	}
+	lostSince := v.in.Cold().Lost() > older.in.Cold().Lost()
+	return !lostSince && rules.KeepsHits(older.rule, v.rule)
+}
+
 // copyInto makes a version the bucket's whole state in a partition, and reports whether memory has room. It does nothing
 // if the version says nothing at a time, because a removal would not reach the replica.
 func (s *Store) copyInto(p *partition, v *version, at int64) bool {
@@ -140,14 +150,14 @@ func (s *Store) copyInto(p *partition, v *version, at int64) bool {
 
 // mend gives the live bucket what has happened between its base and a newer version, and reports whether memory
 // has room for that. Permits are left out, because their holders may have released them since. duplicated is what
-// the live bucket has gained by calls that the newer version has too. settled is the most that the newer version has given
-// back by settlements and cancels that the live bucket lacks.
+// the live bucket has gained by calls that the newer version has too.
 //
-// A newer version that is below its base for another reason may have lost hits, so the live bucket keeps those.
-func (s *Store) mend(live, base, newer *version, duplicated, settled, at int64) (room bool) {
+// A newer version that is below its base and does not continue it may have lost hits, so the live bucket keeps those.
+func (s *Store) mend(live, base, newer *version, duplicated, at int64) (room bool) {
 	p, baseKnown := live.in, base.in != live.in
 	untouched := baseKnown && live.equals(base, at) && !live.BeganCold() && !newer.BeganCold()
-	changed := newer.Last > base.Last || (newer.Last == base.Last && settled > 0) // a refund does not advance Last
+	continues := baseKnown && newer.continues(base)
+	changed := newer.Last > base.Last || (continues && newer.hits(at) < base.hits(at)) // a settlement does not advance Last
 	switch {
 	case newer.rule.Limit.Algorithm == Concurrency, live.equals(newer, at):
 		return true
@@ -169,10 +179,8 @@ func (s *Store) mend(live, base, newer *version, duplicated, settled, at int64) 
 	p.Change(live.Name(), func(sl *slots.Slot, rule *Rule) bool {
 		place := &limit.Place{Heap: p.Heap()}
 		sl.Last, sl.Until = max(sl.Last, at), max(sl.Until, newer.Until)
-		if missed < 0 && baseKnown && newer.Resets() > base.Resets() {
-			rule.Limit.GiveBack(&sl.State, place, sl.Last, -missed)
-		} else if missed < 0 && settled > 0 && rule.Limit.Algorithm == FixedWindow {
-			rule.Limit.GiveBack(&sl.State, place, sl.Last, min(-missed, settled))
+		if reset := baseKnown && newer.Resets() > base.Resets(); reset || continues {
+			rule.Limit.GiveBack(&sl.State, place, sl.Last, max(-missed, 0))
 		}
 		room = rule.Limit.Report(&sl.State, place, sl.Last, max(missed, 0))
 		return true

@@ -59,6 +59,7 @@ type Store struct {
 	regions  *region.Exchange // likewise
 
 	ledgerClosed atomic.Bool
+	recent       ledger.Recent
 
 	firstChunks firstChunks
 }
@@ -73,11 +74,10 @@ func NewStore(cfg Config) *Store {
 	s.commons = slots.NewCommons(s.NewPermit)
 	s.takes = takes.New(cfg.Memory / 64)
 	s.importer, s.regions = slots.NewImporter(s.commons), region.NewExchange(s.commons.Rules)
-	recent := new(ledger.Recent)
 	prepare := func(p *partition, budget *limit.Budget, pool rules.Pool) {
 		p.Init(s.commons, budget, pool)
 		p.links.Init(&p.Table, s.regions)
-		p.books.Init(&p.Table, &p.links, recent)
+		p.books.Init(&p.Table, &p.links, &s.recent)
 		p.turns.Init(&p.Table)
 	}
 	for i := range s.partitions {

@@ -47,6 +47,25 @@ func (l *Limit) Report(st *State, m *Place, now, n int64) bool {
 	return true
 }
 
+// GiveBackFrom is GiveBack for hits that were taken at an earlier time, and still count. It frees nothing in a later window.
+func (l *Limit) GiveBackFrom(st *State, m *Place, now, taken, n int64) {
+	switch counter := l.counter(); {
+	case l.countsNothing():
+	case l.IsBalance(), l.Drains(), counter == FixedWindow && st.A <= taken:
+		l.GiveBack(st, m, now, n)
+	case counter == SlidingWindow:
+		start, _ := gridWindow(l.Period, taken)
+		l.refundSliding(st, now, n, Receipt(start))
+	case counter == SlidingLog: // the time is too coarse to name an entry, and the oldest ones free the least
+		for _, c := range l.AppendCells(nil, st, &m.Arena, now) {
+			if back := min(n, int64(c.Val)); back > 0 {
+				refundLog(st, &m.Arena, back, Receipt(c.At))
+				n -= back
+			}
+		}
+	}
+}
+
 // GiveBack takes n hits out of what a state counts at now, the latest first.
 func (l *Limit) GiveBack(st *State, m *Place, now, n int64) {
 	if l.countsNothing() || n == 0 {

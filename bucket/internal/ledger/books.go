@@ -107,7 +107,9 @@ func (b *Books) Taken(status *limit.Status, now int64, k *Booking, hits int64) {
 // whether they want the bucket's name.
 func (b *Books) Returned(now int64, k *Booking, hits int64) (unnamed bool) {
 	if !k.Rule.Global || !b.others.Joined() {
-		hits = min(hits, b.refundable(now, k))
+		known := min(hits, b.refundable(now, k))
+		defer b.oweAccount(now, k, hits-known) // the booking may free counters that this needs
+		hits = known
 	}
 	return hits != 0 && b.book(now, k, record.Used, -hits)
 }
@@ -173,6 +175,9 @@ func (b *Books) refundable(now int64, k *Booking) (hits int64) {
 		used := record.CounterOf(b.table, a, record.Used, p)
 		hits += used.Count(p)
 	}
+	month.Number++ // if the refund is late, the next month may have given some of those hits back
+	next := record.CounterOf(b.table, a, record.Used, month)
+	hits += min(next.Count(month), 0)
 	return max(hits, 0)
 }
 

@@ -39,11 +39,15 @@ func (b *Books) booked(now int64, k *Booking, a record.Account, hits int64) {
 		if k.Admitted != 0 {
 			e.Delay = b.delay(now, k, a)
 		}
-		// A counter that is back at 0 may have been discarded. Adding nothing keeps it for the undo.
-		day, month := b.calendar.additions(k, 0)
-		day.Make(b.table, a, record.Used, k.Rule.Domain, now)
-		month.Make(b.table, a, record.Used, k.Rule.Domain, now)
+		b.keepCounters(now, k, a)
 	})
+}
+
+// keepCounters makes sure that a merge finds the counters of a booking. One that is at 0 may be missing or discarded.
+func (b *Books) keepCounters(now int64, k *Booking, a record.Account) {
+	day, month := b.calendar.additions(k, 0)
+	day.Make(b.table, a, record.Used, k.Rule.Domain, now)
+	month.Make(b.table, a, record.Used, k.Rule.Domain, now)
 }
 
 // A Duplicate is a call that both the partition and a copy have applied.
@@ -61,14 +65,13 @@ func (b *Books) UnbookDuplicates(now int64, base, newer *slots.Table) (duplicate
 	}
 	for r := range record.All(newer, now) {
 		first, ok := r.Applied()
-		if !ok {
+		if !ok || first.Domain() == restsOfRefunds {
 			continue
 		}
 		repeat, inBase := first.In(b.table), first.In(base)
 		e, at := repeat.Effect(), repeat.Time()
-		sameCall := first.Time() == at || (base != nil && inBase.Holds(at))
-		expired := !repeat.Holds(first.Time()) // the copy has a new call with the same number
-		if sameCall || expired || (e.Counted == 0 && e.Booked == 0) {
+		sameCall := first.Time() == at || (base != nil && inBase.Holds(at) && !usedAgain(&inBase, &repeat, &e))
+		if sameCall || (e.Counted == 0 && e.Booked == 0) || usedAgain(&first, &repeat, &e) {
 			continue
 		}
 		if e.Cancel { // each owner may also have given back a take that only it had

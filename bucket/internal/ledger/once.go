@@ -8,6 +8,7 @@ import (
 	"github.com/weir-io/weir/bucket/internal/rules"
 	"github.com/weir-io/weir/bucket/internal/slots"
 	"github.com/weir-io/weir/bucket/limit"
+	"github.com/weir-io/weir/internal/billing/losscause"
 )
 
 // The domains in whose accounts the records of calls count.
@@ -19,6 +20,10 @@ const (
 	otherReservations   uint64 = 5
 	// untrackedSettlements has the settlements of metered reservations that had no record when they were made.
 	untrackedSettlements uint64 = 6
+	// KeysDomain has the idempotency keys that last for [KeyTime], unless they are evicted.
+	KeysDomain uint64 = 7
+	// restsOfRefunds has what refunds could not give back while a copy was awaited.
+	restsOfRefunds uint64 = 8
 )
 
 const (
@@ -162,9 +167,6 @@ func (b *Books) GivenBack(now int64, k *Booking, id uint64) bool {
 	return b.applied(now, k, givenBack(id))
 }
 
-// Applied reports whether Once was called with a number, as far as the store remembers that.
-func (b *Books) Applied(now int64, k *Booking, number uint64) bool { return b.applied(now, k, number) }
-
 // applied reports whether the store remembers a charge of a bucket by its number.
 func (b *Books) applied(now int64, k *Booking, number uint64) bool {
 	a := record.AppliedOf(b.table, k.Bucket, number)
@@ -208,20 +210,15 @@ func closedBetween(now int64, older, newer *slots.Table) iter.Seq2[record.Reserv
 	}
 }
 
-// SettledElsewhere sums up, by bucket, the reservations that are open in an older copy and closed in a newer one. counted
-// has the hits that this store still counts for them, and refunded the owed hits that it has given back.
-func (b *Books) SettledElsewhere(now int64, older, newer *slots.Table) (counted, refunded map[rules.Hash]int64) {
-	counted, refunded = map[rules.Hash]int64{}, map[rules.Hash]int64{}
+// RefundedTwice sums up, by bucket, the owed hits that this store has given back for reservations that are open in an older
+// copy and closed in a newer one.
+func (b *Books) RefundedTwice(now int64, older, newer *slots.Table) map[rules.Hash]int64 {
+	refunded := map[rules.Hash]int64{}
 	for was, e := range closedBetween(now, older, newer) {
 		live := was.In(b.table)
-		if _, open := live.Estimate(now); open {
-			counted[e.Account.Bucket] += e.Hits
-		} else {
-			counted[e.Account.Bucket] += live.Owed()
-			refunded[e.Account.Bucket] += live.Repaid()
-		}
+		refunded[e.Account.Bucket] += live.Repaid()
 	}
-	return counted, refunded
+	return refunded
 }
 
 // CloseSettled closes the reservations of a copy that a newer one has settled. Their records are gone there, so a merge
@@ -248,12 +245,14 @@ type Claim struct {
 	Issued int64
 	// Deferred is set if the reservation was made without the owner, who may learn of it after its settlement.
 	Deferred bool
+	// Age is that of a late report or refund, or 0.
+	Age time.Duration
 }
 
 // Once records that a charge is applied, and reports false if it was before. If it cannot tell, it takes the charge for
 // the first one and marks its row.
 func (b *Books) Once(now int64, k *Booking, c Claim) (first bool) {
-	if b.applied(now, k, c.Number) || c.Reservation != 0 && b.applied(now, k, givenBack(c.Reservation)) {
+	if b.Repeats(now, k, c) || (c.Reservation != 0 && b.applied(now, k, givenBack(c.Reservation))) {
 		return false
 	}
 	if c.Deferred && c.Reservation != 0 {
@@ -269,9 +268,9 @@ func (b *Books) Once(now int64, k *Booking, c Claim) (first bool) {
 	if !first {
 		return false
 	}
-	room := b.applyUntracked(now, k, c) || b.apply(now, k, c.Number)
+	room := b.applyKey(now, k, c) || b.applyUntracked(now, k, c) || b.apply(now, k, c.Number)
 	forgettable := !room && c.Reservation == 0
-	if k.Day != 0 && (!sure || forgettable || b.copyMayHave(now, c)) {
+	if k.Day != 0 && (!sure || forgettable || b.copyMayHave(now, c) || b.mayBeEvicted(now, c)) {
 		b.Doubt(now, k)
 	}
 	return true
@@ -311,9 +310,8 @@ func (b *Books) settle(now int64, k *Booking, c Claim) (first, sure bool) {
 	age := now - c.Issued
 	young := c.Issued == 0 || age < shortestApplied-lossMargin // its applied record would still exist
 	if c.Reservation == 0 {
-		keptForADay := age < longestApplied-lossMargin && b.recent.shortened.Load() < c.Issued-lossMargin
 		keptLonger := k.Day != 0 && age < record.ReservationTime-lossMargin && b.recent.crowded.Load() < c.Issued-lossMargin
-		return true, young || keptForADay || keptLonger
+		return true, young || b.remembersSince(now, c.Issued) || keptLonger
 	}
 	r := record.ReservationOf(b.table, k.Bucket, c.Reservation)
 	if e, open := r.Estimate(now); open {
@@ -321,11 +319,37 @@ func (b *Books) settle(now int64, k *Booking, c Claim) (first, sure bool) {
 		b.settledLate(now, k, &r, &e)
 		return true, true
 	}
-	if b.table.Cold().Lost() >= c.Issued-lossMargin && !r.Holds(now) {
+	lost := b.table.Cold().Lost() >= c.Issued-lossMargin || (k.Day != 0 && b.LostInFailover(now, c.Issued))
+	if lost && !r.Holds(now) {
 		r.CloseAhead(meteredReservations, now)
 		return true, false
 	}
 	return young, true
+}
+
+// remembersSince reports whether the store still has the applied records of all settlements since a time.
+func (b *Books) remembersSince(now, since int64) bool {
+	return now-since < longestApplied-lossMargin && b.recent.shortened.Load() < since-lossMargin
+}
+
+// LostInFailover reports whether a reservation that has neither a record nor a known settlement was lost: it was issued
+// between a replica's last update and its takeover, and a settlement would still be known.
+func (b *Books) LostInFailover(now, issued int64) bool {
+	if young := now-issued < shortestApplied-lossMargin; !young && !b.remembersSince(now, issued) {
+		return false
+	}
+	if b.copiedUntil != 0 { // the loss has no record yet
+		return issued >= int64(b.copiedUntil)*int64(time.Second)-lossMargin && (b.tenure == 0 || issued <= b.tenure)
+	}
+	for number := range record.LossesPerDay {
+		for _, day := range [...]int64{issued, now} {
+			loss := record.LossOf(b.table, day, losscause.Failover, number)
+			if from, to := loss.Span(); loss.Exists() && from <= issued && issued <= to {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // close frees a reservation, unless a copy may yet come that has it as an open one.

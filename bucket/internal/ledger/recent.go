@@ -16,6 +16,8 @@ type Recent struct {
 	shortened atomic.Int64
 	// crowded is when a metered settlement without a reservation's record could last not be remembered for 35 days.
 	crowded atomic.Int64
+	// evicted is the time of the latest call whose idempotency key may have been evicted, or 0.
+	evicted atomic.Int64
 
 	mu           sync.RWMutex
 	newer, older map[rules.Hash]struct{}

@@ -172,3 +172,9 @@ func (r *Rule) Reserve() Hash {
 	}
 	return Hash{r.Hash.Hi, lo}
 }
+
+// KeepsHits reports whether a bucket keeps the number of its hits when it changes from one rule to another.
+func KeepsHits(from, to *Rule) bool {
+	scaled := to.Limit.Count != from.Limit.Count && (to.carryFrom(from) == limit.Proportional || to.rescales(from))
+	return from.Version >= to.AfreshSince && !scaled
+}

@@ -9,7 +9,7 @@ const (
 	Plain   Kind = iota
 	Opens        // it takes an estimate, and opens a reservation
 	Once         // it has its effect once: a settlement, or a report or refund with an idempotency key
-	Late         // it is a late report, which also has its effect once
+	Late         // it is a late report or refund, which also has its effect once
 	Cancels      // it cancels a reservation by its id, once
 	Names        // it tells the ledger the name of its bucket
 )

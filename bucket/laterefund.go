@@ -1,0 +1,59 @@
+package bucket
+
+// This file has the refunds whose hits are not simply the latest of their bucket: those with an age, and those whose hits
+// are in a copy that has yet to come.
+
+import (
+	"github.com/weir-io/weir/bucket/internal/ledger"
+	"github.com/weir-io/weir/bucket/internal/record"
+	"github.com/weir-io/weir/bucket/limit"
+)
+
+// usedAt returns when the hits of a report or a refund happened.
+func (c *Charge) usedAt(now int64) int64 {
+	if !c.late() {
+		return now
+	}
+	return limit.Clamp(now - int64(c.Extra.Age))
+}
+
+// withoutLackedHits returns a refund with the hits that oweLacked leaves, and any other charge as it is.
+func (p *partition) withoutLackedHits(now int64, c *Charge) *Charge {
+	if c.Intent != Return || !p.AwaitsCopy() {
+		return c
+	}
+	part := *c
+	part.Hits = p.oweLacked(now, new(c.booking()), c.Hits, c.usedAt(now))
+	return &part
+}
+
+// oweLacked returns how many hits, which were used at a time, a bucket can give back now. If a metered quota or a balance
+// lacks some until its copy comes, it records those.
+func (p *partition) oweLacked(now int64, k *ledger.Booking, hits, used int64) (held int64) {
+	l, live := &k.Rule.Limit, p.version(k.Bucket)
+	lasting := l.IsBalance() || (l.Algorithm == FixedWindow && k.Day != 0)
+	switch lacks := p.AwaitsCopy() && (live.missing() || p.LacksCopy(&live.Slot)); {
+	case !lasting, !lacks, used < l.Span.From, stillCounted(l, hits, used, now) == 0:
+		return hits
+	case l.IsBalance() && live.missing():
+		held = p.LostSpending(k.Bucket, k.Rule)
+	case l.IsBalance(): // a merge keeps what is refunded of its assumed spending
+		held = live.Spent()
+	default:
+		held = live.hits(now)
+	}
+	if held < hits {
+		p.books.OweBucket(now, k, hits-held)
+	}
+	return min(held, hits)
+}
+
+// refundRests gives back the recorded rests of refunds, after the merge of a copy.
+func (p *partition) refundRests(now int64, merged *partition) {
+	p.books.BookRests(now, &merged.Table, func(e *record.Effect, at int64) {
+		live, copied := p.version(e.Account.Bucket), merged.version(e.Account.Bucket)
+		if !live.missing() && live.Resets() <= copied.Resets() {
+			p.giveBackHeld(now, live.Name(), stillCounted(&live.rule.Limit, min(e.Counted, copied.hits(now)), at, now), at)
+		}
+	})
+}
