@@ -152,6 +152,7 @@ func (m *Member) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	wg.Go(func() { m.Regulator.Run(ctx) })
 	wg.Go(func() { m.tendMemory(ctx) })
+	wg.Go(func() { m.tendKeys(ctx) })
 	wg.Go(func() { subsystem.Every(ctx, followEvery, m.followDistance) })
 	if m.cfg.ExpectedMembers != "" {
 		wg.Go(func() { m.followExpected(ctx) })
