@@ -54,7 +54,8 @@ type Request struct {
 	Describe bool
 	// Requests, unless it is 0, is the number of requests that a report or a refund stands for. Hits is their sum then.
 	Requests uint32
-	// Age, unless it is 0, makes the request a late report of hits that happened so many seconds ago.
+	// Age, unless it is 0, makes the request a late report of hits that happened so many seconds ago. In a refund, it
+	// is the age of the hits that are given back.
 	Age float64
 	// Quiet keeps a late report from causing notices, also at later requests.
 	Quiet bool
@@ -198,14 +199,14 @@ type Batch struct {
 	split    bool // a request met a rollout
 	permits  bool // a request met a concurrency limit
 	borrows  bool // a request met a limit that may borrow
-	// keyedReports is set if a report has an idempotency key.
-	keyedReports bool
-	borrowing    borrowing
-	compared     comparisons
-	checked      checked
-	load         load
-	tally        tally
-	lazy         *lazyDeadline
+	// namedCalls is set if a report or a refund has an idempotency key, or if a reservation is cancelled by its id.
+	namedCalls bool
+	borrowing  borrowing
+	compared   comparisons
+	checked    checked
+	load       load
+	tally      tally
+	lazy       *lazyDeadline
 
 	day        calendarDay
 	reader     policy.Reader
@@ -247,7 +248,7 @@ func (b *Batch) Reset() {
 func (b *Batch) begin(version bucket.PolicyVersion, at int64) {
 	b.Version, b.At, b.split, b.permits = version, at, false, false
 	b.day, b.unnamed, b.elsewhere = calendarDay{}, false, false
-	b.keyedReports = false
+	b.namedCalls = false
 	b.beginLoad()
 	if n := len(b.Requests); cap(b.Verdicts) < n { // slices.Grow allocates twice under the race detector
 		b.Verdicts = make([]Verdict, n, max(n, min(2*cap(b.Verdicts), bounds.MaxItems)))

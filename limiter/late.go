@@ -10,14 +10,18 @@ import (
 
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/billing/terms"
 	"github.com/weir-io/weir/policy"
 )
 
-// maxAge bounds the [Request.Age] of a late report.
-const maxAge = 7 * 24 * time.Hour
+// maxAge bounds the [Request.Age] of a late report or refund.
+const maxAge = terms.MaxAge
 
 // errLateTooEarly refuses a late report while a member would count it as if its hits had just happened.
 var errLateTooEarly = upgradePending("age", "v0.5.0", "does not know late reports")
+
+// errLateRefundTooEarly refuses a refund with an age while a member would free its hits in the present window.
+var errLateRefundTooEarly = upgradePending("age", "v0.7.0", "does not know refunds with an age")
 
 func (r *Request) age() time.Duration { return time.Duration(r.Age * float64(time.Second)) }
 

@@ -83,7 +83,7 @@ func TestBadLateReports(t *testing.T) {
 	w := newWorld(t, oneLimit("{algorithm: fixed_window, rate: 100/1h}"))
 	for want, change := range map[string]func(*limiter.Request){
 		"with an idempotency_key": func(r *limiter.Request) { r.IdempotencyKey = "" },
-		"only a report with":      func(r *limiter.Request) { r.Intent = bucket.Return },
+		"or a refund with":        func(r *limiter.Request) { r.Intent, r.IdempotencyKey = bucket.Return, "" },
 		"from 0 to 604800":        func(r *limiter.Request) { r.Age = 604801 },
 		"cannot be combined":      func(r *limiter.Request) { r.Peek = true },
 		"several requests":        func(r *limiter.Request) { r.Age, r.IdempotencyKey, r.Requests = 0, "", 2 },
@@ -143,5 +143,17 @@ func TestResetOfAnInlineLimit(t *testing.T) {
 	}
 	if _, err := w.Reset(t.Context(), request("d", "key", "ann"), limiter.InlinePolicy); !errtest.Contains(err, "give name and key") {
 		t.Errorf("a reset without the name was accepted, or the error is wrong: %v", err)
+	}
+}
+
+func TestALateRefundWaitsForTheUpgrade(t *testing.T) {
+	w := newWorld(t, oneLimit("{algorithm: fixed_window, rate: 100/1h}"))
+	w.Limiter = limiter.New(limiter.Config{
+		Policies: w.snapshot.Load, Decider: w.local, Clock: w.local, GreetedProtocol: func() uint32 { return format.LateRefunds - 1 },
+	})
+	r := request("d", "user", "ann")
+	r.Intent, r.Age, r.IdempotencyKey = bucket.Return, 1, "once"
+	if v := w.check(t, r); v.Err == nil || !strings.Contains(v.Err.Message, "v0.7.0 or earlier") {
+		t.Errorf("got %v, want an error that names the release", v.Err)
 	}
 }

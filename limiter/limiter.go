@@ -163,8 +163,8 @@ func (l *Limiter) Check(ctx context.Context, b *Batch) {
 		return // not counted, like a message without memory: it may be decided yet
 	}
 	bounded := b.bound(ctx, l.checkTimeout()) // all steps that ask owners share one deadline
-	if b.keyedReports {
-		b.finishReports(bounded, l, snapshot)
+	if b.namedCalls {
+		b.finishNamedCalls(bounded, l, snapshot)
 	}
 	if len(b.decision.Items) > 0 {
 		b.decideBounded(bounded, l)
@@ -249,7 +249,7 @@ func (b *Batch) choose(l *Limiter, snapshot *policy.Snapshot, i int, join bool) 
 	} else if v.Err == nil && snapshot.Lacking != nil && lacks(snapshot, r.Domain) != nil {
 		v.Err = lacks(snapshot, r.Domain)
 	} else if v.Err == nil {
-		if r.Intent == bucket.Report || r.Imported {
+		if r.Intent == bucket.Report || r.Intent == bucket.Return || r.Imported {
 			b.chooseServed(snapshot, r)
 		} else {
 			snapshot.ChooseNext(r.Domain, r.Attributes, &b.choice)

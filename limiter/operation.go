@@ -21,6 +21,7 @@ const (
 	opReportLate                      // count hits that happened Age seconds ago
 	opImport                          // count what one client has used in its period so far
 	opRefund                          // give hits back
+	opRefundLate                      // give back hits that happened Age seconds ago
 	opCancel                          // give back the reservation that ReservationID names
 )
 
@@ -29,6 +30,8 @@ func (r *Request) operation() operation {
 	switch {
 	case r.Intent == bucket.Return && r.ReservationID != "":
 		return opCancel
+	case r.Intent == bucket.Return && r.Age != 0:
+		return opRefundLate
 	case r.Intent == bucket.Return:
 		return opRefund
 	case r.Imported && !r.Peek:
@@ -86,6 +89,7 @@ var operations = [...]struct {
 	opReport:         {allows: hasKey | hasRequests},
 	opRefund:         {allows: hasKey | hasRequests},
 	opReportLate:     {allows: hasKey | hasRequests | hasAge | hasQuiet | hasCheck, protocol: format.LateReports, tooEarly: errLateTooEarly},
+	opRefundLate:     {allows: hasKey | hasRequests | hasAge, protocol: format.LateRefunds, tooEarly: errLateRefundTooEarly},
 	// An import may have the age by which it would be a late report at a node of release v0.6.0.
 	opImport: {allows: hasImported | hasKey | hasRequests | hasAge | hasQuiet, protocol: format.LateReports, tooEarly: errLateTooEarly},
 	// A cancel repeats the request of its reservation.
@@ -98,7 +102,7 @@ var misplaced = [...]struct {
 	err    *Error
 }{
 	{hasImported, invalid("imported", "needs peek or an idempotency_key, and neither refund, reserve nor a limit")},
-	{hasAge, invalid("age", "only a report with an idempotency_key can have one: add the key, or leave the age out")},
+	{hasAge, invalid("age", "only a report or a refund with an idempotency_key can have one: add the key, or leave the age out")},
 	{hasQuiet, invalid("quiet", "only a late report can be quiet: give an age, or leave it out")},
 	{hasRequests, invalid("requests", "only a report or a refund can stand for several requests: set one of them, or leave it out")},
 	{hasIDWithoutReserve | hasIDWithPeekOrKey, invalid("reservation_id", "needs reserve, and neither peek nor an idempotency key")},
@@ -149,7 +153,7 @@ func (op operation) check(r *Request) *Error {
 	}
 	wrong := set &^ operations[op].allows
 	if set&hasKey == 0 {
-		wrong |= set & hasAge // a late report needs a key
+		wrong |= set & hasAge // a late report or refund needs a key
 	}
 	if r.Inline != nil || (op == opImport && set&hasKey == 0) {
 		wrong |= set & hasImported
@@ -237,7 +241,7 @@ func (b *Batch) extra(l *Limiter, op operation, by *issuer) *bucket.Extra {
 		if by.request.IdempotencyKey != "" {
 			return by.once()
 		}
-	case opReportLate, opImport:
+	case opReportLate, opRefundLate, opImport:
 		extra := by.once()
 		extra.Age = max(by.request.age(), 1)
 		extra.Quiet = by.request.Quiet

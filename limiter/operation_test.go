@@ -34,8 +34,8 @@ var operationFields = []struct {
 	{"allowed_locally", func(r *limiter.Request) { r.Elsewhere.Allowed = 1 }},
 }
 
-// The file has each result that release v0.6.0 gives: the first combination of fields with that result, the number of
-// such combinations, and their checksum.
+// The file has each result that release v0.6.0 gives, and that of a refund with an age: the first combination of fields
+// with that result, the number of such combinations, and their checksum.
 func TestEveryCombinationOfFieldsKeepsItsResult(t *testing.T) {
 	w := newWorld(t, oneLimit("{algorithm: token_bucket, rate: 100/1h}"))
 	var asked string

@@ -1,6 +1,6 @@
 package limiter
 
-// This file has what reports need beyond other requests: the plan of their time, and one effect across a change of plan.
+// This file has what reports, refunds and cancels need: the plan of their time, and one effect across a change of plan.
 
 import (
 	"cmp"
@@ -17,10 +17,8 @@ import (
 const (
 	// beyondWindows is an age at which hits count in no window.
 	beyondWindows = 2 * limit.MaxPeriod
-	// keysLast is for how long owners remember an idempotency key.
+	// keysLast is for how long owners recognise an idempotency key in a call without an age.
 	keysLast = 24 * time.Hour
-	// maxOtherPlans bounds the plans in which a report looks for an earlier attempt.
-	maxOtherPlans = 4
 	// longAgo is an [bucket.Extra.Issued] for which an owner cannot rule out a repetition, so it marks the row.
 	longAgo = int64(24 * time.Hour)
 )
@@ -32,30 +30,37 @@ func (b *Batch) factsOf(r *Request) policy.Facts {
 	imports := r.Imported || (r.Quiet && r.Age < 1)
 	switch {
 	case imports:
-		f.Served = f.Now
+		f.Served, f.Ignores = f.Now, policy.Block
+	case r.operation() == opCancel: // it has no effect where nothing was reserved
+		f.Served, f.Ignores = f.Now, policy.Allow
+	case r.Intent == bucket.Return || r.Age != 0:
+		f.Served, f.Ignores = max(f.Now-int64(r.age()), 1), policy.Block
 	case r.Intent == bucket.Report:
-		f.Served = max(f.Now-int64(r.age()), 1)
+		f.Served = f.Now
 	}
 	return f
 }
 
-// chooseServed sets b.choice for a report or an import.
+// chooseServed sets b.choice for a report, a refund, a cancel or an import.
 func (b *Batch) chooseServed(snapshot *policy.Snapshot, r *Request) {
 	snapshot.ChooseServed(b.factsOf(r), r.Domain, r.Attributes, &b.choice)
 	b.choice.SetFacts(b.facts)
 	if r.Imported {
 		b.choice.KeepForImport(b.At)
 	}
-	b.keyedReports = b.keyedReports || r.IdempotencyKey != ""
+	b.namedCalls = b.namedCalls || r.IdempotencyKey != "" || r.ReservationID != ""
 }
 
-// finishReports completes the charges of the reports that have an idempotency key.
-func (b *Batch) finishReports(ctx context.Context, l *Limiter, snapshot *policy.Snapshot) {
+// finishNamedCalls completes the charges of the calls that have an idempotency key, and takes cancels to earlier plans.
+func (b *Batch) finishNamedCalls(ctx context.Context, l *Limiter, snapshot *policy.Snapshot) {
 	var probes []probe
+	var cancels []earlierCancel
 	for i := range b.Verdicts {
 		r, v := &b.Requests[i], &b.Verdicts[i]
-		keyed := r.Intent == bucket.Report && r.IdempotencyKey != ""
-		if !keyed || v.Err != nil || v.first == v.end {
+		if v.Err == nil && r.Inline == nil && r.operation() == opCancel {
+			cancels = b.appendEarlierCancels(cancels, snapshot, r, v)
+		}
+		if r.IdempotencyKey == "" || v.Err != nil || v.first == v.end {
 			continue
 		}
 		for at := v.first; at < v.end; at++ {
@@ -65,12 +70,15 @@ func (b *Batch) finishReports(ctx context.Context, l *Limiter, snapshot *policy.
 			probes = b.appendProbes(probes, snapshot, r, v)
 		}
 	}
+	if len(cancels) > 0 {
+		l.cancelEarlier(ctx, cancels)
+	}
 	if len(probes) > 0 {
 		b.dropRepetitions(ctx, l, probes)
 	}
 }
 
-// finishCharge gives one charge of a report an Extra of its own, with what depends on its limit.
+// finishCharge gives one charge of a report or a refund an Extra of its own, with what depends on its limit.
 func (b *Batch) finishCharge(l *Limiter, snapshot *policy.Snapshot, r *Request, at int32) {
 	s, c := &b.limits[at], &b.decision.Charges[at]
 	c.Extra = new(*c.Extra)
@@ -86,7 +94,7 @@ func (b *Batch) finishCharge(l *Limiter, snapshot *policy.Snapshot, r *Request, 
 	}
 }
 
-// A probe asks a bucket of another plan whether it has counted an earlier attempt of a report.
+// A probe asks a bucket of another plan whether it has counted an earlier attempt of a report or a refund.
 type probe struct {
 	charge bucket.Charge
 	// instead has the places of the report's charges that the other plan lacks.
@@ -97,9 +105,13 @@ type probe struct {
 // have reached the buckets of the plan that the client had shortly before or after.
 func (b *Batch) appendProbes(probes []probe, snapshot *policy.Snapshot, r *Request, v *Verdict) []probe {
 	f, own := b.factsOf(r), b.decision.Charges[v.first:v.end]
-	times := snapshot.OtherPlans(f, r.Domain, r.Attributes, keysLast)
-	for _, served := range times[:min(len(times), maxOtherPlans)] {
-		var other policy.Choice
+	first, lasts := len(probes), keysLast
+	if r.Age != 0 {
+		lasts = maxAge
+	}
+	f.Ignores = policy.Allow // the client may have been exempt for only a part of a plan's time
+	var other policy.Choice
+	for _, served := range snapshot.OtherPlans(f, r.Domain, r.Attributes, lasts) {
 		f.Served = served
 		snapshot.ChooseServed(f, r.Domain, r.Attributes, &other)
 		var instead []int32
@@ -110,9 +122,13 @@ func (b *Batch) appendProbes(probes []probe, snapshot *policy.Snapshot, r *Reque
 		}
 		for _, w := range other.Winners {
 			for j := range w.Limits {
-				c := bucket.Charge{Hash: w.Hash, Rule: w.Limits[j].Rule, Intent: bucket.Report, Extra: &bucket.Extra{Once: own[0].Extra.Once}}
+				c := bucket.Charge{Hash: w.Hash, Rule: w.Limits[j].Rule, Intent: bucket.Report}
 				shared := slices.ContainsFunc(own, func(o bucket.Charge) bool { return o.Bucket() == c.Bucket() })
-				if len(instead) > 0 && !shared && !countsPermits(&w.Limits[j]) {
+				asked := slices.ContainsFunc(probes[first:], func(p probe) bool {
+					return p.charge.Bucket() == c.Bucket() && slices.Equal(p.instead, instead)
+				})
+				if len(instead) > 0 && !shared && !asked && !countsPermits(&w.Limits[j]) {
+					c.Extra = &bucket.Extra{Once: own[0].Extra.Once, Age: r.age()}
 					probes = append(probes, probe{c, instead})
 				}
 			}

@@ -16,12 +16,16 @@ import (
 type Facts struct {
 	Now     int64   // nanoseconds since the Unix epoch
 	Records Records // nil = none
-	// Served, unless it is 0, is when the hits of a report were served. The block of a client's record does not apply then.
+	// Served, unless it is 0, is when the hits of a report or a refund were served. The block of a client's record does not apply then.
 	Served int64
+	// Ignores, unless it is NoAccess, makes records and lists give neither that access nor a higher one.
+	Ignores Access
 	// Geography says where addresses are; nil = requests say so themselves. Like Records it is
 	// asked on the way of checks, but only if policies name it.
 	Geography Geography
 }
+
+func (f *Facts) ignores(a Access) bool { return f.Ignores != NoAccess && a >= f.Ignores }
 
 // Geography says where addresses are.
 type Geography interface {
@@ -143,7 +147,7 @@ func (sc *choiceScratch) accessAsSent(s *Snapshot, d *domainPolicies) (access Ac
 	if c := sc.client; c != nil && (c.until == 0 || sc.facts.Now < c.until) {
 		access, by, sc.accessBy = c.access, byClient, d.clientAttribute()
 	}
-	if access == Block && sc.facts.Served != 0 {
+	if (access == Block && sc.facts.Served != 0) || sc.facts.ignores(access) {
 		access = NoAccess
 	}
 	if access != Block {
@@ -154,7 +158,7 @@ func (sc *choiceScratch) accessAsSent(s *Snapshot, d *domainPolicies) (access Ac
 			if sc.outlook.records != nil {
 				sc.noteEntryEnd(l.Name, sc.Value(l.Attribute))
 			}
-			if l.Access > access {
+			if l.Access > access && !sc.facts.ignores(l.Access) {
 				access, by, sc.accessBy = l.Access, l.By, l.Attribute
 			}
 		}

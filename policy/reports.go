@@ -17,6 +17,11 @@ type historySource interface {
 	ClientHistory(domain, id string, now int64) terms.History
 }
 
+// An exemptionSource is [Records] that knows when clients had the access [Allow].
+type exemptionSource interface {
+	WasExempt(domain, id string, at int64) bool
+}
+
 // late reports whether the facts are for hits that were served before now.
 func (f *Facts) late() bool { return f.Served != 0 && f.Served < f.Now }
 
@@ -29,7 +34,7 @@ func (sc *choiceScratch) historyOf(id string) terms.History {
 	return source.ClientHistory(sc.domain, id, sc.facts.Now)
 }
 
-// lookUpClient returns the client with an id, or nil. For late hits it has the tier and the labels of their time.
+// lookUpClient returns the client with an id, or nil. For late hits it has the tier, labels and access of their time.
 func (sc *choiceScratch) lookUpClient(id string) *Client {
 	c := sc.facts.Records.Client(sc.domain, id, sc.facts.Now)
 	if !sc.facts.late() {
@@ -48,6 +53,12 @@ func (sc *choiceScratch) lookUpClient(id string) *Client {
 	if c != nil {
 		then.access, then.until = c.access, c.until
 		then.limits, then.month, then.own = c.limits, c.month, c.own
+	}
+	if source, ok := sc.facts.Records.(exemptionSource); ok {
+		then.access, then.until = NoAccess, 0
+		if source.WasExempt(sc.domain, id, sc.facts.Served) {
+			then.access = Allow
+		}
 	}
 	return then
 }
@@ -83,7 +94,7 @@ func (s *Snapshot) ChooseServed(f Facts, domain string, attributes []Attribute, 
 	}
 	if history != nil && !history.At(served).SamePlan(history.At(now)) {
 		var present Choice
-		f.Served = f.Now
+		f.Served, f.Ignores = f.Now, Allow
 		s.Choose(f, domain, attributes, &present)
 		c.keepNumbersOf(&present)
 	}

@@ -948,7 +948,7 @@ components:
         idempotency_key: {type: string, maxLength: 255, description: A further report or refund with this key changes nothing.}
         reservation_id: {type: string, maxLength: 255, description: "A new name for each reservation. The same request with refund cancels it."}
         describe: {type: boolean, description: Return a description of the policies that applied.}
-        age: {type: number, minimum: 0, maximum: 604800, description: "Report hits that happened so many seconds ago. It needs an idempotency_key."}
+        age: {type: number, minimum: 0, maximum: 604800, description: "Report hits that happened so many seconds ago, or with refund give them back. It needs an idempotency_key."}
         requests: {type: integer, format: int64, minimum: 0, maximum: 4294967295, description: "For how many requests a report or refund stands; hits is their sum."}
         quiet: {type: boolean, description: "With age: send no notice for the shares of quotas that these hits reach."}
         imported: {type: boolean, description: "With an idempotency_key: report what one client has used in its period before weir counted."}

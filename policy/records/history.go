@@ -167,6 +167,7 @@ func (c *Client) Removed(at time.Time) *Client {
 		Month: c.Month, Moves: c.Moves, Start: c.Start, Grants: c.Grants, Imported: c.Imported, Expires: c.Expires,
 		tierEnds: c.tierEnds, expires: c.expires,
 	}
+	former.exemptions = c.ExemptionsUntil(at, &former)
 	if c.Expired(at.UnixNano()) {
 		return former.WithPast(c.past)
 	}

@@ -76,6 +76,8 @@ type Client struct {
 	afterTier, afterRecord *policy.Client
 	// past has the terms of the client's earlier records.
 	past terms.History
+	// exemptions says when those had the access allow.
+	exemptions terms.Exemptions
 }
 
 // Expired reports whether the record counts as absent at now, in nanoseconds since the Unix epoch.

@@ -39,9 +39,13 @@ func (e *clientEdit) needsHistory(c *records.Client) bool {
 }
 
 func (e *clientEdit) put(c *records.Client) {
-	if was := e.KnownClient(c.Domain, c.ID); e.needsHistory(c) || e.needsHistory(was) {
+	was := e.KnownClient(c.Domain, c.ID)
+	if e.needsHistory(c) || e.needsHistory(was) {
 		_, knownStart := slices.BinarySearch(e.keep.GetKnownStarts(), e.position)
 		c = succession.Apply(c, was, succession.Change{At: e.at, Oldest: e.oldest(), KnownStart: knownStart, Ends: e.keep.GetEnds()})
+	}
+	if e.needsHistory(c) || slices.Contains(e.keep.GetMeteredDomains(), c.Domain) {
+		c = c.WithExemptions(was.ExemptionsUntil(e.at, c))
 	}
 	if e.keep != nil && c.Expired(e.nanos) {
 		e.Replace(c) // a removed client that gets a grant stays removed
@@ -97,6 +101,8 @@ type storedPast struct {
 	Domain string        `json:"domain"`
 	ID     string        `json:"id"`
 	Past   terms.History `json:"past,omitempty"`
+	// Exemptions are ignored by release v0.7.0.
+	Exemptions terms.Exemptions `json:"exemptions,omitempty"`
 	// Former is what stays of a record that was removed.
 	Former json.RawMessage `json:"former,omitempty"`
 }
@@ -104,13 +110,13 @@ type storedPast struct {
 // eachPast calls write for the past of each client that has one.
 func (st *State) eachPast(write func(kind byte, payload any)) {
 	for c := range st.Records.Clients("") {
-		if len(c.Past()) > 0 {
-			write(recordPast, storedPast{Domain: c.Domain, ID: c.ID, Past: c.Past()})
+		if len(c.Past())+len(c.Exemptions()) > 0 {
+			write(recordPast, storedPast{Domain: c.Domain, ID: c.ID, Past: c.Past(), Exemptions: c.Exemptions()})
 		}
 	}
 	for c := range st.Records.FormerClients("") {
 		former, _ := json.Marshal(c) // its times were checked
-		write(recordPast, storedPast{Domain: c.Domain, ID: c.ID, Past: c.Past(), Former: former})
+		write(recordPast, storedPast{Domain: c.Domain, ID: c.ID, Past: c.Past(), Exemptions: c.Exemptions(), Former: former})
 	}
 }
 
@@ -121,7 +127,7 @@ func addPast(payload []byte, known *records.Edit) error {
 		return err
 	}
 	if c := known.KnownClient(stored.Domain, stored.ID); c != nil {
-		known.Replace(c.WithPast(stored.Past))
+		known.Replace(c.WithPast(stored.Past).WithExemptions(stored.Exemptions))
 		return nil
 	}
 	if stored.Former == nil {
@@ -129,7 +135,7 @@ func addPast(payload []byte, known *records.Edit) error {
 	}
 	former, err := records.ParseClient(stored.Former)
 	if err == nil {
-		known.PutFormer(former.WithPast(stored.Past))
+		known.PutFormer(former.WithPast(stored.Past).WithExemptions(stored.Exemptions))
 	}
 	return err
 }

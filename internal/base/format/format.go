@@ -46,7 +46,7 @@ const LogKey = "WeirFormat"
 // The peer protocols that this release speaks. Two nodes use the newest one that both speak.
 const (
 	OldestProtocol = 3
-	NewestProtocol = 9
+	NewestProtocol = 10
 )
 
 // The first peer protocols whose nodes know something.
@@ -68,6 +68,8 @@ const (
 	CheckIDs      = 9 // they pass on and remember the ids of checks
 	NFKC          = 9 // they know the step nfkc of keys
 	Subscriptions = 9 // they know starts that begin no period, ends of subscriptions, and the earlier retention of meters
+
+	LateRefunds = 10 // they free nothing in a later window for a refund with an age
 )
 
 // A NewerError is returned for data that a newer release wrote. The data must be left as it is.

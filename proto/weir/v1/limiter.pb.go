@@ -388,6 +388,7 @@ type CheckRequest struct {
 	// Makes the request a late report of hits that happened so many seconds ago, at most 7 days. They are booked on their
 	// day, count in the windows that are still open, and put no token or leaky bucket in debt. It needs an idempotency_key.
 	// Leave report unset: nodes of v0.4.0 and v0.5.0 then refuse the request instead of ignoring its age.
+	// With refund: gives back hits of that time, under the plan of that time. Nodes of v0.7.0 and earlier refuse that.
 	Age float64 `protobuf:"fixed64,14,opt,name=age,proto3" json:"age,omitempty"`
 	// With report, refund or age: for how many requests with these attributes the call stands. Fixed costs and those of
 	// attributes count so many times. hits is then the sum for all requests, and 0 means 0.
