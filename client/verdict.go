@@ -39,6 +39,9 @@ type Request struct {
 	// IdempotencyKey, of at most 255 bytes, lets [Client.Report] and [Client.Refund] be repeated: only the first call
 	// with a key has an effect. Do not use it while a node runs v0.3.0 or earlier, which ignores it.
 	IdempotencyKey string
+	// Age tells [Client.Report] and [Client.Refund] how long ago the hits happened, up to seven days. They then go to the
+	// plan and the window of that time. It needs an IdempotencyKey. Other calls ignore it.
+	Age time.Duration
 
 	intent intent
 	// maxWait is how far ahead a turn may be booked.
@@ -137,6 +140,9 @@ func (r *Request) proto() *weirv1.CheckRequest {
 		Reserve: r.intent == reserve || r.intent == withdraw, ReservationId: r.reservationID,
 		AllowedLocally: r.local.allowed, DeniedLocally: r.local.denied,
 		Describe: r.remembered, Requests: r.requests, Age: r.age, CheckId: r.sent.id,
+	}
+	if r.Age != 0 && (r.intent == report || r.intent == refund) && r.requests == 0 {
+		p.Age = r.Age.Seconds()
 	}
 	p.MaxWait = r.maxWait.Seconds()
 	p.Attributes = make([]*weirv1.Attribute, 0, len(r.Attributes))

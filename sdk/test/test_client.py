@@ -104,6 +104,9 @@ def test_costs_and_usage(connect, node, budget):
     assert weir.refund(budget, 5).remaining == 55
     rows = weir.usage(budget["user"]).rows
     assert (sum(row.used for row in rows), sum(row.denied for row in rows)) == (45, 1)
+    assert weir.refund(budget, 5, idempotency_key="late", age=0.001).remaining == 60
+    with pytest.raises(BadRequest, match="age"):
+        weir.refund(budget, 5, age=60)
 
 
 def test_records_and_grants(connect, node):

@@ -71,6 +71,8 @@ export interface HoldOptions extends CallOptions {
 export interface AdjustOptions extends CallOptions {
   /** Only the first call with a key has an effect. A call without one is not retried. */
   idempotencyKey?: string;
+  /** How many seconds ago the hits happened, up to seven days. It needs an `idempotencyKey`. */
+  age?: number;
 }
 
 export interface BatchRequest {
@@ -547,9 +549,11 @@ export class BaseClient {
     return (await local.check(asks, (more) => this.ask(subjects, hits, { ...flags, ...more }), true)).map(verdictOf);
   }
 
-  private adjust(kind: string, subject: Subject, { hits, idempotencyKey, signal }: AdjustOptions): Promise<Verdict> {
+  private adjust(kind: string, subject: Subject, options: AdjustOptions): Promise<Verdict> {
+    const { hits, idempotencyKey, age, signal } = options;
     return abortable(signal, async () => {
-      const body = encode(this.domain, subject, hits, { [kind]: true, idempotency_key: idempotencyKey || undefined });
+      const own = { [kind]: true, idempotency_key: idempotencyKey || undefined, age };
+      const body = encode(this.domain, subject, hits, own);
       if (!idempotencyKey) return this.unrepeatable.check(body);
       const call = { route: "POST /v1/check", body, again: body, expect: "allowed" };
       return readVerdict(await this.cluster.persist(call, signal));

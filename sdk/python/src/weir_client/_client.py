@@ -177,13 +177,13 @@ class Client(BaseClient):
         """Gives back the permits of a verdict."""
         run(self._core.finish(verdict))
 
-    def report(self, subject: Subject, hits: int, *, idempotency_key: str = "") -> Verdict:
+    def report(self, subject: Subject, hits: int, *, idempotency_key: str = "", age: float = 0) -> Verdict:
         """Counts hits that have happened, even beyond the limit. It is retried only with an idempotency key."""
-        return run(self._core.adjust("report", subject, hits, idempotency_key))
+        return run(self._core.adjust("report", subject, hits, idempotency_key, age))
 
-    def refund(self, subject: Subject, hits: int, *, idempotency_key: str = "") -> Verdict:
-        """Gives hits back. It is retried only with an idempotency key."""
-        return run(self._core.adjust("refund", subject, hits, idempotency_key))
+    def refund(self, subject: Subject, hits: int, *, idempotency_key: str = "", age: float = 0) -> Verdict:
+        """Gives back hits of `age` seconds ago. An age needs an idempotency key, and so does a retry."""
+        return run(self._core.adjust("refund", subject, hits, idempotency_key, age))
 
     def reset(self, limit: Limit) -> None:
         """Clears what a key has used of a limit in code. It leaves concurrency limits alone."""
@@ -277,13 +277,13 @@ class AsyncClient(BaseClient):
         """Gives back the permits of a verdict."""
         await self._core.finish(verdict)
 
-    async def report(self, subject: Subject, hits: int, *, idempotency_key: str = "") -> Verdict:
+    async def report(self, subject: Subject, hits: int, *, idempotency_key: str = "", age: float = 0) -> Verdict:
         """Counts hits that have happened, even beyond the limit. It is retried only with an idempotency key."""
-        return await self._core.adjust("report", subject, hits, idempotency_key)
+        return await self._core.adjust("report", subject, hits, idempotency_key, age)
 
-    async def refund(self, subject: Subject, hits: int, *, idempotency_key: str = "") -> Verdict:
-        """Gives hits back. It is retried only with an idempotency key."""
-        return await self._core.adjust("refund", subject, hits, idempotency_key)
+    async def refund(self, subject: Subject, hits: int, *, idempotency_key: str = "", age: float = 0) -> Verdict:
+        """Gives back hits of `age` seconds ago. An age needs an idempotency key, and so does a retry."""
+        return await self._core.adjust("refund", subject, hits, idempotency_key, age)
 
     async def reset(self, limit: Limit) -> None:
         """Clears what a key has used of a limit in code. It leaves concurrency limits alone."""

@@ -228,10 +228,11 @@ class Core:
                 await self.abandon(verdict)
                 raise
 
-    async def adjust(self, kind: str, subject: Subject, hits: int, idempotency_key: str) -> Verdict:
+    async def adjust(self, kind: str, subject: Subject, hits: int, idempotency_key: str, age: float = 0) -> Verdict:
+        own: Json = {kind: True, "age": age} if age else {kind: True}
         if not idempotency_key:
-            return await self.batcher().check(encode(self.domain, subject, hits, {kind: True}), False)
-        body = encode(self.domain, subject, hits, {kind: True, "idempotency_key": idempotency_key})
+            return await self.batcher().check(encode(self.domain, subject, hits, own), False)
+        body = encode(self.domain, subject, hits, own | {"idempotency_key": idempotency_key})
         call = Call("POST /v1/check", body, body, "allowed")
         return read_verdict(await self.cluster.persist(self.io, call, time.monotonic()))
 

@@ -204,6 +204,11 @@ public final class Weir implements AutoCloseable {
         return adjust("refund", check, idempotencyKey);
     }
 
+    /** Gives back hits that happened up to seven days ago, to the plan and the window of that time. */
+    public Verdict refund(Check check, String idempotencyKey, Duration age) {
+        return adjust("refund", check, idempotencyKey, age);
+    }
+
     /** Clears what a key has used of a limit in code, as after a correct login. It throws if no node answers. */
     public void reset(Check limit) {
         limit.limitFor("a reset");
@@ -289,9 +294,14 @@ public final class Weir implements AutoCloseable {
     }
 
     private Verdict adjust(String kind, Check check, String idempotencyKey) {
+        return adjust(kind, check, idempotencyKey, Duration.ZERO);
+    }
+
+    private Verdict adjust(String kind, Check check, String idempotencyKey, Duration age) {
         requireOpen();
         String key = idempotencyKey.isEmpty() ? "" : "\"idempotency_key\":" + Json.quote(idempotencyKey) + ",";
-        String body = "{\"" + kind + "\":true," + key + check.fields(domain) + "}";
+        String late = age.isZero() ? "" : "\"age\":" + Json.decimal(age.toMillis() / 1000.0) + ",";
+        String body = "{\"" + kind + "\":true," + key + late + check.fields(domain) + "}";
         Call call = new Call("POST /v1/check", "allowed", body, key.isEmpty() ? null : body);
         return new Verdict(key.isEmpty() ? cluster.call(call) : cluster.persist(call));
     }

@@ -75,6 +75,7 @@ class WeirTest {
         weir.report(check.hits(4), "once");
         weir.report(check.hits(4), "once");
         weir.refund(check);
+        weir.refund(check, "drained by now", Duration.ofDays(1));
         assertEquals(4, weir.peek(check).remaining());
         assertTrue(weir.check(check.hits(5)).retryAfter().orElseThrow().toMinutes() > 5);
         assertEquals(Optional.empty(), weir.check(check.hits(11)).retryAfter());
