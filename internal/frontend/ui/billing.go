@@ -105,7 +105,7 @@ func loadBilling(ctx context.Context, q *request) (any, error) {
 	v.Period = in.GetPeriod()
 	var bill *readBill
 	if _, refused := watch.Domains(ctx, v.Domain); refused == nil && q.Query.Has("page") {
-		bill = q.bills.get(v.Domain, v.Period, q.Now())
+		bill = q.bills.get(v.Domain, v.Period, q.cfg.Watch.Erasures(), q.Now())
 	}
 	if bill != nil {
 		v.ReadAt = bill.at
@@ -126,6 +126,7 @@ func loadBilling(ctx context.Context, q *request) (any, error) {
 
 // read reads a bill from the ledger, and keeps it for its further pages.
 func (v *billingView) read(ctx context.Context, q *request, in *weirv1.GetBillingRequest) (*readBill, error) {
+	erasures := q.cfg.Watch.Erasures()
 	bill, err := ledger.NewBill(in)
 	if err == nil {
 		err = q.cfg.Watch.FillBill(ctx, bill, func() {})
@@ -137,7 +138,7 @@ func (v *billingView) read(ctx context.Context, q *request, in *weirv1.GetBillin
 		return nil, err
 	}
 	all := bill.Rows()
-	b := &readBill{domain: v.Domain, period: v.Period, at: q.Now(), rows: all.GetRows()}
+	b := &readBill{domain: v.Domain, period: v.Period, at: q.Now(), rows: all.GetRows(), erasures: erasures}
 	if all.GetLossy() {
 		b.notices = append(b.notices, "Counts of this period may have been lost, so whole customers may be missing: "+render.Losses(all.GetLosses())+".")
 	}

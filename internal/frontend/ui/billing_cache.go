@@ -18,6 +18,8 @@ type readBill struct {
 	totals         []billingTotal
 	marks          map[string]string
 	notices        []string
+	// erasures is the number of values that the node had erased before it read the rows.
+	erasures uint64
 }
 
 // A billCache has the last bill that had several pages. Reading the ledger again for each page would take seconds, and
@@ -29,11 +31,11 @@ type billCache struct {
 	drop *time.Timer
 }
 
-// get returns nil unless the cache has a recent bill of that domain and period.
-func (c *billCache) get(domain, period string, now time.Time) *readBill {
+// get returns nil unless the cache has a recent bill of that domain and period, since which no value was erased.
+func (c *billCache) get(domain, period string, erasures uint64, now time.Time) *readBill {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if b := c.bill; b != nil && b.domain == domain && b.period == period && now.Sub(b.at) < billKept {
+	if b := c.bill; b != nil && b.domain == domain && b.period == period && b.erasures == erasures && now.Sub(b.at) < billKept {
 		return b
 	}
 	return nil

@@ -141,8 +141,12 @@ func (s *Service) forgetLabels(ctx context.Context, domains []string, in *weirv1
 // forgetTimeout bounds that change, which may wait for an election.
 const forgetTimeout = 30 * time.Second
 
+// Erasures returns a number that grows whenever this node has erased a value. Rows that were read before may still show it.
+func (s *Service) Erasures() uint64 { return s.erasures.Load() }
+
 // answerForget erases a value at this node. The value may be plain text, or a label as it is shown.
 func (s *Service) answerForget(_ context.Context, q forgetting) (uint32, error) {
+	defer s.erasures.Add(1)
 	if addr, ok := httpattr.ParseAddr(q.Value); ok && q.Attribute == "client_ip" {
 		q.Value = addr.String() // as checks spell it
 	}

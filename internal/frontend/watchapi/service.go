@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/types/known/emptypb"
@@ -64,6 +65,7 @@ type Service struct {
 	stopping context.Context // ends with EndStreams
 	stop     context.CancelFunc
 	marks    ledgerMarks
+	erasures atomic.Uint64
 }
 
 // New returns a Service, and has it answer other members.

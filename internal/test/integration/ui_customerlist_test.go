@@ -87,6 +87,11 @@ func testTheListOfCustomers(t *testing.T) {
 	}
 	begins(s.page(list+"&by=used", nil, http.StatusOK, "over 100%", "more than $5.00 of $5.00"), "Inner &lt;Circle&gt;")
 	begins(s.page(list+"&by=left", nil, http.StatusOK, "in debt"), "Wallet")
+
+	clock.visit("/v1/keys/forget", `{"attribute":"api_key","value":"sk-109"}`, http.StatusOK)
+	if strings.Contains(s.page(second, nil, http.StatusOK, "Large 108"), "Large 109") {
+		t.Error("a further page of the bill shows a customer who was forgotten")
+	}
 }
 
 func TestSupportStaffRunASubscription(t *testing.T) { bubble.Run(t, testSupportStaffRunASubscription) }
