@@ -28,7 +28,8 @@ func TestSubscriptionHandler(t *testing.T) {
 	c := nodetest.Start(t, 1)
 	c.Apply(c.Nodes[0], block("yaml"))
 	provider := exec.CommandContext(t.Context(), "python3", "testdata/webhooks.py", "http://"+c.Nodes[0].Addresses().HTTP)
-	provider.Stdin = strings.NewReader(block("python"))
+	stripe := regexp.MustCompile("(?s)## Stripe.*?```python\n(.*?)```").FindStringSubmatch(string(page))[1]
+	provider.Stdin = strings.NewReader(block("python") + stripe)
 	out, err := provider.CombinedOutput()
 	t.Logf("%s", out)
 	must(t, err)

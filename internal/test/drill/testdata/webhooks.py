@@ -4,9 +4,10 @@ import json
 import sys
 from collections.abc import Callable
 from datetime import UTC, datetime, timedelta
-from itertools import permutations
+from itertools import permutations, product
+from types import SimpleNamespace
 from typing import Any
-from urllib.request import urlopen
+from urllib.request import Request, urlopen
 
 Subscription = tuple[str, datetime, datetime | None]
 
@@ -42,7 +43,7 @@ class Provider:
 
     def deliver(self, event: int) -> None:
         self.present = max(self.present, event)
-        manual["handle"](WEIR, self, f"evt_{event}", self.account)
+        manual["handle"](WEIR, "", self, self.account)
 
     def compare(self) -> None:
         with urlopen(f"{WEIR}/v1/clients/api/{self.account}", timeout=10) as response:
@@ -74,3 +75,54 @@ for name, story in STORIES.items():
         play(name + "-" + "".join(map(str, events)), story, events)
         played += 1
 print(played, "orders of events")
+
+HAS_SERVICE = {
+    "trialing": True, "active": True, "past_due": True,
+    "incomplete": False, "incomplete_expired": False, "unpaid": False, "paused": False, "canceled": False,
+}
+
+
+def of_stripe(status: str, start: datetime, **fields: object) -> dict[str, Any]:
+    """Returns a subscription with the fields that Stripe's library documents."""
+    began = int(start.timestamp())
+    item = {"current_period_start": began, "current_period_end": int(END.timestamp()), "price": {"lookup_key": "pro"}}
+    ended = began + 60 if status in ("canceled", "incomplete_expired") else None
+    ends = {"ended_at": ended, "cancel_at": None, "cancel_at_period_end": False}
+    return {"status": status, "created": began, "items": {"data": [item]}, **ends, **fields}
+
+
+def notify(account: str, *subscriptions: dict[str, Any]) -> None:
+    def find(query: dict[str, str]) -> SimpleNamespace:
+        found = [s for s in subscriptions if s["status"] != "canceled" or query.get("status") == "all"]
+        return SimpleNamespace(auto_paging_iter=lambda: found)
+
+    client = SimpleNamespace(v1=SimpleNamespace(subscriptions=SimpleNamespace(list=find)))
+    manual["handle"](WEIR, "", manual["Stripe"](client), account)
+
+
+def call(method: str, path: str, body: object = None) -> Any:
+    headers = {"Content-Type": "application/merge-patch+json" if method == "PATCH" else "application/json"}
+    data = json.dumps(body).encode() if body else None
+    with urlopen(Request(WEIR + path, data, headers, method=method), timeout=10) as response:
+        return json.load(response)
+
+
+def check(account: str, microusd: int = 1) -> Any:
+    return call("POST", "/v1/check", {"domain": "api", "attributes": {"client": account, "microusd": microusd}})
+
+
+for before, after, start in product(HAS_SERVICE, HAS_SERVICE, (FIRST, SECOND)):
+    customer = f"{before}-{after}-{start.day}"
+    for subscription in (of_stripe(before, FIRST), of_stripe(after, start)):
+        notify(customer, subscription)
+        assert check(customer)["allowed"] == HAS_SERVICE[subscription["status"]], (customer, subscription)
+
+notify("trial", of_stripe("trialing", FIRST))
+call("PATCH", "/v1/clients/api/trial", {"note": "by an operator"})
+assert check("trial", 20_000_000)["allowed"]
+assert not check("trial")["allowed"]
+notify("trial", of_stripe("active", NOW, cancel_at_period_end=True), of_stripe("incomplete", NOW, created=2**40))
+assert check("trial")["allowed"]
+paid = call("GET", "/v1/clients/api/trial")
+assert (paid["note"], paid["month"]["day"]) == ("by an operator", NOW.day), paid
+assert datetime.fromisoformat(paid["tier_until"]) == END, paid
