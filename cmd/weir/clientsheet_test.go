@@ -46,11 +46,22 @@ policies:
 	} {
 		run(exitOK, apply(same)+" --dry-run", "0 records would change")
 	}
+	for _, date := range []string{"4 Mar 2128", "2128/03/04", "04-MAR-2128", `"March 4, 2128"`} {
+		run(exitOK, apply("id,expires\nacme,"+date)+" --dry-run", "2128-03-04")
+	}
+	run(exitOK, apply("id,City,used.cents\nbig,Rome,\"17,000\"")+" --skip-column city", "the use of 1 client was imported")
+	run(exitOK, "billing --domain api --period current", ",17000,cents,")
+	for _, empty := range []string{"", "id,tier\n"} {
+		run(exitOK, apply(empty), "customers.csv has no record")
+	}
 	for text, want := range map[string]string{
 		"customer,tier\nacme,pro":        "customers.csv:1: no column is named id",
 		"id,plan\nacme,pro":              `customers.csv:1: the column "plan" is unknown`,
 		"id,name,label.name\nacme,a,b":   "is there twice",
-		"id,used.cents\nacme,\"1,000\"":  `customers.csv:2: used.cents: "1,000" is not a whole number`,
+		"id,expires\nacme,03/04/2028":    "customers.csv:2: expires",
+		"id,expires\nacme,30 Feb 2028":   "customers.csv:2: expires",
+		"id,used.cents\nacme,\"0,500\"":  "is not a whole number",
+		"id;used.cents\nacme;1,000":      `customers.csv:2: used.cents: "1,000" is not a whole number`,
 		"id,used.cents\nacme,1,000":      "in a column without a name",
 		"id,day\nacme,1\nzed,32":         "customers.csv:3: day:",
 		"id,zone\nacme,Mars":             "customers.csv:2: month.zone",

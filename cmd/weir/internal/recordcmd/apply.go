@@ -26,6 +26,7 @@ type clientApplyCmd struct {
 	nodes.EachRegion
 	File       []string `short:"f" required:"" placeholder:"FILE" help:"Records, one JSON object per line, or a spreadsheet as CSV; - for standard input."`
 	Domain     string   `placeholder:"DOMAIN" help:"Domain of the rows of a spreadsheet that name none."`
+	SkipColumn []string `sep:"none" placeholder:"NAME" help:"Column of a spreadsheet to leave out; may be repeated."`
 	Replace    string   `placeholder:"DOMAIN" help:"Remove the records of this domain that are not in the files."`
 	Merge      bool     `help:"Change only the fields that the files have, and keep the others."`
 	DryRun     bool     `help:"Print what would change, and change nothing."`
@@ -103,7 +104,7 @@ func (c *clientApplyCmd) read(s *console.Streams, path string, g *givenRecords) 
 		g.names[at], g.changes = true, append(g.changes, change)
 	}
 	if isSpreadsheet(path, text) {
-		rows, err := readSpreadsheet(text, cmp.Or(c.Domain, c.Replace))
+		rows, err := readSpreadsheet(text, cmp.Or(c.Domain, c.Replace), c.SkipColumn)
 		if err != nil {
 			return fmt.Errorf("%s:%w", input.Name(path), err)
 		}
@@ -127,6 +128,7 @@ func (c *clientApplyCmd) read(s *console.Streams, path string, g *givenRecords) 
 		add(change, at)
 	}
 	if len(g.changes) == before {
+		s.Warn("%s has no record", input.Name(path))
 		g.empty = append(g.empty, input.Name(path))
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/cmd/weir/internal/sheet"
@@ -39,21 +40,22 @@ func isSpreadsheet(path string, text []byte) bool {
 	return !errors.Is(err, sheet.ErrNoHeader) || slices.Contains([]string{".csv", ".tsv"}, strings.ToLower(filepath.Ext(path)))
 }
 
-// readSpreadsheet returns the clients of a file. domain is that of the rows that name none. Errors begin with their line.
-func readSpreadsheet(text []byte, domain string) (clients []sheetClient, err error) {
+// readSpreadsheet returns the clients of a file. domain is that of the rows that name none, and skipped has the
+// names of columns to leave out. Errors begin with their line.
+func readSpreadsheet(text []byte, domain string, skipped []string) (clients []sheetClient, err error) {
 	table, err := sheet.Read(text, "id")
 	if errors.Is(err, sheet.ErrNoHeader) {
 		return nil, errors.New("1: no column is named id: write a header such as id,name,tier,day above the customers")
 	} else if err != nil {
 		return nil, err
 	}
-	columns, err := columnsOf(table.Header.Cells)
+	columns, err := columnsOf(table.Header.Cells, skipped)
 	if err != nil {
 		return nil, fmt.Errorf("%d: %w", table.Header.Line, err)
 	}
 	lines := map[records.Position]int{}
 	for _, row := range table.Rows {
-		c, err := clientOf(columns, row.Cells, domain)
+		c, err := clientOf(columns, row.Cells, domain, table.Separator)
 		if err == nil && lines[c.at] != 0 {
 			err = fmt.Errorf("line %d has the same id: keep one of the two rows", lines[c.at])
 		}
@@ -65,10 +67,13 @@ func readSpreadsheet(text []byte, domain string) (clients []sheetClient, err err
 	return clients, nil
 }
 
-// columnsOf returns the names of a header in lower case, except for those of labels and attributes.
-func columnsOf(header []string) (columns []string, err error) {
+// columnsOf returns the names of a header in lower case, except for those of labels and attributes. A skipped one is "".
+func columnsOf(header, skipped []string) (columns []string, err error) {
 	var unknown []string
 	for _, written := range header {
+		if slices.ContainsFunc(skipped, func(name string) bool { return strings.EqualFold(strings.TrimSpace(name), written) }) {
+			written = ""
+		}
 		kind, name, hasName := strings.Cut(written, ".")
 		column := strings.ToLower(kind)
 		known := column == "" || slices.Contains(plainColumns, column)
@@ -89,23 +94,28 @@ func columnsOf(header []string) (columns []string, err error) {
 	if len(unknown) == 0 {
 		return columns, nil
 	}
-	problem := "the column " + unknown[0] + " is unknown: remove it, or name it"
+	problem := "the column " + unknown[0] + " is unknown: give it to --skip-column, or name it"
 	if len(unknown) > 1 {
-		problem = "the columns " + strings.Join(unknown[:min(len(unknown), maxDropped)], ", ") + " are unknown: remove them, or name each"
+		problem = "the columns " + strings.Join(unknown[:min(len(unknown), maxDropped)], ", ") + " are unknown: give each to --skip-column, or name each"
 	}
 	return nil, fmt.Errorf("%s label.NAME, used.ATTRIBUTE or one of %s", problem, strings.Join(plainColumns, ", "))
 }
 
 // clientOf reads the cells of one row. An empty cell leaves its field as it is.
-func clientOf(columns, cells []string, domain string) (c sheetClient, err error) {
+func clientOf(columns, cells []string, domain string, separator rune) (c sheetClient, err error) {
 	fields, labels, month := fieldpatch.Patch{}, map[string]any{}, map[string]any{}
 	c.used = map[string]int64{}
 	for i, cell := range cells {
 		switch kind, name, _ := strings.Cut(columns[i], "."); {
-		case cell == "":
+		case cell == "", kind == "":
+		case kind == "expires":
+			fields[kind] = isoDate(cell)
 		case kind == "label":
 			labels[name], fields["labels"] = cell, labels
 		case kind == "used":
+			if separator == ',' && thousands.MatchString(cell) { // a country with decimal commas separates its cells otherwise
+				cell = strings.ReplaceAll(cell, ",", "")
+			}
 			c.used[name], err = wholeNumber(cell, 0, bounds.MaxHits)
 		case kind == "day":
 			month["day"], err = wholeNumber(cell, 1, 31)
@@ -147,7 +157,9 @@ var (
 	totalRow        = regexp.MustCompile(`(?i)^(grand )?(totals?|sum):?$`)
 	// millions matches a number with several separators, which can only be those of thousands.
 	millions = regexp.MustCompile(`^\d{1,3}([,.' \x{a0}\x{202f}]\d{3}){2,}$`)
-	notDigit = regexp.MustCompile(`\D`)
+	// thousands matches a number with commas between its thousands.
+	thousands = regexp.MustCompile(`^[1-9]\d{0,2}(,\d{3})+(\.00?)?$`)
+	notDigit  = regexp.MustCompile(`\D`)
 	// zeroDecimals matches decimals that cannot be a group of thousands.
 	zeroDecimals = regexp.MustCompile(`[.,]00?$`)
 )
@@ -162,4 +174,20 @@ func wholeNumber(cell string, least, most int64) (int64, error) {
 		return 0, fmt.Errorf("%.64q is not a whole number from %d to %d: write digits alone, without a currency or separators", cell, least, most)
 	}
 	return n, nil
+}
+
+// dateLayouts are the spellings of dates in which the day cannot be taken for the month.
+var dateLayouts = []string{
+	"2006/1/2", "2006.1.2", "2006-1-2", "2 Jan 2006", "2 January 2006", "2-Jan-2006", "Jan 2, 2006", "January 2, 2006",
+}
+
+// isoDate returns a date as 2028-03-04, and any other cell as it is.
+func isoDate(cell string) string {
+	spelled := strings.Replace(strings.Join(strings.Fields(cell), " "), "Sept ", "Sep ", 1)
+	for _, layout := range dateLayouts {
+		if date, err := time.Parse(layout, spelled); err == nil {
+			return date.Format(time.DateOnly)
+		}
+	}
+	return cell
 }

@@ -26,6 +26,8 @@ type Table struct {
 	// Header has the names of the columns. A column that has neither a name nor cells has the name "".
 	Header Row
 	Rows   []Row
+	// Separator stands between the cells.
+	Separator rune
 }
 
 // A Row has a cell for each column.
@@ -73,7 +75,7 @@ func next(r *csv.Reader) (Row, error) {
 }
 
 func readRows(r *csv.Reader, header Row) (*Table, error) {
-	t := &Table{Header: header}
+	t := &Table{Header: header, Separator: r.Comma}
 	for {
 		row, err := next(r)
 		if errors.Is(err, io.EOF) {
