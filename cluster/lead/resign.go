@@ -9,7 +9,7 @@ import (
 // Resign returns the next change that lets a server stop without costing the cluster its quorum. ok is
 // false if it may stop now. Each change must be made on the configuration that the one before it gave.
 //
-// A voter passes its vote to the oldest member that can vote. If there is none, it keeps the vote as long
+// A voter passes its vote to a member of the zone with the fewest voters. If no member can vote, it keeps the vote as long
 // as the voters that stay are a majority, since it may only be restarting. Otherwise it loses the vote
 // together with absent voters, so that the number of voters stays odd.
 func Resign(v *View, id string) (c Change, ok bool) {
@@ -37,7 +37,7 @@ func Resign(v *View, id string) (c Change, ok bool) {
 	case (len(staying)+len(absent))%2 == 1 && len(staying) > len(absent):
 		return demote(v.Servers[at], "it stops"), true
 	case len(successors) > 0:
-		return promote(successors[0], "successor of a voter that stops"), true
+		return promote(countZones(v, staying).successor(successors), "successor of a voter that stops"), true
 	case len(staying) > 0 && len(staying) <= len(absent):
 		return demote(absent[0], "the cluster shrinks"), true
 	}

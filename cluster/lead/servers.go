@@ -1,7 +1,6 @@
 package lead
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -63,52 +62,6 @@ func (s *Servers) Next(now time.Duration, v *View) (Change, bool) {
 		if !server.Voter && v.Table.Find(server.ID) < 0 && s.gone.givenUp(now, server.ID) {
 			return Change{Server: server, Remove: true, Why: "gone for long"}, true
 		}
-	}
-	return Change{}, false
-}
-
-// nextVoter returns the next step to the number of voters: an odd one, reached two at a time by
-// the oldest servers that can vote. A silent voter is replaced. Without a successor it is still wanted back,
-// unless two of five are silent: the other three then survive one more failure by themselves.
-func (s *Servers) nextVoter(now time.Duration, v *View) (Change, bool) {
-	var ready []ring.Server // to vote, oldest first
-	var dead *ring.Server
-	var followers []ring.Server // that vote and are up
-	voters, silent := 0, 0
-	for i, server := range v.Servers {
-		n := v.find(server.ID)
-		switch {
-		case server.Voter:
-			voters++
-			if n != nil && n.Answers && isUp(v.Table, n) && server.ID != v.Self {
-				followers = append(followers, server)
-			}
-			if since, is := s.silent[server.ID]; is && now-since >= replaceAfter {
-				dead = cmp.Or(dead, &v.Servers[i])
-				silent++
-			}
-		case n != nil && n.Answers && n.Durable && isUp(v.Table, n):
-			ready = append(ready, server)
-		}
-	}
-	switch {
-	case voters == 1 && !s.Durable:
-		return Change{}, false // the others could not replace what the leader forgets with its process
-	case dead != nil && (voters > s.Voters || voters%2 == 0 || silent == 2 && voters == 5 && len(ready) == 0):
-		if !s.gone.givenUp(now, dead.ID) {
-			return demote(*dead, "it is silent"), true
-		}
-		return Change{Server: *dead, Remove: true, Why: "voter replaced"}, true
-	case voters == s.Voters+1 && len(followers) == s.Voters && isUp(v.Table, v.find(v.Self)):
-		return demote(followers[len(followers)-1], "a voter is back beside its successor"), true
-	case dead != nil && voters == s.Voters && len(ready) > 0:
-		return promote(ready[0], "successor of a voter that is gone"), true
-	case voters >= s.Voters || len(ready) == 0:
-		return Change{}, false
-	case voters%2 == 0 || len(ready) >= 2:
-		return promote(ready[0], "new voter"), true
-	case dead != nil:
-		return promote(ready[0], "successor of a voter that is gone"), true
 	}
 	return Change{}, false
 }

@@ -12,9 +12,13 @@ import (
 // forgetAfter is how long a member or a voter may be gone before it is given up.
 const forgetAfter = 10 * time.Minute
 
-// replaceAfter is how long a voter may fail to answer before it loses its vote to a healthy member. It outlasts a
-// restart of the process.
-const replaceAfter = 30 * time.Second
+// replaceAfter is how long a voter may fail to answer before it loses its vote to a healthy member. It loses the vote sooner if
+// it has lost its partitions.
+const replaceAfter = 5 * time.Second
+
+// shrinkAfter is how long two of five voters may fail to answer before they lose their votes without successors. It outlasts
+// a restart of the process.
+const shrinkAfter = 30 * time.Second
 
 // A Node is a live node of the leader's cluster, as gossip and pings show it. The leader is one
 // of them: it agrees and answers.
