@@ -123,7 +123,7 @@ root-test: ## Tests: the tests of go test ./... that skip or do less without roo
 .PHONY: long
 long: export RAPID_SEED ?= 0
 long: ## Tests: the long runs of which CI has only a short one; run it after a change of the cluster, the ledger or a format
-	$(MAKE) -j1 race stalled fuzz sim mistakes lives crashes swarm-tours swarm compat
+	$(MAKE) -j1 race stalled fuzz sim mistakes lives crashes swarm-tours swarm fleets compat
 
 # In the order in which the steps of .ci/run need them. Those steps report the errors. The tools go to a
 # folder of their own, so that no step runs a file that is being written.
@@ -182,6 +182,10 @@ swarm-tours: ## Faults: the swarm with fixed sequences: every kind of event, the
 crashes: build ## Faults: metered calls through 100 crashes in virtual time and 10 of real processes, against their caller's books
 	$(GO) test ./internal/test/integration -count=1 -run=TestConfirmedCalls -timeout=0 -args -crashes=100
 	$(GO) test -tags slow ./internal/test/drill -count=1 -run=TestConfirmedCalls -timeout=0 -args -weir='$(CURDIR)/bin/weir' -crashes=10
+
+.PHONY: fleets
+fleets: ## Faults: machines come and go, and zones fail, in virtual time: fixed cases, and random fleets with the seeds FLEETS=1-20
+	$(GO) test $(FLAGS) -tags slow ./cmd/weir -count=1 -v -run=TestFleet -timeout=0 -args -fleets=$(or $(FLEETS),1-20)
 
 .PHONY: half-failed
 half-failed: ## Faults: one node fails in part, in each way and for an hour of virtual time; CASES=peer-port/leader/3 for some, LASTS=5m

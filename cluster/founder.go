@@ -27,6 +27,8 @@ type founderConfig struct {
 	Uncertified func(nodeinfo.Info) bool
 	// Searched reports whether every seed was tried once.
 	Searched func() bool
+	// Clusters is [gossip.Gossip.Clusters]. nil = there are none.
+	Clusters func() (awaited string, uninvited []string)
 	Update   func(func(self *nodeinfo.Info))
 	// Ask asks a member of a cluster to let this node join. It returns once the leader has.
 	Ask func(ctx context.Context, member string) error
@@ -86,8 +88,14 @@ func (f *founder) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		news := f.cfg.Changed()
 		e := f.step(m)
+		if log, ok := f.cfg.Founder.(awaiter); ok && e.Tell.Awaits != "" {
+			log.Await(e.Tell.Awaits)
+		}
 		f.cfg.Update(func(self *nodeinfo.Info) {
-			self.Expect = f.cfg.Expect
+			self.Expect, self.Awaits = f.cfg.Expect, e.Tell.Awaits
+			if self.Awaits != "" {
+				self.Expect = 0 // so nodes of v0.7.0 do not count this one as a founder either
+			}
 			self.Fresh, self.ClusterID, self.Founders, self.Round = e.Tell.Fresh, e.Tell.ClusterID, e.Tell.Founders, e.Tell.Round
 		})
 		f.wait(e)
@@ -116,6 +124,9 @@ func (f *founder) step(m *founding.Machine) founding.Effects {
 	searched := f.cfg.Searched() // before Alive, which then has what the search found
 	alive := f.cfg.Alive()
 	v := founding.View{ClusterID: f.cfg.Founder.ClusterID(), Searching: !searched}
+	if f.cfg.Clusters != nil {
+		v.SeedAwaits, v.Uninvited = f.cfg.Clusters()
+	}
 	var uncertified []string
 	for _, n := range alive {
 		if f.cfg.Uncertified != nil && f.cfg.Uncertified(n) {

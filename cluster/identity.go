@@ -9,6 +9,7 @@ import (
 	"github.com/weir-io/weir/cluster/core"
 	"github.com/weir-io/weir/cluster/nodeinfo"
 	"github.com/weir-io/weir/cluster/peer"
+	"github.com/weir-io/weir/internal/base/lineage"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -26,6 +27,12 @@ func (n *Node) Refuse(c peer.Caller) error {
 	}
 	if p := n.peer(c.Process.ID); p != nil && p.Process() != c.Process && p.State().Answers {
 		return fmt.Errorf("another node is called %s, and answers at %s", c.Process.ID, p.Addr())
+	}
+	if g := n.gossip.Load(); g != nil && n.cfg.Founder.ClusterID() == "" {
+		id, _ := lineage.Split(c.ClusterID)
+		if _, uninvited := g.Clusters(); slices.Contains(uninvited, id) {
+			return fmt.Errorf("this node has no cluster yet, and no address of its --join leads to %s", id)
+		}
 	}
 	if !c.Raft || n.cfg.Founder.ClusterID() != "" {
 		return nil

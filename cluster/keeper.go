@@ -43,6 +43,7 @@ type keeperConfig struct {
 	Peer      func(event.Process) peer.State
 	// PolicyVersion is the one this node has applied.
 	PolicyVersion func() bucket.PolicyVersion
+	Roster        Roster       // nil = no member is replaced
 	Logger        *slog.Logger // nil = discard
 }
 
@@ -162,10 +163,40 @@ func (k *keeper) look(ctx context.Context) time.Duration {
 	}
 	k.keepServers(ctx, now, v)
 	list, gone, ready, wait := k.members.Next(now, v)
+	gone = append(gone, k.dropReplaced(ctx, v)...)
 	if ready {
 		k.candidates.Store(&core.Candidates{List: list, Gone: gone, Absent: v.Absent()})
 	}
 	return wait
+}
+
+// replaced returns the ids of the nodes that new members have replaced.
+func (k *keeper) replaced() []string {
+	if k.cfg.Roster == nil {
+		return nil
+	}
+	return k.cfg.Roster.Due()
+}
+
+// dropReplaced returns the replaced members that the table must drop, and takes those that it has dropped out of raft.
+func (k *keeper) dropReplaced(ctx context.Context, v *lead.View) (gone []string) {
+	for _, id := range k.replaced() {
+		if place := v.Table.Find(id); place >= 0 {
+			answers := slices.ContainsFunc(v.Nodes, func(n lead.Node) bool { return n.ID == id && n.Answers })
+			if !answers && v.Table.Members[place].State == ring.Silent {
+				gone = append(gone, id)
+			}
+			continue
+		}
+		server := slices.IndexFunc(v.Servers, func(s ring.Server) bool { return s.ID == id && !s.Voter })
+		if server < 0 || slices.ContainsFunc(k.cfg.Alive(), func(n nodeinfo.Info) bool { return n.ID == id }) {
+			continue
+		}
+		if err := k.change(ctx, lead.Change{Server: v.Servers[server], Remove: true, Why: "a new member has replaced it"}); err != nil {
+			k.complain(err)
+		}
+	}
+	return gone
 }
 
 // keepServers changes raft's configuration until it is as planned, and v.Servers with it. After a

@@ -35,6 +35,21 @@ type Quorum interface {
 	RemoveServer(ctx context.Context, id string) error
 }
 
+// A Roster knows which silent members have been replaced by new ones.
+type Roster interface {
+	// Due returns, at the leader, the ids of the nodes that are no members while they do not answer.
+	Due() []string
+	// Forget is called at each member with the id of a node that an operator has removed.
+	Forget(id string)
+}
+
+// An awaiter is a Founder that stores the name of the cluster that the node waits for. Founder is released, so it cannot gain
+// the methods.
+type awaiter interface {
+	Awaited() string
+	Await(cluster string)
+}
+
 // A Founder starts a log if there is none.
 type Founder interface {
 	// Fresh reports whether this node held no state of any log when it started.

@@ -179,7 +179,8 @@ func (n *Node) forget(ctx context.Context, id string) (epoch ring.Epoch, err err
 		return 0, fmt.Errorf("remove %s: %w", id, err)
 	}
 	// A node that was drained and stopped has left the table, but not raft.
-	if n.Table().Find(id) < 0 && !slices.ContainsFunc(servers, func(s ring.Server) bool { return s.ID == id }) {
+	isServer := slices.ContainsFunc(servers, func(s ring.Server) bool { return s.ID == id })
+	if n.Table().Find(id) < 0 && !isServer && !slices.Contains(n.keeper.replaced(), id) {
 		return 0, fmt.Errorf("remove %q: %w", id, errNoMember)
 	}
 	if p := n.peer(id); id == n.cfg.Self.ID || p != nil && p.State().Answers {
@@ -204,6 +205,9 @@ const removedTopic = "removed"
 // removed is the Handler of removedTopic.
 func (n *Node) removed(_ context.Context, id []byte) ([]byte, error) {
 	n.gossip.Load().Forget(string(id))
+	if n.cfg.Roster != nil {
+		n.cfg.Roster.Forget(string(id))
+	}
 	return nil, nil
 }
 

@@ -55,6 +55,7 @@ type Config struct {
 	Quorum        Quorum
 	Founder       Founder
 	Proposer      Proposer
+	Roster        Roster          // nil = no member is replaced
 	Policies      func() Policies // that this node applies
 	// Ends is called once if this process must end, because another node with its id lives. It
 	// must not block. nil = nothing is done.
@@ -84,6 +85,7 @@ type Node struct {
 	metrics *metrics
 	inboxes inboxes
 	denials denials
+	joiners joiners
 	topics  sync.Map     // topic → Handler
 	led     atomic.Int64 // when CanAnswer saw a leader last, nanoseconds since began
 
@@ -121,7 +123,7 @@ func New(cfg Config) (*Node, error) {
 	}
 	n := &Node{
 		cfg: cfg, log: cfg.Logger, clock: cfg.Clock, stores: route.Stores{Own: cfg.Store, Overlay: overlay.New(cfg.Store, cfg.OverlayMemory)},
-		peers: map[string]*peer.Peer{},
+		peers: map[string]*peer.Peer{}, joiners: joiners{all: map[event.Process]joiner{}},
 	}
 	n.stores.Overlay.OnDefer = cfg.AtRisk
 	n.routing = route.Config{Stores: n.stores, Hop: cfg.ForwardTimeout, Overloaded: overload(cfg.Overloaded), HoldsAnswers: true}
@@ -130,6 +132,7 @@ func New(cfg Config) (*Node, error) {
 	n.keeper = newKeeper(keeperConfig{
 		Self: cfg.Self, Durable: cfg.Durable, Voters: cfg.Voters, Log: cfg.Log, Quorum: cfg.Quorum, ClusterID: cfg.Founder.ClusterID,
 		Alive: n.alive, Peer: n.peerState, PolicyVersion: func() bucket.PolicyVersion { return cfg.Policies().Version }, Logger: cfg.Logger,
+		Roster: cfg.Roster,
 	})
 	plane, err := control.New(control.Config{
 		Self: event.Process{ID: cfg.Self.ID, Boot: cfg.Self.Boot}, ClusterID: cfg.Founder.ClusterID, Store: cfg.Store, Overlay: n.stores.Overlay, Clock: cfg.Clock, Timings: event.Defaults(),
@@ -151,6 +154,9 @@ func New(cfg Config) (*Node, error) {
 // Start joins gossip and starts answering peers.
 func (n *Node) Start() error {
 	self := nodeinfo.Info{Member: n.cfg.Self, Durable: n.cfg.Durable, Fresh: n.cfg.Founder.Fresh(), Expect: n.cfg.Expect, ClusterID: n.cfg.Founder.ClusterID()}
+	if log, ok := n.cfg.Founder.(awaiter); ok && self.ClusterID == "" {
+		self.Awaits = log.Awaited()
+	}
 	g, err := gossip.Start(gossip.Config{
 		Self: self, Bind: n.cfg.GossipAddr, Advertise: n.cfg.Advertise, Join: n.cfg.Join, Changed: n.changed, Ends: n.cfg.Ends,
 		Met: n.cfg.Identity.Met, Keys: n.cfg.GossipKeys, Logger: n.log,
@@ -159,8 +165,8 @@ func (n *Node) Start() error {
 		return err
 	}
 	n.founder = newFounder(founderConfig{
-		Config:  founding.Config{Self: n.cfg.Self.ID, Expect: n.cfg.Expect, Voters: n.cfg.Voters, Joins: len(n.cfg.Join) > 0},
-		Founder: n.cfg.Founder, Uncertified: n.uncertified,
+		Config:  founding.Config{Self: n.cfg.Self.ID, Expect: n.cfg.Expect, Voters: n.cfg.Voters, Joins: len(n.cfg.Join) > 0, Awaits: self.Awaits},
+		Founder: n.cfg.Founder, Uncertified: n.uncertified, Clusters: g.Clusters,
 		Alive: n.alive, Searched: g.Searched, Update: g.Update, Ask: n.askJoin, Changed: n.changes.Next, Logger: n.log,
 	})
 	n.gossip.Store(g) // after the founder, which Refuse uses once there is gossip
@@ -176,6 +182,7 @@ func (n *Node) Start() error {
 	n.wg.Go(func() { n.founder.run(ctx) })
 	n.wg.Go(func() { n.followGossip(ctx) })
 	n.wg.Go(func() { n.report(ctx) })
+	n.wg.Go(func() { n.watchJoiners(ctx) })
 	n.changed()
 	return nil
 }

@@ -54,6 +54,7 @@ func (n *Node) report(ctx context.Context) {
 		r.compare(n.survey())
 		r.lead(now, n.leader())
 		n.tellResigned()
+		n.gossip.Load().TellMissing(n.Table())
 		others, _ := n.conflicting()
 		r.agree(others, n.cfg.Policies().Version)
 		select {

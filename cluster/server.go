@@ -15,10 +15,12 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/bounds"
+	"github.com/weir-io/weir/cluster/core/event"
 	"github.com/weir-io/weir/cluster/lead"
 	"github.com/weir-io/weir/cluster/peer"
 	"github.com/weir-io/weir/grpccodec"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+	"github.com/weir-io/weir/ring"
 )
 
 // Limits of a peer's connection.
@@ -138,7 +140,11 @@ func (s *server) Join(ctx context.Context, in *weirv1.JoinRequest) (*weirv1.Join
 	out := &weirv1.JoinResponse{}
 	err := n.atLeader(ctx, func() error {
 		out.ClusterId = n.cfg.Founder.ClusterID()
-		return n.keeper.join(ctx, in.GetNode().GetNodeId(), in.GetPeerAddr())
+		if err := n.keeper.join(ctx, in.GetNode().GetNodeId(), in.GetPeerAddr()); err != nil {
+			return err
+		}
+		n.joiners.hear(event.Process{ID: in.GetNode().GetNodeId(), Boot: ring.Boot(in.GetNode().GetBoot())}, in.GetPeerAddr())
+		return nil
 	}, func(ctx context.Context, leader weirv1.PeerClient) (err error) {
 		out, err = leader.Join(ctx, in)
 		return err

@@ -55,7 +55,7 @@ type Config struct {
 	// Advertise is the host that others dial. Default: the bound address, or the
 	// first private one if all are bound.
 	Advertise string `yaml:"advertise" nodes:"own"`
-	// Zone names the failure zone: a replica lies in another one if there is one.
+	// Zone names the failure zone: a replica lies in another one if there is one, and votes are spread over the zones.
 	Zone string `yaml:"zone" nodes:"own"`
 	// Join says where any members are: host:port of their gossip addresses, srv:NAME or
 	// file:PATH, looked up again and again. Those that do not answer are tried for ever.
@@ -106,7 +106,8 @@ type Config struct {
 	// nodes that are lost delay all checks. The default is 1m.
 	CountsWait time.Duration `yaml:"counts_wait" nodes:"own"`
 	// ExpectedMembers is a file with the ids of the nodes that the cluster should have. A member that is down and
-	// not in the file is removed at once. If it is empty, such a member is removed after ten minutes.
+	// not in the file is removed at once. If it is empty, such a member is removed after ten minutes,
+	// or after one if a new member replaces it.
 	ExpectedMembers string `yaml:"expected_members" nodes:"set"`
 	// LogLevel is debug, info, warn or error; LogFormat is text or json.
 	LogLevel  string `yaml:"log_level" nodes:"own"`

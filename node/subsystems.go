@@ -9,6 +9,7 @@ import (
 	"github.com/weir-io/weir/cluster"
 	"github.com/weir-io/weir/internal/security/certs"
 	"github.com/weir-io/weir/internal/security/login"
+	"github.com/weir-io/weir/internal/storage/statefile"
 	"github.com/weir-io/weir/internal/subsystem"
 	"github.com/weir-io/weir/internal/subsystem/member"
 	"github.com/weir-io/weir/internal/subsystem/regions"
@@ -85,7 +86,7 @@ func (n *Node) memberConfig(self ring.Member, bound *listeners, system *clock.Sy
 	c := &n.cfg
 	return member.Config{
 		Env: n.env(), BucketMemory: c.BucketMemory, System: system, InlineDomain: n.inlineDomain, Fail: n.fail,
-		ExpectedMembers: c.ExpectedMembers,
+		ExpectedMembers: c.ExpectedMembers, Dir: statefile.Dir{Path: c.DataDir, Keys: n.storage.Keys, Logger: n.env().Log},
 		Store: policystore.Config{
 			Dir: n.storage.Dir, Snapshots: n.storage.KeepsCounts(),
 			Audit: n.security.Audit, TerseAudit: c.DataKey != "", ClientLabel: n.watching.ClientLabel,

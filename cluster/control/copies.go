@@ -40,6 +40,13 @@ func (c Copies) Configure(o recall.Options) {
 	c.plane.recall.Configure(o)
 }
 
+// SetReplaced names the nodes that may have left the table, and may still return with copies.
+func (c Copies) SetReplaced(ids []string) {
+	c.plane.mu.Lock()
+	defer c.plane.mu.Unlock()
+	c.plane.recall.SetReplaced(ids)
+}
+
 // Awaited returns the ids of the absent nodes whose copies are waited for while [Copies.Busy] is true.
 func (c Copies) Awaited() []string {
 	c.plane.mu.Lock()

@@ -30,6 +30,8 @@ type Config struct {
 	Expect int    // nodes to found a cluster with; 0 = never found one
 	Voters int    // 1, 3 or 5
 	Joins  bool   // seeds were given
+	// Awaits is [Told.Awaits] of the node's last process.
+	Awaits string
 }
 
 // A View is what a node sees at one moment.
@@ -38,6 +40,10 @@ type View struct {
 	ClusterID string          // that this node's log names, empty if it names none
 	Searching bool            // some seeds were not tried yet, so Nodes may lack their cluster
 	Pinned    string          // the cluster that has been let write to this node's log, empty if none has
+	// SeedAwaits is the cluster that a seed of this node waits for, empty if none does.
+	SeedAwaits string
+	// Uninvited has the clusters that dial this node although no seed leads to them. Nodes lacks their members.
+	Uninvited []string
 }
 
 // Effects is what a node must do after a step.
@@ -67,6 +73,9 @@ type Told struct {
 	ClusterID string
 	Founders  uint64 // hash of the proposal it has made or promised
 	Round     uint32
+	// Awaits is the cluster that the node, or one of its seeds, has asked for admission. The node founds no other.
+	// It must be stored before Effects.Ask is carried out.
+	Awaits string
 }
 
 // A Machine gets one process of a node into a log.
@@ -92,7 +101,7 @@ type Machine struct {
 // New returns the machine of a node that held a log, or none, when it started, and was in a
 // cluster before, or in none.
 func New(cfg Config, hasLog bool, clusterID string) *Machine {
-	return &Machine{cfg: cfg, hasLog: hasLog, before: clusterID, told: Told{Fresh: !hasLog, ClusterID: clusterID}}
+	return &Machine{cfg: cfg, hasLog: hasLog, before: clusterID, told: Told{Fresh: !hasLog, ClusterID: clusterID, Awaits: cfg.Awaits}}
 }
 
 // Step returns what to do now.
@@ -117,7 +126,7 @@ func (m *Machine) Step(now time.Duration, v View) Effects {
 
 func (m *Machine) step(now time.Duration, v View, e *Effects) {
 	if v.ClusterID != "" && (m.hasLog || m.founded || m.asked || m.before == "") {
-		m.told.Fresh, m.told.ClusterID, e.Done = false, v.ClusterID, true
+		m.told.Fresh, m.told.ClusterID, m.told.Awaits, e.Done = false, v.ClusterID, "", true
 		return
 	}
 	nodes := m.withSelf(v.Nodes)
@@ -151,8 +160,19 @@ func (m *Machine) step(now time.Duration, v View, e *Effects) {
 		e.wait("no member of its cluster %s answers, and its data directory has lost the log", m.before)
 	case v.Pinned != "":
 		e.wait("no member of cluster %s answers, which has begun to send its log", v.Pinned)
+	case m.told.Awaits != "" || (v.SeedAwaits != "" && !m.promised()):
+		m.withdraw()
+		m.told.Awaits = cmp.Or(m.told.Awaits, v.SeedAwaits)
+		e.Misconfigured = !v.Searching && now-m.began >= soloWait
+		e.wait("it waits for cluster %s, of which no member answers, and founds no other: start a member, run weir cluster recover "+
+			"on a member's data directory, or restore a backup; for a new, empty cluster, stop all waiting nodes and empty their --data-dir",
+			m.told.Awaits)
+	case len(v.Uninvited) > 0 && !m.promised() && (len(nodes) <= 1 || m.cfg.Expect <= 1):
+		m.withdraw()
+		e.wait("cluster %s dials this node, but no address of --join leads to it: start the nodes of --join, or add a member of "+
+			"that cluster to --join if it is this node's; a node without --join founds its own", strings.Join(v.Uninvited, " and "))
 	default:
-		m.found(now, nodes, e)
+		m.found(now, nodes, v.Searching, e)
 	}
 }
 
@@ -231,10 +251,16 @@ func (m *Machine) join(now time.Duration, id string, nodes []nodeinfo.Info, e *E
 	if now < m.ask {
 		if e.Waits = m.failed; m.asked {
 			e.wait("it was admitted: the log of cluster %s has not arrived yet", id)
+			if self := slices.IndexFunc(nodes, func(n nodeinfo.Info) bool { return n.ID == m.cfg.Self }); self >= 0 {
+				e.Waits += "; the leader must be able to dial " + nodes[self].PeerAddr + ", which --advertise sets"
+			}
 		}
 		return
 	}
 	members := slices.DeleteFunc(slices.Clone(nodes), func(n nodeinfo.Info) bool { return n.ClusterID != id || n.ID == m.cfg.Self })
+	if m.before == "" {
+		m.told.Awaits = id
+	}
 	e.Ask = members[m.turn%len(members)].ID
 	e.wait("it asks %s to join cluster %s", e.Ask, id)
 }
@@ -275,7 +301,7 @@ func (m *Machine) keepPromise(nodes []nodeinfo.Info) (founded bool) {
 }
 
 // found proposes a list, promises the one that is proposed, or founds by its own.
-func (m *Machine) found(now time.Duration, nodes []nodeinfo.Info, e *Effects) {
+func (m *Machine) found(now time.Duration, nodes []nodeinfo.Info, searching bool, e *Effects) {
 	other := slices.IndexFunc(nodes, func(n nodeinfo.Info) bool { return n.ID != m.cfg.Self && !n.Fresh })
 	if other >= 0 && !m.promised() {
 		m.withdraw() // a cluster is being founded, or comes back
@@ -288,6 +314,8 @@ func (m *Machine) found(now time.Duration, nodes []nodeinfo.Info, e *Effects) {
 	case err != nil:
 		m.withdraw()
 		e.wait("%v", err)
+	case searching && m.cfg.Joins:
+		e.wait("it tries all addresses of --join before it founds a cluster")
 	case list[0].ID == m.cfg.Self:
 		m.propose(now, list, e)
 	default:
@@ -313,7 +341,7 @@ func (m *Machine) expected(now time.Duration, nodes []nodeinfo.Info) ([]nodeinfo
 	var odd string
 	for _, n := range nodes {
 		switch {
-		case !n.Fresh || n.ClusterID != "":
+		case !n.Fresh || n.ClusterID != "" || n.Awaits != "":
 		case n.Expect == expect:
 			list = append(list, n)
 		case n.Expect > 0 && odd == "":

@@ -46,7 +46,7 @@ func (g *Gossip) foreignLocked(n *nodeinfo.Info) bool {
 	return g.self.ClusterID != "" && n.ClusterID != "" && n.ClusterID != g.self.ClusterID
 }
 
-// NotifyAlive refuses nodes of other clusters.
+// NotifyAlive refuses nodes of other clusters. A fresh node refuses those of the clusters that it has not invited.
 func (e *delegate) NotifyAlive(n *memberlist.Node) error {
 	done, ok := (*Gossip)(e).begin()
 	if !ok {
@@ -59,19 +59,23 @@ func (e *delegate) NotifyAlive(n *memberlist.Node) error {
 	}
 	e.mu.Lock()
 	foreign := (*Gossip)(e).foreignLocked(&told)
+	admitted := (*Gossip)(e).admitLocked(&told, n.Address())
 	known, seen := e.seen[n.Name]
 	seen = seen && known.addr == n.Address() // else a node of this cluster has the same name
-	if foreign && seen {
+	if (foreign || !admitted) && seen {
 		delete(e.seen, n.Name) // it had no cluster before
 	}
 	e.mu.Unlock()
-	if !foreign {
+	if admitted && !foreign {
 		return nil
 	}
-	e.cfg.Met(told.ClusterID)
 	if seen {
 		e.cfg.Changed()
 	}
+	if !foreign {
+		return errUninvited
+	}
+	e.cfg.Met(told.ClusterID)
 	return errForeign
 }
 
@@ -84,6 +88,7 @@ func (e *delegate) NotifyMerge(nodes []*memberlist.Node) error {
 	defer done()
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	(*Gossip)(e).admitSeedsLocked(nodes)
 	var foreign *memberlist.Node
 	var cluster string
 	for _, n := range nodes {
@@ -162,7 +167,11 @@ func (e *delegate) hear(n *memberlist.Node) {
 	old, known := e.seen[n.Name]
 	h.missed = old.missed
 	e.seen[n.Name] = h
-	e.known[h.ID] = lastKnown{addr: h.addr}
+	last := lastKnown{addr: h.addr, memberAddr: e.known[h.ID].memberAddr}
+	if h.ClusterID != "" {
+		last.memberAddr = h.addr
+	}
+	e.known[h.ID] = last
 	several := h.ID == e.self.ID
 	for name, other := range e.seen {
 		several = several || other.ID == h.ID && name != n.Name

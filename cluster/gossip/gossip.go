@@ -101,17 +101,18 @@ type Gossip struct {
 	// lostProbes has a token for each UDP probe that may fail without a warning, as when a peer pauses.
 	lostProbes *rate.Limiter
 
-	mu         sync.Mutex           // never held while memberlist is called, which calls back under its lock
-	self       nodeinfo.Info        // guarded by mu
-	meta       []byte               // guarded by mu; self as it is published
-	seen       map[string]heard     // guarded by mu; live processes by gossip name, without this one
-	known      map[string]lastKnown // guarded by mu; where nodes were last, by id
-	seeds      map[string]bool      // guarded by mu; their addresses, as they were looked up last
-	clash      error                // guarded by mu; another live node has this id and comes first
-	answers    int                  // guarded by mu; of that one
-	foreignErr error                // guarded by mu; nodes of another cluster were met
-	met        time.Time            // guarded by mu; when that was
-	left       bool                 // guarded by mu
+	mu          sync.Mutex           // never held while memberlist is called, which calls back under its lock
+	self        nodeinfo.Info        // guarded by mu
+	meta        []byte               // guarded by mu; self as it is published
+	seen        map[string]heard     // guarded by mu; live processes by gossip name, without this one
+	known       map[string]lastKnown // guarded by mu; where nodes were last, by id
+	seeds       map[string]bool      // guarded by mu; their addresses, as they were looked up last
+	clash       error                // guarded by mu; another live node has this id and comes first
+	answers     int                  // guarded by mu; of that one
+	foreignErr  error                // guarded by mu; nodes of another cluster were met
+	met         time.Time            // guarded by mu; when that was
+	invitations                      // guarded by mu
+	left        bool                 // guarded by mu
 
 	// Timers of memberlist outlive its shutdown and call back: not after Close has returned.
 	calls sync.RWMutex // read-locked by every call back
@@ -146,6 +147,9 @@ func Start(cfg Config) (*Gossip, error) {
 		seen: make(map[string]heard), known: make(map[string]lastKnown),
 		foreign: slog.New(collapse.New(cfg.Logger.Handler(), "cluster")), repeated: slog.New(collapse.New(cfg.Logger.Handler())),
 		lostProbes: rate.NewLimiter(rate.Every(10*time.Second), 5),
+	}
+	g.invitations = invitations{
+		invited: map[string]time.Time{}, refused: map[string]time.Time{}, founders: map[string]uint64{}, seedless: len(cfg.Join) == 0,
 	}
 	g.self.State = 0
 	if err := nodeinfo.Validate(&g.self); err != nil {
@@ -233,7 +237,8 @@ func (g *Gossip) visibleLocked() []heard {
 	}
 	seeded := map[string]bool{}
 	for _, h := range all {
-		if g.seeds[h.addr] && h.ClusterID != "" {
+		named := time.Since(g.invited[clusterOf(&h.Info)]) < seededFor
+		if h.ClusterID != "" && (named || g.isOtherSeedLocked(h.addr)) {
 			seeded[h.ClusterID] = true
 		}
 	}

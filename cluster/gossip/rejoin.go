@@ -33,6 +33,8 @@ type lastKnown struct {
 	addr    string
 	lost    time.Time // zero while it lives
 	removed time.Time // when an operator removed it; zero if none did since it was heard last
+	// memberAddr is where it was last heard with a cluster. A fresh node of the same id may be a stranger.
+	memberAddr string
 }
 
 // noticeTime is more than gossip needs to notice that a node is gone. A node that is lost later than
@@ -72,7 +74,7 @@ func (g *Gossip) loseLocked(h heard) {
 		}
 	}
 	now := time.Now()
-	last := lastKnown{addr: h.addr, lost: now}
+	last := lastKnown{addr: h.addr, lost: now, memberAddr: g.known[h.ID].memberAddr}
 	if removed := g.known[h.ID].removed; now.Sub(removed) < noticeTime {
 		last.removed = removed
 	}
@@ -166,7 +168,7 @@ func (g *Gossip) seesSeed() bool {
 }
 
 func (g *Gossip) pace() time.Duration {
-	if g.isAlone() {
+	if g.isAlone() || g.choosing() {
 		return rejoinAlone
 	}
 	return rejoinEvery
@@ -194,7 +196,7 @@ func (g *Gossip) rejoin() error {
 			if g.ctx.Err() != nil {
 				return nil
 			}
-			_, err := g.list.Join([]string{addr})
+			err := g.join(addr)
 			switch {
 			case !g.isSeed(addr):
 			case err == nil:
@@ -211,8 +213,21 @@ func (g *Gossip) rejoin() error {
 	return cmp.Or(joins.Wait(), err)
 }
 
+// join exchanges lists with the node at an address.
+func (g *Gossip) join(addr string) error {
+	if g.choosing() && g.isSeed(addr) && !g.isOwn(addr) {
+		direct, err := g.askSeed(addr)
+		if direct == "" {
+			return err
+		}
+		addr = direct
+	}
+	_, err := g.list.Join([]string{addr})
+	return err
+}
+
 // absent returns the gossip addresses of seeds and last known members that are not
-// alive. It also returns an error if a seed cannot be resolved.
+// alive, and of all other seeds while this node chooses its cluster. It also returns an error if a seed cannot be resolved.
 func (g *Gossip) absent() ([]string, error) {
 	g.mu.Lock()
 	there := map[string]bool{g.own: true}
@@ -227,6 +242,7 @@ func (g *Gossip) absent() ([]string, error) {
 	}
 	g.mu.Unlock()
 	var failed error
+	choosing, others := g.choosing(), false
 	seeds := make(map[string]bool)
 	for _, seed := range g.cfg.Join {
 		addrs, err := g.lookup(seed)
@@ -235,13 +251,15 @@ func (g *Gossip) absent() ([]string, error) {
 		}
 		for _, addr := range addrs {
 			seeds[addr] = true
-			if !there[addr] {
+			others = others || !g.isOwn(addr)
+			if !there[addr] || (choosing && addr != g.own) {
 				missing[addr] = true
 			}
 		}
 	}
 	g.mu.Lock()
 	g.seeds = seeds
+	g.seedless = len(g.cfg.Join) == 0 || (failed == nil && len(seeds) > 0 && !others)
 	g.mu.Unlock()
 	return slices.Sorted(maps.Keys(missing)), failed
 }

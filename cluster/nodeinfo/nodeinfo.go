@@ -27,6 +27,10 @@ type Info struct {
 	Founders    uint64 // hash of the list of founders it proposes or has promised; 0 = none
 	Round       uint32 // how often it has withdrawn a list it proposed
 	Resigned    bool   // it knows no leader, and its log gives it no vote
+	// Awaits is the name of the cluster that a node without one waits for. Such a node founds no other.
+	Awaits string
+	// Missing has digests of the gossip addresses of its cluster's silent members. Encode cuts off what does not fit.
+	Missing string
 }
 
 // The name of a node in gossip is its id and boot; the rest travels as memberlist's
@@ -41,6 +45,8 @@ const (
 	flagGRPCHost  = 1 << 2 // the host of GRPCAddr is not PeerAddr's and is spelled out
 	flagHTTPHost  = 1 << 3
 	flagResigned  = 1 << 4
+	flagAwaits    = 1 << 5
+	flagMissing   = 1 << 6
 	nameSeparator = "#"
 )
 
@@ -78,7 +84,7 @@ func Validate(n *Info) error {
 		return err
 	}
 	const most = MaxBytes - maxClusterID - 16 // numbers may grow too
-	if size := len(b) - len(n.ClusterID); size > most {
+	if size := len(b) - len(n.ClusterID) - len(n.Awaits); size > most {
 		return fmt.Errorf("zone and addresses of the node take %d bytes of gossip, at most %d fit: give shorter ones", size, most)
 	}
 	return nil
@@ -102,6 +108,7 @@ func Encode(n *Info) ([]byte, error) {
 	set(flagDurable, n.Durable)
 	set(flagFresh, n.Fresh)
 	set(flagResigned, n.Resigned)
+	set(flagAwaits, n.Awaits != "")
 	set(flagGRPCHost, grpcHost != peerHost)
 	set(flagHTTPHost, httpHost != peerHost)
 	b := []byte{layout, flags}
@@ -119,6 +126,13 @@ func Encode(n *Info) ([]byte, error) {
 	}
 	if flags&flagHTTPHost != 0 {
 		b = varint.AppendText(b, httpHost)
+	}
+	if n.Awaits != "" {
+		b = varint.AppendText(b, n.Awaits)
+	}
+	if room := MaxBytes - len(b) - 2; n.Missing != "" && room > 0 { // its length takes up to 2 bytes
+		b[1] |= flagMissing
+		b = varint.AppendText(b, n.Missing[:min(len(n.Missing), room)])
 	}
 	if len(b) > MaxBytes {
 		return nil, fmt.Errorf("zone %q and addresses %q, %q, %q take %d bytes of gossip, at most %d fit: give shorter ones", n.Zone, n.PeerAddr, n.GRPCAddr, n.HTTPAddr, len(b), MaxBytes)
@@ -151,7 +165,13 @@ func Decode(b []byte) (Info, error) {
 	if flags&flagHTTPHost != 0 {
 		httpHost = text()
 	}
-	if r.Bad || expect > 1<<20 || round > 1<<32-1 || len(n.ClusterID) > maxClusterID {
+	if flags&flagAwaits != 0 {
+		n.Awaits = text()
+	}
+	if flags&flagMissing != 0 {
+		n.Missing = text()
+	}
+	if r.Bad || expect > 1<<20 || round > 1<<32-1 || max(len(n.ClusterID), len(n.Awaits)) > maxClusterID {
 		return Info{}, errMalformed
 	}
 	n.Expect, n.Round = int(expect), uint32(round)

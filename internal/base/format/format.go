@@ -36,6 +36,10 @@ const (
 	Heartbeat = 1
 	// Starts is the version of the times of the latest starts in a data directory.
 	Starts = 1
+	// Replaced is the version of the list of replaced nodes in a data directory.
+	Replaced = 1
+	// Awaited is the version of the name of the cluster that a fresh node waits for.
+	Awaited = 1
 	// Envelope is the version of what a data key has encrypted, whatever that holds.
 	Envelope = 1
 )

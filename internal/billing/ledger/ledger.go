@@ -48,6 +48,8 @@ type Config struct {
 	// of a member that does not answer.
 	UnsentSince func() int64
 	AbsentSince func(member string) int64
+	// Replaced returns the nodes that are not asked any more, and may still return with hits. nil = there are none.
+	Replaced func() []string
 	// Joined reports whether the cluster has other regions.
 	Joined func() bool
 }
@@ -172,6 +174,11 @@ func (l *Ledger) complete(q *query, page *weirv1.GetLedgerResponse, parts ask.An
 	}
 	for member := range parts.Silent {
 		unsent = append(unsent, l.cfg.AbsentSince(member))
+	}
+	if l.cfg.Replaced != nil {
+		for _, member := range l.cfg.Replaced() {
+			unsent = append(unsent, l.cfg.AbsentSince(member))
+		}
 	}
 	if len(unsent) > 0 {
 		q.markPending(page, slices.Min(unsent), l.cfg.Clock.Now())

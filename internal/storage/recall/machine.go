@@ -68,6 +68,7 @@ type Machine struct {
 
 	placements  [ring.Partitions][]placement // the oldest first
 	absent      []string                     // ids of the members that do not answer pings
+	replaced    []string                     // ids of the nodes that count as members although the table may lack them
 	allAnswered ring.Set                     // the partitions for which every member has answered
 
 	rows       []*row // by partition
@@ -114,6 +115,9 @@ func (m *Machine) Configure(o Options) {
 		r.snapshotDue = o.Snapshots
 	}
 }
+
+// SetReplaced names the nodes that may have left the table, and may still return with copies.
+func (m *Machine) SetReplaced(ids []string) { m.replaced = ids }
 
 // Busy reports whether counts are about to come back, to this node or to one that it reaches.
 func (m *Machine) Busy(now event.Time) bool {

@@ -160,6 +160,11 @@ func (m *Machine) countAnswers() {
 			m.absent, m.allAnswered = append(m.absent, member.ID), ring.Set{}
 		}
 	}
+	for _, id := range m.replaced {
+		if id != m.self.ID && m.table.Find(id) < 0 && !m.lives(id) {
+			m.absent, m.allAnswered = append(m.absent, id), ring.Set{}
+		}
+	}
 }
 
 // advanceRow fetches or merges the next copy of a row, and reports whether the row is still needed.

@@ -3,10 +3,12 @@ package member
 import (
 	"cmp"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/weir-io/weir/internal/base/format"
+	"github.com/weir-io/weir/internal/base/roster"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -59,9 +61,9 @@ func (m *Member) tendLedger(metered bool) {
 }
 
 // watchAbsences returns from when on the hits of absent members are lost for good, or 0. That is so if such a member is
-// removed, or comes back without its data directory.
+// removed, or comes back without its data directory. A member that was replaced counts as removed once it is given up.
 func (m *Member) watchAbsences(now int64) (lostSince int64) {
-	a, table := &m.absent, m.Cluster.Table()
+	a, table, replaced := &m.absent, m.Cluster.Table(), m.replacer.withSuccessor()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	heard := now
@@ -71,7 +73,7 @@ func (m *Member) watchAbsences(now int64) (lostSince int64) {
 	maps.DeleteFunc(a.since, func(id string, since int64) bool {
 		_, answers := m.Cluster.Answers(id)
 		emptied, _ := m.Cluster.Abstains(id)
-		removed := table.Find(id) < 0
+		removed := table.Find(id) < 0 && !slices.ContainsFunc(replaced, func(r roster.Absence) bool { return r.ID == id })
 		if (emptied || removed && !answers) && (lostSince == 0 || since < lostSince) {
 			lostSince = since
 		}
@@ -81,6 +83,11 @@ func (m *Member) watchAbsences(now int64) (lostSince int64) {
 		_, answers := m.Cluster.Answers(member.ID)
 		if _, known := a.since[member.ID]; !answers && !known && member.State != ring.Leaving {
 			a.since[member.ID] = heard - int64(silenceLag)
+		}
+	}
+	for _, r := range replaced { // this process may have started after the node fell silent
+		if _, answers := m.Cluster.Answers(r.ID); !answers && a.since != nil {
+			a.since[r.ID] = min(cmp.Or(a.since[r.ID], now), r.Since-int64(silenceLag))
 		}
 	}
 	return lostSince

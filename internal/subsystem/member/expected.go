@@ -47,10 +47,17 @@ func CheckExpected(path string) error {
 func (m *Member) followExpected(ctx context.Context) {
 	warn := rate.Sometimes{Interval: time.Minute}
 	subsystem.Every(ctx, expectedEvery, func() {
+		expected, err := readExpected(m.cfg.ExpectedMembers)
+		if err == nil {
+			m.expected.Store(&expected) // a follower needs it as soon as it leads
+		}
 		if !m.Store.Leading() {
 			return
 		}
-		if err := m.removeUnexpected(ctx); err != nil && ctx.Err() == nil {
+		if err == nil {
+			err = m.removeUnexpected(ctx, expected)
+		}
+		if err != nil && ctx.Err() == nil {
 			warn.Do(func() {
 				m.cfg.Log.Warn("nodes that are not in expected_members are not removed", "err", err,
 					trouble.Every(time.Minute))
@@ -59,12 +66,7 @@ func (m *Member) followExpected(ctx context.Context) {
 	})
 }
 
-func (m *Member) removeUnexpected(ctx context.Context) error {
-	expected, err := readExpected(m.cfg.ExpectedMembers)
-	if err != nil {
-		return err
-	}
-	m.expected.Store(&expected)
+func (m *Member) removeUnexpected(ctx context.Context, expected []string) error {
 	if !slices.Contains(expected, m.Self.ID) { // the file may be wrong, or the whole cluster is being stopped
 		return fmt.Errorf("%s does not name the leader, %s", m.cfg.ExpectedMembers, m.Self.ID)
 	}

@@ -3,11 +3,27 @@ package member
 import (
 	"github.com/weir-io/weir/internal/base/lineage"
 	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/storage/statefile"
 	"github.com/weir-io/weir/policystore"
 )
 
 // A namedLog is the log as package cluster needs it: that package tells clusters apart by their names.
-type namedLog struct{ *policystore.Store }
+type namedLog struct {
+	*policystore.Store
+	awaited *statefile.File
+}
+
+// Awaited returns the name of the cluster that an earlier process has waited for, or "".
+func (l namedLog) Awaited() (cluster string) {
+	l.awaited.Load(func(content []byte) error {
+		cluster = string(content)
+		return nil
+	})
+	return cluster
+}
+
+// Await stores the name of the cluster that the node waits for.
+func (l namedLog) Await(cluster string) { l.awaited.Save([]byte(cluster)) }
 
 // ClusterID returns the cluster's name.
 func (l namedLog) ClusterID() string { return l.ClusterName() }

@@ -21,6 +21,8 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/cluster"
+	"github.com/weir-io/weir/internal/base/format"
+	"github.com/weir-io/weir/internal/storage/statefile"
 	"github.com/weir-io/weir/internal/subsystem"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policystore"
@@ -38,6 +40,9 @@ type Config struct {
 	// Store and Cluster hold the settings of the two parts. Open adds Env and the fields that connect them.
 	Store   policystore.Config
 	Cluster cluster.Config
+
+	// Dir keeps the replaced nodes, and the cluster that the node waits for.
+	Dir statefile.Dir
 
 	BucketMemory int64
 	// ExpectedMembers is the file with the ids of the nodes that the cluster should have, or "".
@@ -64,7 +69,8 @@ type Member struct {
 	former   atomic.Pointer[error] // set if the cluster was recovered without this node
 	waiting  rate.Sometimes        // logs whose counts are waited for
 	absent   absences
-	expected atomic.Pointer[[]string] // the ids in ExpectedMembers, as this node last read them while it led
+	replacer replacer
+	expected atomic.Pointer[[]string] // the ids in ExpectedMembers, as this node last read them
 	marking  sync.WaitGroup           // the goroutine of met
 }
 
@@ -72,15 +78,18 @@ type Member struct {
 // to the Member unless Open fails.
 func Open(cfg Config) (*Member, error) {
 	m := &Member{Self: cfg.Cluster.Self, cfg: cfg, waiting: rate.Sometimes{Interval: 10 * time.Second}}
-	if _, err := readExpected(cfg.ExpectedMembers); err != nil {
+	expected, err := readExpected(cfg.ExpectedMembers)
+	if err != nil {
 		return nil, err
 	}
+	m.expected.Store(&expected)
 	if err := m.loadStore(); err != nil {
 		return nil, err
 	}
 	if err := m.makeCluster(); err != nil {
 		return nil, errors.Join(err, m.Store.Close())
 	}
+	m.replacer.open(m)
 	id := cfg.Cluster.Identity
 	id.ClusterID, id.Refuse, id.Member, id.Met = m.Store.ClusterName, m.Cluster.Refuse, m.Cluster.IsMember, m.met
 	m.Regulator = adapt.New(adapt.Config{
@@ -119,7 +128,8 @@ func (m *Member) makeCluster() (err error) {
 
 	c := m.cfg.Cluster
 	c.Store, c.OverlayMemory, c.Durable = m.Buckets, rights, m.cfg.Store.Dir != nil
-	c.Log, c.Quorum, c.Founder, c.Proposer = m.Store, m.Store, namedLog{m.Store}, m.Store
+	c.Log, c.Quorum, c.Proposer, c.Roster = m.Store, m.Store, m.Store, &m.replacer
+	c.Founder = namedLog{m.Store, m.cfg.Dir.File("awaited", format.Awaited)}
 	c.Policies, c.Ends = m.policies, m.cfg.Fail
 	c.Clock, c.Logger, c.Metrics, c.Version = m.cfg.Clock, m.cfg.Log, m.cfg.Metrics, m.cfg.Version
 	m.Cluster, err = cluster.New(c)
@@ -147,13 +157,14 @@ func (m *Member) Start() error {
 	return errors.Join(register(m.Store), register(m.Regulator), register(voterMetrics{m}))
 }
 
-// Run adjusts adaptive limits, the clock and raft's timeouts, and frees expired buckets, until ctx ends.
+// Run adjusts adaptive limits, the clock and raft's timeouts, frees expired buckets and replaces members, until ctx ends.
 func (m *Member) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	wg.Go(func() { m.Regulator.Run(ctx) })
 	wg.Go(func() { m.tendMemory(ctx) })
 	wg.Go(func() { m.tendKeys(ctx) })
 	wg.Go(func() { subsystem.Every(ctx, followEvery, m.followDistance) })
+	wg.Go(func() { subsystem.Every(ctx, rosterEvery, func() { m.replacer.step(ctx) }) })
 	if m.cfg.ExpectedMembers != "" {
 		wg.Go(func() { m.followExpected(ctx) })
 	}

@@ -43,9 +43,7 @@ func (m voterMetrics) Collect(ch chan<- prometheus.Metric) {
 			voting++
 		}
 	}
-	if expected := m.expected.Load(); expected != nil {
-		wanted = append(wanted, *expected...)
-	}
+	wanted = append(wanted, *m.expected.Load()...)
 	slices.Sort(wanted)
 	for _, id := range slices.Compact(wanted) {
 		up := 0.0

@@ -8,6 +8,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -125,8 +126,8 @@ func (w *Watching) Attach(m *member.Member, changes *audit.Recorder) error {
 			}
 			return names
 		},
-		Customers: w.Customers,
-		Config:    w.partConfig(0), Buckets: m.Buckets, InSync: m.Cluster.InSync, Records: m.Store.Records, AbsentSince: m.AbsentSince,
+		Customers: w.Customers, Replaced: m.Replaced,
+		Config: w.partConfig(0), Buckets: m.Buckets, InSync: m.Cluster.InSync, Records: m.Store.Records, AbsentSince: m.AbsentSince,
 		UnsentSince: func() int64 { since, _ := m.Cluster.Copies().Unsent(); return since },
 		Joined:      func() bool { return len(m.Store.State().Regions.GetPeers()) > 0 },
 		Owner:       func(partition int) string { return w.ownerOf(bucket.Hash{Lo: uint64(partition)}) },
@@ -177,9 +178,14 @@ func (w *Watching) quorum() string {
 }
 
 func (w *Watching) alertMembers() (all []alert.Member) {
+	servers, _ := w.member.Store.Servers() // none if raft is down
+	replaced := w.member.Replaced()
 	for _, m := range w.member.Cluster.Table().Members {
 		_, alive := w.member.Cluster.Answers(m.ID)
-		all = append(all, alert.Member{ID: m.ID, Alive: alive, Leaving: m.State == ring.Leaving})
+		all = append(all, alert.Member{
+			ID: m.ID, Zone: m.Zone, Alive: alive, Leaving: m.State == ring.Leaving, Replaced: slices.Contains(replaced, m.ID),
+			Voter: slices.ContainsFunc(servers, func(s ring.Server) bool { return s.ID == m.ID && s.Voter }),
+		})
 	}
 	return all
 }

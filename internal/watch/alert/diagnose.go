@@ -107,7 +107,7 @@ func (a *Alerter) readFresh() readings {
 }
 
 // diagnosed are the rules that can be problems.
-var diagnosed = slices.DeleteFunc(slices.Concat(rules, doctorRules), func(r rule) bool { return r.severity == info })
+var diagnosed = append(slices.DeleteFunc(slices.Concat(rules, doctorRules), func(r rule) bool { return r.severity == info }), zoneRule)
 
 // remedyOf returns the remedy of a problem's rule. A node of a later release may report a rule that this one lacks.
 func remedyOf(p *weirv1.ClusterProblem) remedy {

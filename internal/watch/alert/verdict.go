@@ -10,6 +10,7 @@ import (
 
 // A round is what the judge has learnt from the members at one time.
 type round struct {
+	members  []Member
 	now      time.Time
 	readings map[string]readings // by the id of each node that answered
 	down     []string            // ids
