@@ -282,7 +282,7 @@ func markRowsOfReplacedNode(f *fleet, end string) {
 	case "returns":
 		mend()
 		f.settle()
-		wantRow("20 []")
+		wantRow("20 [degraded]") // half of it was admitted on a share
 	case "is removed":
 		f.run("cluster", "remove", cut.NodeID)
 		wantRow("10 [lost]")
