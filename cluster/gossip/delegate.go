@@ -59,9 +59,9 @@ func (e *delegate) NotifyAlive(n *memberlist.Node) error {
 	}
 	e.mu.Lock()
 	foreign := (*Gossip)(e).foreignLocked(&told)
-	admitted := (*Gossip)(e).admitLocked(&told, n.Address())
 	known, seen := e.seen[n.Name]
 	seen = seen && known.addr == n.Address() // else a node of this cluster has the same name
+	admitted := (*Gossip)(e).admitLocked(&told, n.Address(), seen)
 	if (foreign || !admitted) && seen {
 		delete(e.seen, n.Name) // it had no cluster before
 	}

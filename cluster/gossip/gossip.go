@@ -149,7 +149,8 @@ func Start(cfg Config) (*Gossip, error) {
 		lostProbes: rate.NewLimiter(rate.Every(10*time.Second), 5),
 	}
 	g.invitations = invitations{
-		invited: map[string]time.Time{}, refused: map[string]time.Time{}, founders: map[string]uint64{}, seedless: len(cfg.Join) == 0,
+		invited: map[string]time.Time{}, refused: map[string]time.Time{}, founders: map[string]uint64{},
+		downSeeds: map[string]bool{}, seedless: len(cfg.Join) == 0,
 	}
 	g.self.State = 0
 	if err := nodeinfo.Validate(&g.self); err != nil {

@@ -48,6 +48,11 @@ type invitations struct {
 	refused map[string]time.Time
 	// awaited is the cluster that a seed waits for, or "".
 	awaited string
+	// downSeeds has the seeds that did not answer when they were last asked.
+	downSeeds map[string]bool
+	// doubted is the last uninvited cluster that a node in this one's list has joined or founded, and doubtedAt when.
+	doubted   string
+	doubtedAt time.Time
 	// seedless is set if the node has no seed but itself.
 	seedless bool
 	// founders has the lists of founders that nodes have told before they had a cluster, by gossip address.
@@ -77,7 +82,8 @@ func (g *Gossip) choosing() bool {
 }
 
 // admitLocked reports whether a node at a gossip address may enter this node's list, and records what it shows of its cluster.
-func (g *Gossip) admitLocked(n *nodeinfo.Info, addr string) bool {
+// listed says that this very process is in the list already.
+func (g *Gossip) admitLocked(n *nodeinfo.Info, addr string, listed bool) bool {
 	if !g.choosingLocked() {
 		return true
 	}
@@ -93,7 +99,8 @@ func (g *Gossip) admitLocked(n *nodeinfo.Info, addr string) bool {
 	}
 	// A founder that has restarted no longer tells the list.
 	cofounder := g.self.Founders != 0 && (n.Founders == g.self.Founders || g.founders[addr] == g.self.Founders)
-	if g.seedless || cofounder || g.isOtherSeedLocked(addr) || g.missesSeedLocked(n) {
+	isSeed := g.isOtherSeedLocked(addr) && (listed || g.downSeeds[addr]) // else another process may have the address by now
+	if g.seedless || cofounder || isSeed || g.missesSeedLocked(n) {
 		record(g.invited, cluster, time.Time{})
 		return true
 	}
@@ -101,7 +108,19 @@ func (g *Gossip) admitLocked(n *nodeinfo.Info, addr string) bool {
 		g.log.Debug("gossip ignores a cluster until a seed leads to it", "cluster", cluster, "gossip_addr", addr)
 	}
 	record(g.refused, cluster, time.Now())
+	if listed {
+		g.doubted, g.doubtedAt = cluster, time.Now()
+	}
 	return false
+}
+
+// inDoubt reports whether the seeds may be about to name a cluster that was just refused. Otherwise the nodes that were not
+// needed to found it could found a second one.
+func (g *Gossip) inDoubt() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	_, invited := g.invited[g.doubted]
+	return !invited && time.Since(g.doubtedAt) < rejoinEvery
 }
 
 // admitSeedsLocked invites a cluster whose list has a seed that has not left. memberlist lists a dead node for 30 s. That
@@ -109,7 +128,7 @@ func (g *Gossip) admitLocked(n *nodeinfo.Info, addr string) bool {
 func (g *Gossip) admitSeedsLocked(list []*memberlist.Node) {
 	for _, n := range list {
 		if told, err := nodeinfo.Decode(n.Meta); err == nil && n.State != memberlist.StateLeft && g.isOtherSeedLocked(n.Address()) {
-			g.admitLocked(&told, n.Address())
+			g.admitLocked(&told, n.Address(), false)
 		}
 	}
 }
@@ -131,10 +150,12 @@ func digest(addr string) string {
 	return string(sum[:digestBytes])
 }
 
-// missesSeedLocked reports whether the cluster of a node has another seed of this one as a member that is down.
+// missesSeedLocked reports whether the cluster of a node has another seed of this one as a member that is down. If a fresh
+// node answers there, it may be the first of a new cluster. It then counts only if this node has a member's address too.
 func (g *Gossip) missesSeedLocked(n *nodeinfo.Info) bool {
+	missesSelf := strings.Contains(n.Missing, digest(g.own))
 	for seed := range g.seeds {
-		if !g.isOwn(seed) && strings.Contains(n.Missing, digest(seed)) {
+		if !g.isOwn(seed) && (g.downSeeds[seed] || missesSelf) && strings.Contains(n.Missing, digest(seed)) {
 			return true
 		}
 	}
@@ -176,6 +197,9 @@ func (g *Gossip) Clusters() (awaited string, uninvited []string) {
 // end at another node, or at this one.
 func (g *Gossip) askSeed(addr string) (direct string, err error) {
 	nodes, err := g.readList(addr)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.downSeeds[addr] = err != nil
 	if err != nil {
 		return "", fmt.Errorf("ask the seed %s: %w", addr, err)
 	}
@@ -183,8 +207,6 @@ func (g *Gossip) askSeed(addr string) (direct string, err error) {
 		nodes = map[string]nodeinfo.Info{addr: seed}
 	}
 	hasMembers := slices.ContainsFunc(slices.Collect(maps.Values(nodes)), func(n nodeinfo.Info) bool { return n.ClusterID != "" })
-	g.mu.Lock()
-	defer g.mu.Unlock()
 	for at, n := range nodes { // in random order, so another node is tried next time
 		if at != g.own && direct != addr && (at == addr || n.ClusterID != "" || !hasMembers) {
 			direct = at

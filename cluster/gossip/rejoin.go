@@ -129,8 +129,9 @@ func (g *Gossip) rejoinAll() {
 }
 
 // Searched reports whether every seed was tried once. Until then the nodes that are alive may be
-// those of a cluster that has dialled this node by mistake.
-func (g *Gossip) Searched() bool { return g.searched.Load() }
+// those of a cluster that has dialled this node by mistake. It is also false for up to 5 s after a live node has
+// entered a cluster that no seed has named yet.
+func (g *Gossip) Searched() bool { return g.searched.Load() && !g.inDoubt() }
 
 // SeedsMayBeForeign reports whether the seeds are yet to be tried, or led to another cluster and to no node
 // of this one. Nodes of another cluster that call here by themselves do not count.
@@ -259,6 +260,7 @@ func (g *Gossip) absent() ([]string, error) {
 	}
 	g.mu.Lock()
 	g.seeds = seeds
+	maps.DeleteFunc(g.downSeeds, func(addr string, _ bool) bool { return !seeds[addr] })
 	g.seedless = len(g.cfg.Join) == 0 || (failed == nil && len(seeds) > 0 && !others)
 	g.mu.Unlock()
 	return slices.Sorted(maps.Keys(missing)), failed
