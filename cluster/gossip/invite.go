@@ -99,7 +99,7 @@ func (g *Gossip) admitLocked(n *nodeinfo.Info, addr string, listed bool) bool {
 	}
 	// A founder that has restarted no longer tells the list.
 	cofounder := g.self.Founders != 0 && (n.Founders == g.self.Founders || g.founders[addr] == g.self.Founders)
-	isSeed := g.isOtherSeedLocked(addr) && (listed || g.downSeeds[addr]) // else another process may have the address by now
+	isSeed := g.isOtherSeedLocked(addr) && (listed || g.isDownLocked(addr)) // else another process may have the address by now
 	if g.seedless || cofounder || isSeed || g.missesSeedLocked(n) {
 		record(g.invited, cluster, time.Time{})
 		return true
@@ -135,6 +135,16 @@ func (g *Gossip) admitSeedsLocked(list []*memberlist.Node) {
 
 func (g *Gossip) isOtherSeedLocked(addr string) bool { return g.seeds[addr] && !g.isOwn(addr) }
 
+// isDownLocked reports whether a seed did not answer when it was last asked, and has not shown up since.
+func (g *Gossip) isDownLocked(seed string) bool {
+	for _, h := range g.seen {
+		if h.addr == seed {
+			return false
+		}
+	}
+	return g.downSeeds[seed]
+}
+
 // isOwn reports whether an address leads to this node. The name localhost may also stand for ::1.
 func (g *Gossip) isOwn(addr string) bool {
 	to, err := netip.ParseAddrPort(addr)
@@ -155,7 +165,7 @@ func digest(addr string) string {
 func (g *Gossip) missesSeedLocked(n *nodeinfo.Info) bool {
 	missesSelf := strings.Contains(n.Missing, digest(g.own))
 	for seed := range g.seeds {
-		if !g.isOwn(seed) && (g.downSeeds[seed] || missesSelf) && strings.Contains(n.Missing, digest(seed)) {
+		if !g.isOwn(seed) && (g.isDownLocked(seed) || missesSelf) && strings.Contains(n.Missing, digest(seed)) {
 			return true
 		}
 	}

@@ -16,7 +16,7 @@ import (
 // The only node of zone c restarts, and passes its vote to zone a meanwhile. Then zone a is lost.
 func TestZoneIsLostAfterARestart(t *testing.T) {
 	t.Parallel()
-	nodes := newCluster(t, 4, "--bootstrap-expect", "3")
+	nodes := newCluster(t, 4, "--bootstrap-expect", "3", "--check-timeout", "10s")
 	for i, zone := range []string{"a", "b", "c", "a"} {
 		nodes[i].Args = append(nodes[i].Args, "--zone", zone)
 	}
