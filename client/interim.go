@@ -88,6 +88,9 @@ type keeper1 struct {
 // ReadFrom lets io.Copy send files without a buffer.
 func (w *keeper1) ReadFrom(r io.Reader) (int64, error) {
 	w.begin(http.StatusOK)
+	if w.frames != nil {
+		return io.Copy(&w.keeper, r)
+	}
 	return w.ResponseWriter.(io.ReaderFrom).ReadFrom(r)
 }
 
@@ -104,6 +107,8 @@ type keeper struct {
 	kept    http.Header
 	interim bool // the last call sent an interim answer
 	status  int  // of the final answer; 0 until it begins
+	// frames follows the body of a response that has its real status at the end. It is nil for other responses.
+	frames *frameReader
 }
 
 // quotaFields are the fields that [tell] sets for a request that is allowed, as keys of an http.Header.
@@ -124,7 +129,7 @@ func (w *keeper) restore() {
 func (w *keeper) begin(status int) {
 	w.restore()
 	if w.status == 0 {
-		w.status = status
+		w.status, w.frames = status, frameReaderFor(w.ResponseWriter.Header())
 	}
 }
 
@@ -157,12 +162,18 @@ func (w *keeper) WriteHeader(status int) {
 // Write sends a part of the body.
 func (w *keeper) Write(p []byte) (int, error) {
 	w.begin(http.StatusOK)
+	if w.frames != nil {
+		w.frames.feed(p)
+	}
 	return w.ResponseWriter.Write(p)
 }
 
 // WriteString sends a part of the body.
 func (w *keeper) WriteString(s string) (int, error) {
 	w.begin(http.StatusOK)
+	if w.frames != nil {
+		return w.Write([]byte(s))
+	}
 	return io.WriteString(w.ResponseWriter, s)
 }
 

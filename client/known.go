@@ -32,7 +32,7 @@ type knownPolicy struct {
 	steps map[string]keySteps
 	// undescribed is set if an older node gave the verdict, so that the key is taken to be all attributes.
 	undescribed bool
-	// optional is set once a verdict has shown that it does not apply to every request that fits it.
+	// optional is set once a verdict on a request that fits it has had no policy of its group.
 	optional bool
 	response *Response // of its last denial
 }

@@ -208,7 +208,7 @@ func (m *memory) learnAbsent(r *Request, applied []*knownPolicy, now float64) {
 			delete(m.applies, p.idBy(p.GetDependsOn(), r))
 		case byAccess || slices.ContainsFunc(applied, outranks) || !p.fits(r):
 		case p.GetPartial() && !p.undescribed:
-			p.optional = true
+			p.optional = p.optional || placeOfGroup(applied, p) < 0
 			m.applies.put(p.idBy(p.GetDependsOn(), r), &entry{}, now)
 		default:
 			removed = append(removed, p)
@@ -268,15 +268,17 @@ func (m *memory) counted(p *knownPolicy, r *Request) bool {
 }
 
 // addMostGenerous gives a caller the most generous policy that may apply in each group in which its plan is not known.
-// An optional policy that is alone in its group is an exception for some callers, and is left out. If such policies
-// are plans, a caller without another plan gets the most generous of them.
+// A group with an optional policy is an exception for some callers, and is left out, except for its plans. Of the
+// optional plans that are alone in their groups, a caller without another plan gets the most generous.
 func (m *memory) addMostGenerous(chosen, uncertain []*knownPolicy, r *Request) []*knownPolicy {
 	known := slices.DeleteFunc(slices.Clone(chosen), func(p *knownPolicy) bool { return !p.GetPartial() && !m.counted(p, r) })
 	var lonePlan *knownPolicy
 	for _, p := range uncertain {
+		lacked := slices.ContainsFunc(uncertain, func(o *knownPolicy) bool { return o.optional && o.GetGroup() == p.GetGroup() })
 		switch at := placeOfGroup(chosen, p); {
+		case lacked && !p.isPlan():
 		case p.optional && m.aloneInGroup(p, r):
-			if p.isPlan() && (lonePlan == nil || p.generosity() > lonePlan.generosity()) {
+			if lonePlan == nil || p.generosity() > lonePlan.generosity() {
 				lonePlan = p
 			}
 		case at < 0:

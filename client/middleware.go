@@ -67,7 +67,8 @@ type MiddlewareOptions struct {
 	Legacy bool
 	// Counts reports whether a request that was answered with a status counts; nil counts all. Each request is
 	// reserved first, and given back if it does not count. A panic is status 500, but stays counted if
-	// no 2xx status counts. A request whose handler writes nothing stays counted.
+	// no 2xx status counts. A request whose handler writes nothing stays counted, and that is logged.
+	// A failure of gRPC, gRPC-Web or Connect has the HTTP status of its code, such as 401 for Unauthenticated.
 	// Limits with a fixed cost always count.
 	Counts func(status int) bool
 	// CostFields names the headers or trailers in which the handler reports what a request cost. Its keys are cost
@@ -138,6 +139,7 @@ type middleware struct {
 	settling atomic.Int64 // settlements in flight
 	paths    pathWatch
 	start    startWatch
+	noStatus warning
 }
 
 func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Handler) {
@@ -151,6 +153,14 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 		refuse(r)
 		write(w, httpverdict.StatusMalformed, httpverdict.Malformed(httpverdict.StatusMalformed, "attribute "+name))
 		return
+	}
+	if len(m.opts.CostFields) > 0 {
+		var billed bool
+		r, billed = m.enter(w, r, request)
+		if billed {
+			next.ServeHTTP(w, r)
+			return
+		}
 	}
 	if m.opts.byResponse() && !request.Peek {
 		request.intent = reserve

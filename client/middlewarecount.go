@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math"
 	"net/http"
+	"reflect"
 	"regexp"
 	"strconv"
 	"sync/atomic"
@@ -69,16 +71,48 @@ func (m *middleware) serveReserved(w http.ResponseWriter, r *http.Request, next 
 	w, k := withKeeper(w, true)
 	returned := false
 	defer func() {
-		status := k.status
-		if status == 0 && !returned && r.Context().Err() == nil {
+		fields := k.finalFields()
+		status, known := k.finalStatus(fields)
+		mayBeHijacked := r.Method == http.MethodConnect || r.Header.Get("Upgrade") != ""
+		connected := r.Context().Err() == nil
+		switch {
+		case connected && !returned && k.status == 0:
 			status, a.panicked = http.StatusInternalServerError, true
+		case connected && returned && !known && !mayBeHijacked:
+			m.warnOfNoStatus(r)
 		}
-		if costs := m.costs(r, a, status, k.Header(), refused.Load()); len(costs) > 0 {
+		if costs := m.costs(r, a, status, fields, refused.Load()); len(costs) > 0 {
 			m.settle(r, a, costs)
 		}
 	}()
 	next.ServeHTTP(w, r)
 	returned = true
+}
+
+func (m *middleware) warnOfNoStatus(r *http.Request) {
+	if m.noStatus.due() {
+		slog.Warn("weir: a handler has returned without a status, so its request stays counted: "+
+			"write the response, also that of an error, before the middleware returns", "path", r.URL.Path)
+	}
+}
+
+// A passage records in a request's context that the request has entered a middleware. That middleware is its key.
+type passage struct {
+	request Request
+	header  http.Header
+	// continued is set once the middleware was entered again. Further calls from the same handler count.
+	continued atomic.Bool
+}
+
+// enter reports whether the middleware also stands further out, and bills the same check by the same response there.
+func (m *middleware) enter(w http.ResponseWriter, r *http.Request, request Request) (_ *http.Request, billed bool) {
+	if outer, ok := r.Context().Value(m).(*passage); ok {
+		sameResponse := reflect.ValueOf(outer.header).Pointer() == reflect.ValueOf(w.Header()).Pointer()
+		if sameResponse && reflect.DeepEqual(outer.request, request) {
+			billed = !outer.continued.Swap(true)
+		}
+	}
+	return r.WithContext(context.WithValue(r.Context(), m, &passage{request: request, header: w.Header()})), billed
 }
 
 // costs returns the costs that a response changes. A request without a status stays counted, because a client

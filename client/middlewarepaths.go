@@ -15,7 +15,7 @@ import (
 // maxCompared is how many paths a middleware compares in a minute.
 const maxCompared = 64
 
-// A pathWatch warns of a policy that misses a route only because of a prefix or a final slash.
+// A pathWatch warns of a policy that misses a route only because of a prefix, a final slash or capitals.
 type pathWatch struct {
 	mu sync.Mutex
 	// compared has the methods and paths of this minute. It is guarded by mu.
@@ -26,8 +26,8 @@ type pathWatch struct {
 
 func isPath(a Attribute) bool { return a.Key == httpattr.NamePath }
 
-// others returns the checked path without its prefix, its final slash, or both. It returns nothing for a method and
-// path that were compared in this minute.
+// others returns the checked path without its prefix, its final slash, or both, and in lower case. It returns nothing
+// for a method and path that were compared in this minute.
 func (p *pathWatch) others(r *http.Request, attributes []Attribute) (others []string) {
 	at := slices.IndexFunc(attributes, isPath)
 	if at < 0 {
@@ -38,7 +38,8 @@ func (p *pathWatch) others(r *http.Request, attributes []Attribute) (others []st
 	if strings.HasSuffix(checked, r.URL.Path) && strings.HasPrefix(r.URL.Path, "/") { // as below http.StripPrefix
 		inner = r.URL.Path
 	}
-	for _, other := range [...]string{inner, strings.TrimSuffix(inner, "/"), strings.TrimSuffix(checked, "/")} {
+	trimmed := strings.TrimSuffix(checked, "/")
+	for _, other := range [...]string{inner, strings.TrimSuffix(inner, "/"), trimmed, strings.ToLower(trimmed)} {
 		if other != "" && other != checked && !slices.Contains(others, other) {
 			others = append(others, other)
 		}

@@ -72,6 +72,9 @@ func (n *node) pass(life *life) {
 				n.silent.Store(false)
 				return
 			}
+			if n.conn.GetState() == connectivity.Shutdown { // the address has left its name
+				return
+			}
 			pause.Reset(probeEvery)
 		}
 	})

@@ -4,7 +4,11 @@ import (
 	"context"
 	"errors"
 	"net"
+	"runtime/pprof"
+	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/internal/test/bubble"
@@ -44,4 +48,32 @@ func testNameThatDoesNotResolveLeavesTheOthers(t *testing.T) {
 			t.Error(err)
 		}
 	}
+}
+
+func TestProbeEndsWhenItsAddressLeavesTheName(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		host, port, _ := net.SplitHostPort(silentAddr(t))
+		var current atomic.Value
+		current.Store([]string{host})
+		lookUp := func(context.Context, string) ([]string, error) { return current.Load().([]string), nil }
+		c, err := client.New([]string{"dns:///nodes:" + port, startServer(t, allow).addr}, client.WithLookUp(lookUp))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = c.Close() }()
+		probing := func() bool {
+			var stacks strings.Builder
+			_ = pprof.Lookup("goroutine").WriteTo(&stacks, 1)
+			return strings.Contains(stacks.String(), "(*node).pass")
+		}
+		eventually(t, "the silent address is probed", func() bool {
+			_, _ = c.Allow(t.Context(), "d")
+			return probing()
+		})
+		current.Store([]string{"127.0.0.2"})
+		time.Sleep(2 * time.Minute)
+		if probing() {
+			t.Error("the address is still probed two minutes after it has left the name")
+		}
+	})
 }
