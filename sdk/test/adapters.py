@@ -50,11 +50,13 @@ class Pending(Future[Json]):
 class Adapter:
     """The process of an adapter, which can have many clients."""
 
-    def __init__(self, front: str, stack: contextlib.ExitStack) -> None:
+    def __init__(self, front: str, stack: contextlib.ExitStack, hosts: str = "") -> None:
+        """hosts is the path of a file like /etc/hosts, in which the adapter looks names up."""
         self.ids, self.lock = itertools.count(1), threading.Lock()
         self.pending: dict[int, Pending] = {}
         pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
-        self.process = stack.enter_context(running(COMMANDS[front], text=True, **pipes))
+        env = {**os.environ, "HOSTS": hosts}
+        self.process = stack.enter_context(running(COMMANDS[front], text=True, env=env, **pipes))
         threading.Thread(target=self.read, daemon=True).start()
 
     def read(self) -> None:

@@ -23,8 +23,8 @@ class Direction:
 class Cable:
     """Passes connections on to an address. While it is cut, its port refuses them."""
 
-    def __init__(self, target: str, grpc: bool = False) -> None:
-        self.target, self.grpc, self.address = target, grpc, free_address()
+    def __init__(self, target: str, grpc: bool = False, address: str = "") -> None:
+        self.target, self.grpc, self.address = target, grpc, address or free_address()
         self.requests, self.answers = Direction(), Direction()
         self.sockets: list[socket.socket] = []
         self.mend()
@@ -51,7 +51,8 @@ class Cable:
         self.resume()
 
     def mend(self) -> None:
-        listener = socket.create_server(("127.0.0.1", int(self.address.split(":")[1])))
+        host, port = self.address.split(":")
+        listener = socket.create_server((host, int(port)))
         self.sockets.append(listener)
         threading.Thread(target=self.accept, args=[listener, self.sockets], daemon=True).start()
 

@@ -208,6 +208,23 @@ test("a limiter that stands twice on a route takes two hits of one count", async
   ]) assert.deepEqual(await statuses(send, times(3, "GET /")), [200, 200, 429]);
 });
 
+test("a handler's own calls of middleware count, also below the same middleware", async (t) => {
+  const limit = middleware(connect(), { rate: "9/h", name: "rows", reserve: true });
+  const send = await listen(t, express().use(limit).get("/", limit, async (req, res) => {
+    for (let i = 0; i < 3; i++) await new Promise((resolve) => limit(req, res, resolve));
+    res.json(req.weir.verdict.remaining);
+  }));
+  assert.equal(await (await send("/")).json(), 5);
+});
+
+test("code reaches a count by address", async (t) => {
+  const [weir, { addressKey }] = [connect(), require("weir-client")];
+  const send = await listen(t, express().use(middleware(weir, { rate: "2/h", name: "login" }), served));
+  await weir.limit(addressKey("::ffff:127.0.0.1"), "2/h", { name: "login" });
+  assert.deepEqual(await statuses(send, times(2, "GET /")), [200, 429]);
+  assert.throws(() => addressKey("ann"), /not an IP address/);
+});
+
 test("each call of a limiter keeps its cost", async (t) => {
   const weir = connect();
   const admit = limitStep(weir, { rate: "100/h", name: "rows", key: () => "ann", reserve: true });

@@ -34,3 +34,6 @@ policies:
   - {name: outside, match: {path: /outside}, when: 'attr["client"] != "staff"', key: [client], limits: [{algorithm: token_bucket, rate: 2/h}]}
   - {name: small, match: {path: /tiers, client.tier: small}, key: [client], limits: [{algorithm: token_bucket, rate: 2/h}]}
   - {name: large, match: {path: /tiers, client.tier: large}, key: [client], limits: [{algorithm: token_bucket, rate: 4/h}]}
+  - {name: scraper, group: networks, priority: 0, match: {path: /feed}, when: 'attr["client"] == "scraper"', key: [client], limits: [{algorithm: token_bucket, rate: 2/h}]}
+  - {name: crawler, group: networks, priority: 1, match: {path: /feed}, when: 'attr["client"] == "crawler"', key: [client], limits: [{algorithm: token_bucket, rate: 2/h}]}
+  - {name: spammer, group: networks, priority: 2, match: {path: /feed}, when: 'attr["client"] == "spammer"', key: [client], limits: [{algorithm: token_bucket, rate: 2/h}]}

@@ -4,6 +4,8 @@
 #   run.sh [ARGUMENTS OF PYTEST]
 #   run.sh bench                   compares their latency with that of a Redis INCR
 #   run.sh outgoing                measures workers that share the limits of a provider
+#
+# With RELEASE_TREE, it runs the tests and the READMEs' examples of the release whose source is in that folder.
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 tools=$("$root/sdk/install.sh")
@@ -31,12 +33,20 @@ install "$work/from-wheel" "$work"/packages/*.whl
 install "$work/from-git" "git+file://$work/origin#subdirectory=sdk/python"
 diff -r -x __pycache__ "$work"/from-{wheel,git}/weir_client
 
-cp -R sdk/test "$work/test"
+tests=${RELEASE_TREE:-$root}
+cp -R "$tests/sdk/test" "$work/test"
 cd "$work/test"
 echo '{}' >package.json
 npm install --silent --offline --no-audit --no-update-notifier "$work"/packages/*.tgz
 
 export PATH=$root/bin:$root/dist/sdk-test:$PATH PYTHONPATH=$work/from-wheel
-export CHECKOUT=$root TOOLS=$tools PYTHONNOUSERSITE=1
+export CHECKOUT=$tests TOOLS=$tools PYTHONNOUSERSITE=1
+if [[ ! -d pins ]]; then # the tests of v0.6.0 are written for the oldest frameworks
+	python=$tools/oldest/bin/python
+	ln -s "$tools/node_modules/express4" node_modules/express
+	(cd "$work/clone/sdk/node" && npm ci --silent --include=dev --prefer-offline --ignore-scripts --no-audit)
+	export NODE_TYPES=$work/clone/sdk/node/node_modules/@types
+	export PATH=$tools/oldest/bin:$work/clone/sdk/node/node_modules/.bin:$PATH
+fi
 unset "${!WEIR_@}"
 if [[ ${1:-} == bench || ${1:-} == outgoing ]]; then "$python" "$1.py"; else "$python" -m pytest --quiet --tb=short "$@"; fi

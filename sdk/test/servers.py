@@ -32,7 +32,7 @@ def command_of(module: str, app: str, address: str) -> list[str]:
     if kind == "fastapi" or variant == "asgi":
         factory = "django_asgi" if variant == "asgi" else kind
         return [python, "-m", "uvicorn", "--factory", f"{module}:{factory}", "--port", address.split(":")[1]]
-    if kind in ("flask", "django", "wsgi"):
+    if kind in ("flask", "django", "wsgi", "mangum"):
         return [python, "-m", "gunicorn", "--preload", "--workers=2", "--bind", address, f"{module}:{kind}()"]
     node = str(TOOLS / "oldest/bin/node") if variant == "oldest" else "node"
     return [node, f"{module}.cjs", app, address]

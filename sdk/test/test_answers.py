@@ -1,37 +1,64 @@
-"""Forms of HTTP that a load balancer may give to a node's answer."""
+"""The forms of HTTP that a load balancer may give to a node's answer, each split at every byte.
+
+The verdicts of answers.json allow a request. The clients fail closed, so a request passes only if its answer was read.
+"""
 
 import contextlib
+import json
 import socket
-import threading
+import time
+from collections.abc import Iterator
+from concurrent.futures import Future
+from pathlib import Path
 
 import pytest
-from adapters import Adapter
+from adapters import LIBRARIES, PATIENCE, USES_GRPC, Adapter, side_by_side
 
-BODY = b'{"allowed":false,"reason":"limited"}'
-LENGTH = b"Content-Length: %d\r\n\r\n%s" % (len(BODY), BODY)
-ANSWERS = {
-    "interim": b"HTTP/1.1 103 Early Hints\r\nLink: </a>\r\n\r\nHTTP/1.1 200 OK\r\n" + LENGTH,
-    "until the end": b"HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n" + BODY,
-    "no space": b"HTTP/1.1 200 OK\r\nTransfer-Encoding:chunked\r\n\r\n%x\r\n%s\r\n0\r\n\r\n" % (len(BODY), BODY),
-}
+ANSWERS = json.loads(Path("answers.json").read_text("utf-8"))
 
 
-def answer_once(server: socket.socket, answer: bytes) -> None:
-    connection, _ = server.accept()
-    with connection:
+def answer_once(server: socket.socket, first: bytes, rest: bytes) -> None:
+    with server.accept()[0] as connection, contextlib.suppress(ConnectionError):
+        connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         request = b""
         while not request.endswith(b"}"):
-            request += connection.recv(65536)
-        connection.sendall(answer)
+            part = connection.recv(65536)
+            assert part, "the client has sent no request"
+            request += part
+        connection.sendall(first)
+        time.sleep(0.001)
+        connection.sendall(rest)
 
 
-@pytest.mark.parametrize("front", ["python", "asyncio", "node", "web"])
-def test_a_denial_is_read_in_each_form(front: str) -> None:
+def passed(adapter: Adapter, first: bytes, rest: bytes) -> int:
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        server.settimeout(PATIENCE)
+        nodes = [f"127.0.0.1:{server.getsockname()[1]}"]
+        adapter.start([{"op": "open", "client": "c", "nodes": nodes, "mode": "closed", "timeout": 30}])[0].passed()
+        [check] = adapter.start([{"op": "check", "client": "c", "attributes": {"a": "b"}}])
+        answer_once(server, first, rest)
+        count = check.passed()
+        adapter.start([{"op": "close", "client": "c"}])[0].passed()
+        return count
+
+
+def play(front: str) -> None:
     with contextlib.ExitStack() as stack:
         adapter = Adapter(front, stack)
-        for form, answer in ANSWERS.items():
-            server = stack.enter_context(socket.create_server(("127.0.0.1", 0)))
-            threading.Thread(target=answer_once, args=(server, answer), daemon=True).start()
-            nodes = [f"127.0.0.1:{server.getsockname()[1]}"]
-            adapter.start([{"op": "open", "client": form, "nodes": nodes, "mode": "open", "timeout": 10}])[0].passed()
-            assert adapter.start([{"op": "check", "client": form, "attributes": {"a": "b"}}])[0].passed() == 0, form
+        for kind, want in ("verdicts", 1), ("failures", 0):
+            for form, text in ANSWERS[kind].items():
+                answer = text.encode()
+                for at in range(len(answer)):
+                    assert passed(adapter, answer[:at], answer[at:]) == want, (form, at)
+
+
+@pytest.fixture(scope="module")
+def answer_runs(request: pytest.FixtureRequest) -> Iterator[dict[str, Future[None]]]:
+    with side_by_side(request, play) as runs:
+        yield runs
+
+
+@pytest.mark.parametrize("front", [front for front in LIBRARIES if front not in USES_GRPC])
+def test_each_answer_is_read_however_it_is_split(request: pytest.FixtureRequest, answer_runs: dict[str, Future[None]],
+                                                 front: str) -> None:
+    answer_runs[request.node.name].result()

@@ -1,6 +1,7 @@
 """Small Python applications that use their framework in one particular way. They are called without a server."""
 
 import asyncio
+import contextlib
 import time
 import uuid
 from collections.abc import Callable
@@ -12,10 +13,20 @@ from fastapi import APIRouter, Depends, FastAPI, HTTPException, Request, routing
 from fastapi.middleware.cors import CORSMiddleware
 from fastapi.responses import PlainTextResponse
 from flask import Flask, copy_current_request_context, g
-from weir_client import AsyncClient, Client, Limit, asgi, fastapi, flask, wsgi
+from weir_client import AsyncClient, Client, Limit, address_key, asgi, fastapi, flask, wsgi
 from weir_client.testing import AsyncUnlimitedClient, UnlimitedClient
+from werkzeug import exceptions
 
 Fresh = Callable[[type], Any]
+
+
+def served_of_twenty(resolve: Callable[[], Any]) -> int:
+    """Calls a function as GraphQL calls a resolver: an exception fails only that call."""
+    served = 0
+    for _ in range(20):
+        with contextlib.suppress(exceptions.HTTPException):
+            served += resolve() == "served"
+    return served
 
 
 async def headers_of(app):
@@ -203,7 +214,7 @@ def test_each_call_of_a_limiter_in_a_request_counts(node: str, made: str, option
         return flask.Limiter(client, **{"rate": "3/h", **options})(home)
 
     resolve = limited() if made == "once" else lambda: limited()()
-    app.get("/")(lambda: str([resolve() for _ in range(20)].count("served")))
+    app.get("/")(lambda: str(served_of_twenty(resolve)))
     assert [app.test_client().get("/", headers={"User": "ann"}).text for _ in range(2)] == ["3", "0"]
 
 
@@ -257,7 +268,7 @@ def test_a_denied_call_gives_no_other_call_back(node: str, by_policy: bool) -> N
     def resolve() -> Any:
         return flask.Limiter(weir, reserve=True, **options)(home)()
 
-    app.get("/two")(lambda: str([resolve() for _ in range(20)].count("served")))
+    app.get("/two")(lambda: str(served_of_twenty(resolve)))
     assert [app.test_client().get("/two").text for _ in range(3)] == ["2", "0", "0"]
 
 
@@ -359,3 +370,19 @@ def test_unlimited_clients_need_no_node(caplog):
     assert weir.reserve(subject).settle(1) == weir.usage("ann").rows == [] and weir.pause(subject, "any", 1) == 0
     weir.close()
     assert not caplog.text
+
+
+@pytest.mark.parametrize("address", ["192.0.2.1", "::ffff:192.0.2.1", "2001:DB8::7"])
+def test_code_reaches_a_count_by_address(fresh: Fresh, address: str) -> None:
+    app, weir = Flask("shop"), fresh(Client)
+    app.get("/")(flask.Limiter(weir, "1/h", name="login")(home))
+    for change, want in (weir.check, 429), (weir.reset, 200):
+        change(Limit(address_key(address), "1/h", name="login"))
+        assert app.test_client().get("/", environ_base={"REMOTE_ADDR": address}).status_code == want
+
+
+def test_calls_below_the_same_limiter_count(fresh: Fresh) -> None:
+    app, limiter = Flask("shop"), flask.Limiter(fresh(Client), "3/h", name="rows", reserve=True)
+    limiter.init_app(app)
+    app.get("/")(lambda: str(served_of_twenty(limiter(home))))
+    assert app.test_client().get("/").text == "3"

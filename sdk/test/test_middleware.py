@@ -2,26 +2,43 @@
 
 Each case of cases.json is a list of requests by one user. A request has its target (get), its headers (send), the
 verdict's reason, and the expected status, fields and body. left is what the limit has left once it is settled.
+A request may be sent several times. served then lists how often the handler may have run, and the last response counts.
+testdata/apps.py describes the routes. examples/frameworks and sdk/java run the same cases.
 """
 
 import contextlib
 import json
 import re
+import subprocess
 import threading
 import time
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from typing import Any
 
 import pytest
-from servers import OLDEST, command_of, selected, serving
+from servers import MODULES, OLDEST, blocks_of, command_of, selected, serving
 from stage import eventually, free_address, get, opened, three_nodes
-from weir_client import Client
+from weir_client import Client, Limit
 
 CASES = json.loads(Path("cases.json").read_text("utf-8"))
 FRAMEWORKS = ["fastapi", "flask", "django", *OLDEST, "express", "express-oldest", "fastify", "hono"]
-PACKAGES = [*FRAMEWORKS, "wsgi", "fetch", "koa"]
+LAMBDAS = ["serverless-express", "serverless-http", "fastify-lambda", "mangum"]
+PACKAGES = [*FRAMEWORKS, "wsgi", "fetch", "koa", "nest", *LAMBDAS]
 ALL = [*PACKAGES, "go", "proxy"]
+IN_CODE = {"/code/twice": "100/h", "/code/login": "3/h"}
+# weir proxy has no limits in code. For Go's middleware, examples/frameworks runs those cases.
+CELLS = [(case, app) for case in CASES for app in (PACKAGES if CASES[case][0]["get"].startswith("/code/") else ALL)]
+
+
+def compile_nest_guard() -> None:
+    """Makes a module of the guard that the README shows."""
+    [example] = [block for block in blocks_of("sdk/node/README.md", "ts") if "nestLimit" in block]
+    guard = re.sub(r'import .*"\./.*\n', "", example.partition("@Controller")[0])
+    guard = guard.replace("function nestLimit(", "export function nestLimit(weir, ")
+    module = subprocess.check_output([MODULES / ".bin/esbuild", "--loader=ts", "--format=cjs"], input=guard.encode())
+    Path("testdata/nest-limit.cjs").write_bytes(module)
 
 
 @pytest.fixture(scope="module")
@@ -34,6 +51,7 @@ def cluster(tmp_path_factory):
 @pytest.fixture(scope="module")
 def apps(request, cluster):
     names = selected(request, ALL)
+    compile_nest_guard()
     at = {name: free_address() for name in names + ["upstream"] * ("proxy" in names)}
 
     def command(name):
@@ -59,7 +77,10 @@ def user():
 
 
 def left(cluster, user, target):
-    return cluster.client.peek({"user": user["X-User"], "path": target.partition("?")[0]}).remaining
+    path, key = target.partition("?")[0], user["X-User"]
+    if path in IN_CODE:
+        return cluster.client.peek(Limit(key, IN_CODE[path], name=path.removeprefix("/code/"))).remaining
+    return cluster.client.peek({"user": key, "path": path}).remaining
 
 
 def expand(text):
@@ -72,16 +93,25 @@ def matches(got, want):
     return re.fullmatch(re.escape(want).replace("<n>", r"\d+").replace("<any>", ".*"), got, re.DOTALL)
 
 
-@pytest.mark.parametrize("app", ALL)
-@pytest.mark.parametrize("case", CASES)
+def in_nest(step: dict[str, Any]) -> dict[str, Any]:
+    """Nest's exception filter writes a denial, always as application/json."""
+    fields = {name: want for name, want in step.get("fields", {}).items() if name != "Content-Type"}
+    return step | {"fields": fields, "body": f"<any>{step.get('body', '').strip()}<any>"}
+
+
+@pytest.mark.parametrize("case, app", CELLS)
 def test_case(cluster, apps, app, case, user):
     for step in CASES[case]:
         headers = {name: expand(value) for name, value in step.get("send", {}).items()}
-        response = get(apps[app], expand(step["get"]), user | headers)
-        if app == "fastify" and "%ff" in step["get"]:  # its router refuses the path before any hook runs
+        responses = [get(apps[app], expand(step["get"]), user | headers) for _ in range(step.get("times", 1))]
+        response = responses[-1]
+        step = in_nest(step) if app == "nest" else step
+        if app in ("fastify", "fastify-lambda", "nest") and "%ff" in step["get"]:  # the router refuses the path first
             step = {"status": 400, "verdict": "malformed"}
-        assert response.status == step["status"], step
-        if response.status != 500:
+        assert response.status == step.get("status", response.status), step
+        if "served" in step:
+            assert sum(one.text.count("served") for one in responses) in step["served"], step
+        if "verdict" in step and response.status != 500:
             assert (response.text == "served") == (step["verdict"] in ("ok", "no_policy")), step
             assert ("RateLimit" in response.headers) == (step["verdict"] in ("ok", "limited")), step
         for name, want in step.get("fields", {}).items():
@@ -107,7 +137,7 @@ def test_all_count_a_long_key_in_one_bucket(apps, user):
     assert statuses == [200] * 2 + [429] * (len(ALL) - 2)
 
 
-@pytest.mark.parametrize("app", ALL)
+@pytest.mark.parametrize("app", [app for app in ALL if app not in LAMBDAS])  # those send whole responses
 def test_a_stream_holds_its_permit_until_the_client_leaves(cluster, apps, app, user):
     with opened(apps[app], "/slot?endless=1", user) as response:
         assert response.read(12) == b"served" * 2

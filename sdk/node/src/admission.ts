@@ -72,6 +72,8 @@ export class Visit {
   readonly tickets: Ticket[] = [];
   /** The numbers of those limiters, for each kind of key, rate and route. */
   readonly counts = new Map<string, Map<Identity, number>>();
+  /** The functions of withLimit that it has entered. */
+  readonly entered = new Set<Identity>();
   private readonly stoppedBy = new Set<Identity | undefined>();
 
   private constructor(readonly method: string) {}
@@ -144,23 +146,37 @@ export class Ticket implements Step {
 
   constructor(
     private readonly client: BaseClient, private readonly terms: Terms, readonly limiter: Identity,
-    private readonly visit: Visit, verdicts: Verdict[], private readonly subjects: Subject[] = [], hits = 1,
+    private readonly visit: Visit, verdicts: Verdict[], private readonly subjects: Subject[] = [],
+    private readonly hits = 1, private readonly outer?: Ticket,
   ) {
     const verdict = this.verdict = merged(verdicts);
     const beside = visit.tickets.map((other) => other.fields.find(([name]) => name === "RateLimit")?.[1] ?? "");
-    this.fields = fields(verdict, beside.join(""));
+    this.fields = outer ? [] : fields(verdict, beside.join(""));
     const noAnswer = verdict.degradedReason === "no_answer";
     this.unanswered = noAnswer && !verdict.local; // nothing has been counted
     const settles = reserves(terms, visit.method) && verdict.allowed && (noAnswer || limitsOf(verdict).length > 0);
     this.accounts = settles ? subjects.map((subject, i) => new Account(client, verdicts[i], subject, hits)) : [];
-    this.open = settles || limitsOf(verdict).some((status) => status.permit);
+    this.open = !outer && (settles || limitsOf(verdict).some((status) => status.permit));
     this.limited = verdict.reason === "limited" || verdict.reason === "blocked";
     if (this.open) this.untrack = client.track(this);
     visit.tickets.push(this);
     if (!verdict.allowed) visit.skipHandler(limiter);
   }
 
+  /** Returns the ticket of a limiter that also stands further out. It holds nothing of its own. */
+  static inside(outer: Ticket): Ticket {
+    return new Ticket(outer.client, outer.terms, outer.limiter, outer.visit, [outer.verdict], [], 0, outer);
+  }
+
+  /** Reports whether a further check would bill the cost of this one twice. */
+  covers(client: BaseClient, terms: Terms, subjects: Subject[], hits: number): boolean {
+    const awaitsCost = estimates(this.terms) && this.verdict.allowed && !this.costs && !this.ending;
+    return client === this.client && terms === this.terms && awaitsCost && hits === this.hits &&
+      JSON.stringify(subjects) === JSON.stringify(this.subjects);
+  }
+
   readonly setCost = (cost: Cost): void => {
+    if (this.outer) return this.outer.setCost(cost);
     const { tickets } = this.visit;
     const hasOwnCost = (t: Ticket) => t.setAmong === tickets.length || (t.limiter === this.limiter && t.setAmong > 0);
     let billed = tickets.filter((t) => t.terms.reserve && (t === this || !hasOwnCost(t)));
@@ -176,7 +192,7 @@ export class Ticket implements Step {
 
   readonly reset = async (): Promise<void> => {
     if (!this.terms.rate) throw new WeirError("reset needs a limiter with a rate: for a policy, use weir keys reset");
-    await Promise.all(this.subjects.map((limit) => this.client.reset(limit as Limit)))
+    await Promise.all((this.outer ?? this).subjects.map((limit) => this.client.reset(limit as Limit)))
       .catch((error) => this.warn(`a limit was not reset: ${messageOf(error)}`));
   };
 

@@ -2,6 +2,7 @@
 
 import { Call, combined, denies, itemsOf, read } from "./call.js";
 import { messageOf, Refused, Unavailable, UnknownOutcome, WeirError } from "./errors.js";
+import { Name } from "./name.js";
 import { after, checkedKey, Credentials, Link, Node, NotSent, Reply, sleep, TIMED_OUT } from "./node.js";
 import { needsUpgrade, OVERLOADED, reasonIn, reasonOf } from "./reason.js";
 import type { Json } from "./verdict.js";
@@ -11,6 +12,8 @@ const MAX_TIMEOUTS = 3; // in a row, after which a node is skipped for a second 
 const MAX_PROBES = 30; // after which calls try the node again
 export const REPEAT_TIME = 15_000; // milliseconds of retries, which cover the replacement of a crashed owner
 const NO_IDS_TIME = 60_000; // milliseconds for which a node of v0.6.0 or earlier gets no ids of checks
+const LOOKUP_SHARE = 0.1; // the part of the timeout for which a call may wait for the addresses of a name
+const ONLY_LOOKUP_SHARE = 0.5; // the same if the name is the only node, so that the call would have to look it up anyway
 const PATIENCE = 0.6; // the part of the time left for which a node may be silent before a call moves on
 /** The degraded reasons that another node may not have. */
 export const CUT_OFF = new Set(["unleased", "replica", "own_right", "open", "closed"]);
@@ -44,11 +47,15 @@ async function probe(node: Node, timeout: number): Promise<void> {
 
 export class Cluster {
   private nextDetour = 0;
+  private failedAt = 0;
+  private readonly names: Name[];
   /** Returns the key for the next call. It is a closure, so that logging a client does not print the key. */
   private readonly key: () => string | Promise<string>;
 
   /** The preferred node is the first. */
   constructor(public nodes: readonly Node[], readonly timeout: number, key: Credentials["key"]) {
+    this.names = [...new Map(nodes.map((node) => [node.url, node.lookUp]))]
+      .flatMap(([url, lookUp]) => (lookUp ? new Name(async () => this.replace(url, await lookUp())) : []));
     const fixed = typeof key === "function" ? "" : checkedKey(key ?? "");
     this.key = typeof key !== "function" ? () => fixed : async () => {
       try {
@@ -64,6 +71,8 @@ export class Cluster {
     const asked = performance.now();
     const key = await this.key();
     deadline += performance.now() - asked; // renewing a token must not count as a node's timeout
+    const wait = this.timeout * (this.nodes.length === 1 ? ONLY_LOOKUP_SHARE : LOOKUP_SHARE);
+    if (this.names.length > 0) await Promise.all(this.names.map((name) => name.refresh(this.failedAt, wait)));
     return new Failover(this, call, key, deadline).run();
   }
 
@@ -83,6 +92,8 @@ export class Cluster {
   /** Makes the next calls avoid a node that has failed. */
   blame(node: Node, error: unknown): void {
     node.timeouts = error === TIMED_OUT ? node.timeouts + 1 : 0;
+    this.failedAt = performance.now();
+    if (reasonOf(error) !== OVERLOADED) node.disconnect(); // a balancer may lead a new connection to another node
     this.demote(node);
     if (node.timeouts >= MAX_TIMEOUTS) node.skippedUntil = Math.max(node.skippedUntil, performance.now() + 1000);
     if (node.timeouts > 0 && performance.now() >= node.probedUntil) void probe(node, this.timeout);
@@ -101,8 +112,15 @@ export class Cluster {
     }
   }
 
+  /** Sets the nodes of a URL. Those that stay keep their places, and new ones take that of the first to leave. */
+  private replace(url: string, current: Node[]): void {
+    const added = current.filter((node) => !this.nodes.includes(node));
+    const placed = this.nodes.flatMap((node) => (node.url !== url || current.includes(node) ? node : added));
+    this.nodes = [...new Set([...placed, ...added])];
+  }
+
   private demote(node: Node): void {
-    this.nodes = [...this.nodes.filter((other) => other !== node), node];
+    if (this.nodes.includes(node)) this.nodes = [...this.nodes.filter((other) => other !== node), node];
   }
 }
 

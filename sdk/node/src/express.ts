@@ -91,13 +91,14 @@ function noticeErrors({ app }: ExpressRequest): void {
   };
 }
 
-const seen = (req: ExpressRequest, route: () => string): Seen => ({
+const seen = (req: ExpressRequest, route: () => string, inChain: boolean): Seen => ({
   address: req.ip ?? req.socket.remoteAddress ?? "",
   method: req.method ?? "",
   target: req.originalUrl ?? req.url ?? "", // a mounted router has cut its prefix off req.url
   host: String(req.hostname ?? req.headers[":authority"] ?? req.headers.host ?? ""),
   forwardedFor: String(req.headers["x-forwarded-for"] ?? ""),
   route,
+  inChain,
   root: req.baseUrl ?? "",
 });
 
@@ -108,12 +109,22 @@ export function middleware<Req extends IncomingMessage = IncomingMessage, Res ex
   const origin = originOf(client, options, middleware, 1);
   const gate = new Gate(client, options, !options.exactPaths, origin);
   const { place } = origin;
+  const callsInRoutes = new WeakMap<object, number>();
+
+  /** Tells the calls of Express from those of a handler, which all count. */
+  function calledByRouter(req: ExpressRequest, next: unknown): boolean {
+    if (next === req.next) return true;
+    const calls = (callsInRoutes.get(req) ?? 0) + 1;
+    callsInRoutes.set(req, calls);
+    return calls <= (req.route?.stack?.filter(({ handle }) => handle === limit).length ?? 0);
+  }
 
   async function passes(req: Req, res: Res, next: unknown): Promise<boolean> {
     const visit = Visit.of(req);
     const route = () => routeOf(req, next, place, limit);
+    const inChain = Boolean(options.reserve || options.costFields) && calledByRouter(req, next);
     // The address of a client that has left is no longer known.
-    const ticket = req.socket.destroyed ? undefined : await gate.admit([req, res], visit, seen(req, route));
+    const ticket = req.socket.destroyed ? undefined : await gate.admit([req, res], visit, seen(req, route, inChain));
     if (!ticket || req.socket.destroyed || res.writableEnded) { // as by a timeout of another middleware
       visit.skipHandler();
       await ticket?.end(0);

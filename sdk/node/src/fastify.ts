@@ -52,7 +52,8 @@ export function fastifyLimit<
   return async (request, reply) => {
     const { method, url, headers, ip: address, hostname: host } = request;
     gate.foldPaths = ignoresCase(request);
-    const ticket = await admit(request, { method, url, headers, address, host, route: routeOf(request) }) as Ticket;
+    const route = routeOf(request);
+    const ticket = await admit(request, { method, url, headers, address, host, route, inChain: true }) as Ticket;
     endWithResponse(ticket, reply.raw as ServerResponse);
     for (const [name, value] of ticket.fields) {
       const earlier = name.startsWith("RateLimit") && reply.getHeader(name);

@@ -43,7 +43,9 @@ export function withLimit<Req extends Request, Rest extends unknown[]>(
     const url = new URL(request.url);
     const host = request.headers.get("host") ?? url.host;
     const seen = { address: "", method, target: url.pathname, host, forwardedFor: "", route: () => place, root: "" };
-    const ticket = await gate.admit([request, ...rest], visit, seen, signal);
+    const inChain = !visit.entered.has(origin.identity); // further calls of this function all count
+    visit.entered.add(origin.identity);
+    const ticket = await gate.admit([request, ...rest], visit, { ...seen, inChain }, signal);
 
     return respond(ticket, request, () => {
       if (ticket.verdict.allowed) return handler(request, ticket, ...rest);

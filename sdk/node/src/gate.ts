@@ -3,7 +3,7 @@
 import { Identity, reserves, Ticket, Visit } from "./admission.js";
 import type { BaseClient } from "./client.js";
 import { BadRequest, WeirError } from "./errors.js";
-import { addressOf, folded, hostOf, networkOf, pathOf, PRIVATE } from "./normalise.js";
+import { addressKey, addressOf, folded, hostOf, pathOf, PRIVATE } from "./normalise.js";
 import type { Origin } from "./place.js";
 import { PathWatch } from "./paths.js";
 import { needsUpgrade } from "./reason.js";
@@ -56,6 +56,8 @@ export interface Seen {
   route: () => string;
   /** The prefix of the path below which the limiter is mounted. */
   root: string;
+  /** Whether the framework has called the limiter on the way to the handler. */
+  inChain?: boolean;
 }
 
 /** Returns rates by their periods. */
@@ -115,6 +117,8 @@ export class Gate<A extends unknown[]> {
       const [attributes, sent] = options.rate ? [] : await this.attributes(args, seen, path);
       const subjects = attributes ? [attributes] : await this.limits(args, visit, seen, route);
       const hits = await options.hits?.(...args) ?? 1;
+      const outer = seen.inChain && visit.tickets.find((ticket) => ticket.covers(client, options, subjects, hits));
+      if (outer) return Ticket.inside(outer);
       const verdicts = await this.decide(subjects, hits, reserves(options, seen.method), signal);
       if (attributes && sent && verdicts[0].allowed && verdicts[0].degradedReason !== "no_answer") {
         this.paths.compare(attributes, verdicts[0], sent, this.foldPaths ? folded(seen.root) : seen.root);
@@ -165,8 +169,7 @@ export class Gate<A extends unknown[]> {
     const rates = this.rates ?? readRates(await (rate as Hook<A, Rates>)(...args));
     const given = toText("the key", await key?.(...args));
     if (key) this.keys.see({ key: given }, "they were counted by address");
-    // The key of an address begins with a character that no header can hold.
-    const who = given || `\0${networkOf(this.address(seen))}`;
+    const who = given || addressKey(this.address(seen));
     // The default name has the count. That of a function must not, or each new rate would begin a new count.
     const stem = name ?? (this.rates ? undefined : "sliding_window");
     const byPeriod = stem && (rates.size > 1 || !name);

@@ -28,7 +28,7 @@ export function honoLimit<Context extends HonoContext = HonoContext>(
   return async (c, next) => {
     const { method, url, headers, signal } = c.req.raw;
     const address = (c.env as Json | undefined)?.incoming?.socket?.remoteAddress;
-    const ticket = await admit(c, { method, url, headers, address, signal }) as Ticket;
+    const ticket = await admit(c, { method, url, headers, address, signal, inChain: true }) as Ticket;
     if (!ticket.verdict.allowed) {
       const own = options.denied && ticket.limited ? options.denied(c, ticket.verdict) : undefined;
       void c.res; // once it has been read, Hono keeps the headers that earlier middleware has set

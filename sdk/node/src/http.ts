@@ -1,12 +1,13 @@
 // Connections to a node, and as much of HTTP/1.1 as its answers need. node:http takes longer than the check itself.
 
+import * as dns from "node:dns";
 import * as net from "node:net";
 import * as tls from "node:tls";
 import { after, Credentials, LATE_TIME, Link, Message, Node, Reply, TIMED_OUT } from "./node.js";
 
 const MAX_ANSWER = 9 << 20; // bytes; the body of a node's answer has at most 8 MiB
 const MAX_IDLE = 64; // connections to one node
-const IDLE_TIME = 30_000; // nodes and load balancers close idle connections later than this
+const MAX_AGE = 30_000; // after it a connection gets no call, since its name or its balancer may lead elsewhere
 const MAX_LATE = 256; // connections to one node that wait for a late answer
 const NOT_A_NODE = "the answer is not a node's: check the port, and whether it needs https://";
 
@@ -78,7 +79,7 @@ export class Answer {
 /** A connection keeps the process alive only while a call waits, through that call's timer. */
 class Connection implements Link {
   readonly socket: net.Socket;
-  idleSince = 0;
+  readonly opened = performance.now();
   private answer = new Answer();
   private wake?: (error?: unknown) => void;
 
@@ -150,7 +151,7 @@ class Connection implements Link {
 export interface Security extends Credentials {
   /** A file with the key, which is read again once a second. */
   keyFile?: string;
-  /** The authorities of the nodes, as `{ ca }`, and perhaps a client certificate. */
+  /** The authorities of the nodes, as `{ ca }`, and perhaps a client certificate. Each connection reads it again. */
   tls?: tls.ConnectionOptions;
 }
 
@@ -160,17 +161,36 @@ export class SocketNode extends Node {
   awaited = 0; // late answers
   private idle: Connection[] = [];
   private readonly dial: Dial;
+  private byAddress = new Map<string, SocketNode>(); // the nodes of the last lookup
+  private retired = false; // its address has left the name
 
-  constructor(url: string, security: Security) {
+  /** Without an address, each connection looks the URL's name up. */
+  constructor(url: string, security: Security, address?: string) {
     super(url, security);
     const secure = this.parts.protocol === "https:";
     const host = this.parts.hostname.replace(/^\[|\]$/g, "");
     const port = Number(this.parts.port) || (secure ? 443 : 80);
     const servername = net.isIP(host) ? undefined : host;
     this.dial = (onread) => {
-      const options = { host, port, onread };
+      const options = { host: address ?? host, port, onread };
       return secure ? tls.connect({ servername, ...security.tls, ...options }) : net.connect(options);
     };
+    const hasOwnLookup = secure && security.tls?.lookup;
+    if (servername && !hasOwnLookup) this.lookUp = () => this.nodesOf(host, security);
+  }
+
+  private async nodesOf(host: string, security: Security): Promise<Node[]> {
+    const found = await new Promise<dns.LookupAddress[]>((resolve, reject) =>
+      dns.lookup(host, { all: true }, (error, all) => (error ? reject(error) : resolve(all))));
+    const earlier = this.byAddress;
+    this.byAddress = new Map(found.length < 2 ? [[host, this]] : found.map(({ address }) =>
+      [address, earlier.get(address) ?? new SocketNode(this.url, security, address)]));
+    const current = [...this.byAddress.values()];
+    for (const node of [this, ...earlier.values()]) {
+      node.retired = !current.includes(node);
+      if (node.retired) node.disconnect();
+    }
+    return current;
   }
 
   async connect(deadline: number, background?: boolean): Promise<Link> {
@@ -182,15 +202,14 @@ export class SocketNode extends Node {
   override take(): Link | undefined {
     for (;;) {
       const kept = this.idle.pop();
-      if (!kept || (!kept.socket.destroyed && performance.now() < kept.idleSince + IDLE_TIME)) return kept;
+      if (!kept || (!kept.socket.destroyed && performance.now() < kept.opened + MAX_AGE)) return kept;
       kept.socket.destroy();
     }
   }
 
   /** @internal */
   keep(connection: Connection, reusable: boolean): void {
-    connection.idleSince = performance.now();
-    if (reusable && this.idle.length < MAX_IDLE) this.idle.push(connection);
+    if (reusable && !this.retired && this.idle.length < MAX_IDLE) this.idle.push(connection);
     else connection.socket.destroy();
   }
 

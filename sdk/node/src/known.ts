@@ -93,7 +93,7 @@ export class KnownPolicy {
   /** That of its last denial. */
   response?: Verdict["response"];
   seenAt = 0;
-  /** Whether a verdict has shown that it does not apply to every request that fits it. */
+  /** Whether a verdict on a request that matches it has had no policy of its group. */
   optional = false;
   private readonly match: [string, RegExp][];
   private readonly steps: [name: string, steps: string[]][];

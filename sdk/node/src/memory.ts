@@ -210,7 +210,7 @@ export class Memory {
       } else if (outranked || !policy.fits(ask)) {
         continue;
       } else if (policy.partial && !policy.undescribed) {
-        policy.optional = true;
+        policy.optional ||= applied.every((p) => p.group !== policy.group);
         this.applies.put(policy.idBy(policy.dependsOn, ask), { counts: [], applies: false }, now);
       } else {
         known.splice(known.indexOf(policy), 1);
@@ -219,17 +219,18 @@ export class Memory {
   }
 
   /**
-   * Adds the most generous policy that may apply in each group in which the caller's plan is not known. An optional
-   * policy that is alone in its group is an exception for some callers, and is left out. If such policies are plans, a
-   * caller without another plan gets the most generous of them.
+   * Adds the most generous policy that may apply in each group in which the caller's plan is not known. A group with an
+   * optional policy is an exception for some callers, and is left out, except for its plans. Of the optional plans
+   * that are alone in their groups, a caller without another plan gets the most generous.
    */
   private withMostGenerous(chosen: Map<string, KnownPolicy>, uncertain: KnownPolicy[], ask: Ask): KnownPolicy[] {
     const known = [...chosen.values()].filter((policy) => policy.partial || this.counted(policy, ask));
+    const lacked = new Set(uncertain.filter((policy) => policy.optional).map((policy) => policy.group));
     const lonePlans = [];
-    for (const policy of uncertain) {
+    for (const policy of uncertain.filter(({ isPlan, group }) => isPlan || !lacked.has(group))) {
       const other = chosen.get(policy.group);
       if (policy.optional && this.aloneInGroup(policy, ask)) {
-        if (policy.isPlan) lonePlans.push(policy);
+        lonePlans.push(policy);
       } else if (!other || (!known.includes(other) && policy.generosity > other.generosity)) {
         chosen.set(policy.group, policy);
       }

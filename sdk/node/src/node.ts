@@ -85,6 +85,9 @@ export abstract class Node {
     }
   }
 
+  /** If the URL has a name that the runtime can look up, this returns a node for each of its addresses. */
+  lookUp?: () => Promise<Node[]>;
+
   abstract connect(deadline: number, background?: boolean): Promise<Link>;
 
   /** Rejects if the node cannot be reached, in case connect does not show that. */

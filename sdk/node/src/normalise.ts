@@ -1,5 +1,6 @@
 // Addresses, hosts and paths, written as policies see them.
 
+import { BadRequest } from "./errors.js";
 import { textOf } from "./request.js";
 
 const ORIGIN = /^https?:\/\/([\w.-]+|\[[\da-f:.]+\])(:\d+)?(?=\/|$)/i; // of a target that is a whole URL
@@ -36,11 +37,18 @@ export function addressOf(text: string): string {
 }
 
 /** Returns an IPv4 address, or the /64 of an IPv6 address, since one client has all of that. */
-export function networkOf(address: string): string {
+function networkOf(address: string): string {
   if (!address.includes(":")) return address;
   const [head, tail = []] = address.split("::").map((part) => part.split(":"));
   const groups = [...head, ...Array<string>(Math.max(8 - head.length - tail.length, 0)).fill(""), ...tail];
   return groups.slice(0, 4).map((group) => group.padStart(4, "0")).join(":");
+}
+
+/** Returns the key by which a limiter with a rate and a name counts an IP address, for limit and reset. */
+export function addressKey(address: string): string {
+  const parsed = addressOf(address);
+  if (!parsed) throw new BadRequest(`${JSON.stringify(address.slice(0, 80))} is not an IP address`);
+  return `\0${networkOf(parsed)}`; // no header can hold this character
 }
 
 const unescape = (raw: string) => raw.replace(/(%[\da-f]{2})+/gi, (escapes) =>

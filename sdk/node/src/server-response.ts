@@ -23,8 +23,8 @@ export function endWithResponse(step: Step, res: ServerResponse): void {
   const readHeaders = () => ticket.readHeaders((field) => trailers.get(field) ?? res.getHeader(field));
   const socket = res.req.socket;
   const end = () => {
-    socket.off("close", end);
-    res.off("close", end);
+    socket.off?.("close", end); // an adapter for AWS Lambda may give a plain object
+    res.off("close", end).off("finish", end);
     readHeaders();
     if (isUnhandledError(res)) ticket.threw(undefined);
     const endResponse = res.end;
@@ -36,6 +36,6 @@ export function endWithResponse(step: Step, res: ServerResponse): void {
   };
   if (socket.destroyed || res.writableEnded) return void end();
   ticket.endAtClose = end;
-  res.on("close", end);
-  if (!res.socket) socket.on("close", end); // a pipelined response that waits for its turn gets no event
+  res.on("close", end).on("finish", end); // some of those adapters emit only "finish"
+  if (!res.socket) socket.on?.("close", end); // a pipelined response that waits for its turn gets no event
 }

@@ -17,6 +17,8 @@ export interface Incoming {
   host?: string;
   /** What a rate without a name counts by. By default, the limiter has one count for all routes. */
   route?: string;
+  /** Set it in middleware. A limiter with costs that stands twice before a handler then bills the request once. */
+  inChain?: boolean;
   /** Ends the wait for a verdict. */
   signal?: AbortSignal;
 }
@@ -31,14 +33,14 @@ export type Admit<Context> = (context: Context, request: Incoming) => Promise<St
 
 /** @internal Returns the step of a gate. */
 export function stepOf<Context extends object>(gate: Gate<[Context]>): Admit<Context> {
-  return (context, { method, url, headers, address = "", host, route, signal }) => {
+  return (context, { method, url, headers, address = "", host, route, inChain, signal }) => {
     const header = (name: string) =>
       String((typeof headers.get === "function" ? headers.get(name) : Reflect.get(headers, name)) ?? "");
     const absolute = /^https?:\/\//.test(url) ? new URL(url) : undefined;
     return gate.admit([context], Visit.of(context, method), {
       address, method, target: absolute?.pathname ?? url, root: "", route: () => route || gate.origin.place,
       host: host || header("host") || Reflect.get(headers, ":authority") || absolute?.host || "",
-      forwardedFor: header("x-forwarded-for"),
+      forwardedFor: header("x-forwarded-for"), inChain,
     }, signal);
   };
 }

@@ -15,6 +15,7 @@ export type { FetchOptions } from "./fetch.js";
 export type { LimitOptions } from "./gate.js";
 export { honoLimit } from "./hono.js";
 export type { HonoOptions } from "./hono.js";
+export { addressKey } from "./normalise.js";
 export { Limit } from "./request.js";
 export type { Algorithm, Attributes, Cost, Subject } from "./request.js";
 export { limitStep } from "./step.js";

@@ -2,18 +2,32 @@
 "use strict";
 
 const { once } = require("node:events");
+const { readFileSync } = require("node:fs");
 const { createInterface } = require("node:readline");
 const { Client, Denied, Limit } = require(process.argv[2]);
 
-const [clients, aborts, held] = [new Map(), new Map(), new Map()];
+const [clients, aborts, held, trusted] = [new Map(), new Map(), new Map(), new Map()];
+
+if (process.env.HOSTS) {
+  require("node:dns").lookup = (host, { all }, done) => {
+    const found = readFileSync(process.env.HOSTS, "utf8").split("\n").map((line) => line.split(" "))
+      .filter(([, name]) => name === host).map(([address]) => ({ address, family: 4 }));
+    setImmediate(done, null, all ? found : found[0].address, 4);
+  };
+}
 
 /** Each operation gets a client, a subject, the call and its signal. It returns the verdicts, if it has any. */
 const operations = {
-  open(_, __, { client, nodes, timeout, mode }) {
+  open(_, __, { client, nodes, timeout, mode, ca }) {
+    if (ca) trusted.set(client, { ca: readFileSync(ca) });
     clients.set(client, new Client({
-      nodes: nodes.map((node) => `http://${node}`), domain: "outage", timeout: 1000 * timeout, noAnswer: mode,
+      nodes: nodes.map((node) => `${ca ? "https" : "http"}://${node}`), ...(ca && { tls: trusted.get(client) }),
+      domain: "outage", timeout: 1000 * timeout, noAnswer: mode,
       beforeFirstVerdict: mode === "local" ? "closed" : "open", onError() {},
     }));
+  },
+  trust(_, __, { client, ca }) {
+    trusted.get(client).ca = readFileSync(ca);
   },
   async check(weir, subject) {
     const verdict = await weir.check(subject);

@@ -3,6 +3,9 @@
 import asyncio
 import contextlib
 import json
+import os
+import socket
+import ssl
 import sys
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
@@ -15,6 +18,13 @@ BLOCKING = sys.argv[1] == "Client"
 clients: dict[str, Any] = {}
 tasks: dict[int, asyncio.Task[None]] = {}
 held: dict[int, tuple[Any, Verdict]] = {}
+trusted: dict[str, ssl.SSLContext] = {}
+
+
+def look_up(host: str, port: int, *args: object, **options: object) -> list[Any]:
+    with open(os.environ["HOSTS"]) as hosts:
+        found = [address for address, name in map(str.split, hosts) if name == host]
+    return [(socket.AF_INET, socket.SOCK_STREAM, 0, "", (address, port)) for address in found or [host]]
 
 
 async def invoke(method: Callable[..., Any], *args: object, **options: object) -> Any:
@@ -26,11 +36,16 @@ async def perform(call: dict[str, Any]) -> list[Verdict]:
     if "per_hour" in call:
         subject = Limit(subject["client"], f"{call['per_hour']}/h", name="code")
     match call["op"]:
+        case "trust":
+            trusted[call["client"]].load_verify_locations(call["ca"])
         case "open":
+            scheme = "https" if "ca" in call else "http"
+            if "ca" in call:
+                trusted[call["client"]] = ssl.create_default_context(cafile=call["ca"])
             clients[call["client"]] = getattr(weir_client, sys.argv[1])(
-                [f"http://{node}" for node in call["nodes"]], domain="outage", timeout=call["timeout"],
+                [f"{scheme}://{node}" for node in call["nodes"]], domain="outage", timeout=call["timeout"],
                 no_answer=call["mode"], before_first_verdict="closed" if call["mode"] == "local" else "open",
-                on_error=lambda _: None)
+                on_error=lambda _: None, tls=trusted.get(call["client"]))
         case "check":
             verdict = await invoke(weir.check, subject)
             await invoke(weir.release, verdict)
@@ -82,4 +97,6 @@ async def main() -> None:
                 tasks[call["id"]] = loop.create_task(answer(call))
 
 
+if os.environ.get("HOSTS"):
+    socket.getaddrinfo = look_up
 asyncio.run(main())

@@ -6,7 +6,8 @@ const { endWithResponse, limitStep } = require("weir-client");
 module.exports = (weir, options) => {
   const admit = limitStep(weir, options);
   return async (ctx, next) => {
-    const step = await admit(ctx, { method: ctx.method, url: ctx.originalUrl, headers: ctx.headers, address: ctx.ip });
+    const { method, originalUrl: url, headers, ip: address } = ctx;
+    const step = await admit(ctx, { method, url, headers, address, inChain: true });
     endWithResponse(step, ctx.res);
     for (const [name, value] of step.fields) ctx.append(name, value);
     if (!step.verdict.allowed) {

@@ -38,6 +38,8 @@ class Admission:
         beside = "".join(dict(other.fields).get("RateLimit", "") for other in visit.everyone)
         self.fields: _fields.Fields = _fields.fields(self.verdict, beside)
         self._gate, self._visit = gate, visit
+        self._asked = subjects, hits
+        self._guarded: list[object] = []  # the applications and views that it has let in, until one of them returns
         self._cost: Json = {}
         self._set_among = 0  # how many admissions the request had when set_cost was last called on this one
         self._bad_cost = self._told = self._ended = False
@@ -90,6 +92,11 @@ class Admission:
             run(job())
         elif self._io:
             self._io.start(job())
+
+    def _covers(self, gate: "Gate[Any]", subjects: Sequence[Subject], hits: int, guarded: object) -> bool:
+        """Reports whether the same limiter stands again on the way to the handler, and would bill its cost twice."""
+        on_the_way = bool(self._guarded) and guarded not in self._guarded and not (self._cost or self._ended)
+        return gate is self._gate and on_the_way and self.verdict.allowed and self._asked == (subjects, hits)
 
     def _speaks_for(self, other: "Admission") -> bool:
         """Reports whether a cost that is set on this admission is meant for another one too."""

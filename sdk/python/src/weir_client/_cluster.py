@@ -12,6 +12,7 @@ from ._errors import Unavailable, UnknownOutcome, WeirError
 from ._http import Answer, Node
 from ._io import IO, MAX_WATCHES, Connection, Job
 from ._key import KeyFunction, present
+from ._name import Name, has_name
 from ._reason import OVERLOADED, needs_upgrade, reason_in, reason_of
 from ._verdict import Json
 
@@ -22,6 +23,8 @@ LATE_TIME = 600  # seconds for which a late answer is awaited
 REPEAT_TIME = 15  # seconds of retries, which cover the replacement of a crashed owner
 PROBE = "GET /healthz"
 PATIENCE = 0.6  # the part of the time left for which a node may be silent before a call moves on
+LOOKUP_SHARE = 0.1  # the part of the timeout for which a call may wait for the addresses of a name
+ONLY_LOOKUP_SHARE = 0.5  # the same if the name is the only node, so that the call would have to look it up anyway
 NO_IDS_TIME = 60  # seconds for which a node of v0.6.0 or earlier gets no ids of checks
 SLICE = 0.005  # seconds for which each of two open attempts is read in turn
 CUT_OFF = {"unleased", "replica", "own_right", "open", "closed"}  # degraded reasons that another node may not have
@@ -38,6 +41,23 @@ class Cluster:
     def __init__(self, nodes: list[Node], timeout: float, key: str | KeyFunction) -> None:
         self.nodes, self.timeout = nodes, timeout  # the preferred node is the first
         self.key, self.next_detour = key, 0.0
+        self.names = [Name(node) for node in nodes if has_name(node)]
+        self.failed_at = 0.0
+
+    def replace(self, given: Node, addresses: list[str]) -> None:
+        """Sets the addresses of a URL. Nodes that stay keep their order, and new ones follow the last of that URL."""
+        nodes = self.nodes
+        places = {node.address: place for place, node in enumerate(nodes) if node.url == given.url}
+        added, end = [given.at(address) for address in addresses if address not in places], max(places.values()) + 1
+        self.nodes = [n for n in nodes[:end] + added + nodes[end:] if n.url != given.url or n.address in addresses]
+
+    async def follow_names(self, io: IO) -> None:
+        share = ONLY_LOOKUP_SHARE if len(self.nodes) == 1 else LOOKUP_SHARE
+        for name in self.names:
+            name.refresh(self.failed_at, share * self.timeout, self.replace)
+        while any(time.monotonic() < name.awaited_until for name in self.names):
+            await io.sleep(0.001)
+        io.keep_only(self.nodes)
 
     def demote(self, node: Node) -> None:
         self.nodes = sorted(self.nodes, key=lambda other: other is node)
@@ -47,6 +67,8 @@ class Cluster:
         left = deadline - time.monotonic() if deadline else self.timeout
         key = await present(self.key)
         deadline = time.monotonic() + left  # renewing a token must not count as a node's timeout
+        if self.names:
+            await self.follow_names(io)
         return await Failover(self, io, call, key, deadline).run()
 
     async def persist(self, io: IO, call: Call, since: float) -> Json:
@@ -237,6 +259,8 @@ class Failover:
             return None
         except OSError as error:
             self.call.unanswered |= answer.status != 503  # with that status, nodes refuse a call
+            if reason_of(error) != OVERLOADED:
+                self.io.disconnect(node)  # a balancer may lead a new connection to another node
             self.failed(node, error)
             return None
         self.cluster.heed(node, data)
@@ -289,6 +313,7 @@ class Failover:
         """Records a failure, and makes the next calls avoid its node."""
         self.failures.append(f"{node.url}: {str(error) or 'timed out'}")
         node.timeouts = node.timeouts + 1 if isinstance(error, TimeoutError) else 0
+        self.cluster.failed_at = time.monotonic()
         self.cluster.demote(node)
         if node.timeouts:
             self.cluster.suspect(self.io, node)

@@ -333,7 +333,7 @@ class Core:
             await self.io.sleep(0.01)
         if self.local:
             await self.local.backlog.flush(self.io)
-        for node in self.cluster.nodes:
+        for node in list(self.io.idle):
             self.io.disconnect(node)
 
 

@@ -59,6 +59,15 @@ def parse_address(text: str) -> Address | None:
     return getattr(address, "ipv4_mapped", None) or address
 
 
+def address_key(address: str) -> str:
+    """Returns the key by which a limiter with a rate and a name counts an IP address, for limit and reset."""
+    parsed = parse_address(without_port(address)[:64])
+    if parsed is None:
+        raise BadRequest(f"{address!r:.80} is not an IP address")
+    network = parsed if parsed.version == 4 else parsed.exploded[:19]  # one IPv6 client has a /64
+    return f"\0{network}"  # no header can spell this key
+
+
 def route_of(handler: object) -> str:
     handler = getattr(handler, "view_class", handler)
     return f"{getattr(handler, '__module__', '')}.{getattr(handler, '__qualname__', '')}"
@@ -177,7 +186,8 @@ class Gate(Generic[R]):
         self.core.places[alike] = earlier + 1
         return f"#{earlier}" if earlier else ""
 
-    async def admit(self, request: R, visit: Visit, seen: Seen, route: str = "") -> Admission:
+    async def admit(self, request: R, visit: Visit, seen: Seen, route: str = "", guarded: object = None) -> Admission:
+        """guarded is the application or the view that the limiter wraps."""
         self.core.serving = True
         malformed = [Verdict(allowed=False, reason="malformed")]
         if AMBIGUOUS_PATH.search(seen.path):
@@ -197,6 +207,10 @@ class Gate(Generic[R]):
         subjects = await self.subjects(request, visit, seen, route)
         cost: int | None = await resolved(self.hits(request)) if self.hits else None
         hits = 1 if cost is None else cost
+        for outer in visit.everyone if self.estimates and guarded is not None else ():
+            if outer._covers(self, subjects, hits, guarded):
+                outer._guarded.append(guarded)
+                return outer
         try:
             verdicts = await self.decide(subjects, hits)
         except BadRequest as error:
@@ -206,7 +220,9 @@ class Gate(Generic[R]):
             self.compare_paths(subjects[0], seen, verdicts[0])
         if verdicts[0]:
             await self.core.await_turn(verdicts[0])
-        return Admission(self, visit, verdicts, subjects, hits)
+        admission = Admission(self, visit, verdicts, subjects, hits)
+        admission._guarded.append(guarded)
+        return admission
 
     def count_name(self, visit: Visit, route: str, rate: Hashable, by_address: bool) -> str:
         """Returns the route, with a number if an earlier limiter of the request could have the same count.
@@ -285,9 +301,7 @@ class Gate(Generic[R]):
                 self.keys.see({"key": key}, "they were counted by address")
             by_address = not key
             if by_address:
-                address = self.address(seen)
-                network = address if address.version == 4 else address.exploded[:19]  # one IPv6 client has a /64
-                key = f"\0{network}".encode()  # no header can spell this key
+                key = address_key(str(self.address(seen))).encode()
 
             def key_in(period: int) -> bytes:
                 rate = self.rate_ids.get(period, period)

@@ -22,6 +22,7 @@ class Node:
             raise ValueError(f"weir: {url!r} is not the URL of a node: write one as http://127.0.0.1:7072")
         parts = urlsplit(url)
         self.url, self.host = url, parts.hostname or ""
+        self.address = self.host  # or one of the several addresses of that name
         self.tls = (tls or ssl.create_default_context()) if parts.scheme == "https" else None
         self.port = parts.port or (443 if self.tls else 80)
         if has_key and not (self.tls or plaintext_key or re.fullmatch(r"localhost|::1|127(\.\d+){3}", self.host)):
@@ -33,6 +34,12 @@ class Node:
         self.no_ids_until = 0.0  # after it has refused the id of a check
         self.skipped_until = 0.0
         self.probed_until = 0.0  # a probe renews it, so that it runs out in a forked child
+
+    def at(self, address: str) -> "Node":
+        """Returns a new node for another address of the same URL."""
+        node = Node(self.url, False, self.tls, False)
+        node.address = address
+        return node
 
     def message(self, route: str, body: str, key: str) -> bytes:
         fields = f"{self.fields}Authorization: Bearer {key}\r\n" if key else self.fields

@@ -28,7 +28,7 @@ Job = Coroutine[Any, Any, None]
 
 MAX_IDLE = 64  # connections to one node
 MAX_WATCHES = 256
-IDLE_TIME = 30  # seconds; nodes and load balancers close idle connections later than this
+MAX_AGE = 30  # seconds after which a connection gets no call, since its name or its balancer may lead elsewhere
 
 
 def run(coroutine: Coroutine[Any, Any, T]) -> T:
@@ -48,7 +48,7 @@ def time_left(deadline: float) -> float:
 
 
 class Connection(ABC):
-    idle_since = 0.0
+    first_idle = 0.0  # when its first call ended
 
     @abstractmethod
     def send(self, message: bytes, deadline: float) -> None:
@@ -73,6 +73,7 @@ class IO(ABC):
     def __init__(self) -> None:
         self.pid = os.getpid()
         self.idle: defaultdict[Node, deque[Connection]] = defaultdict(deque)
+        self.nodes: list[Node] = []  # as keep_only last got them
         self.jobs: set[Any] = set()
         self.watches: set[Any] = set()
         self.admissions: weakref.WeakValueDictionary[int, Admission] = weakref.WeakValueDictionary()  # close ends them
@@ -83,13 +84,13 @@ class IO(ABC):
                 connection = self.idle[node].pop()
             except IndexError:
                 return None
-            if time.monotonic() < connection.idle_since + IDLE_TIME and connection.alive():
+            if time.monotonic() < connection.first_idle + MAX_AGE and connection.alive():
                 return connection
             connection.close()
 
     def keep(self, node: Node, connection: Connection, reusable: bool) -> None:
         if reusable and len(self.idle[node]) < MAX_IDLE:
-            connection.idle_since = time.monotonic()
+            connection.first_idle = connection.first_idle or time.monotonic()
             self.idle[node].append(connection)
         else:
             connection.close()
@@ -97,6 +98,14 @@ class IO(ABC):
     def disconnect(self, node: Node) -> None:
         while connection := self.take(node):
             connection.close()
+
+    def keep_only(self, nodes: list[Node]) -> None:
+        """Closes the idle connections of addresses that have left their names."""
+        if nodes is not self.nodes:
+            self.nodes = nodes
+            for node in set(self.idle).difference(nodes):
+                self.disconnect(node)
+                self.idle.pop(node, None)
 
     @abstractmethod
     async def connect(self, node: Node, deadline: float) -> Connection:
@@ -121,7 +130,7 @@ class IO(ABC):
 
 class Socket(Connection):
     def __init__(self, node: Node, deadline: float) -> None:
-        self.sock = socket.create_connection((node.host, node.port), time_left(deadline))
+        self.sock = socket.create_connection((node.address, node.port), time_left(deadline))
         self.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if node.tls:
             self.sock = node.tls.wrap_socket(self.sock, server_hostname=node.host)
@@ -284,7 +293,9 @@ class Looping(IO):
 
     async def connect(self, node: Node, deadline: float) -> Connection:
         async with asyncio.timeout(time_left(deadline)):
-            return (await self.loop.create_connection(Stream, node.host, node.port, ssl=node.tls))[1]
+            _, stream = await self.loop.create_connection(Stream, node.address, node.port, ssl=node.tls,
+                                                          server_hostname=node.host if node.tls else None)
+            return stream
 
     async def sleep(self, seconds: float) -> None:
         await asyncio.sleep(seconds)

@@ -98,7 +98,7 @@ class KnownPolicy:
         self.access: str = described.get("access", "")
         self.undescribed: bool = described.get("undescribed", False)  # an older node gave the verdict
         self.steps = {name: words.split(", ") for name, words in described.get("steps", {}).items()}
-        self.optional = False  # a verdict has shown that it does not apply to every request that fits it
+        self.optional = False  # a verdict on a request that fits it has had no policy of its group
         self.response: Json | None = None  # of its last denial
 
     def fits(self, ask: Ask) -> bool:

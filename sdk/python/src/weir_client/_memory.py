@@ -155,7 +155,7 @@ class Memory:
             elif outranked or not policy.fits(ask):
                 continue
             elif policy.partial and not policy.undescribed:
-                policy.optional = True
+                policy.optional |= all(p.group != policy.group for p in applied)
                 self.applies.put(policy.id_by(policy.depends_on, ask), Entry(), now)
             else:
                 self.policies[ask.domain].remove(policy)
@@ -182,16 +182,16 @@ class Memory:
                            ask: Ask) -> list[KnownPolicy]:
         """Adds the most generous policy that may apply in each group in which the caller's plan is not known.
 
-        An optional policy that is alone in its group is an exception for some callers, and is left out. If such
-        policies are plans, a caller without another plan gets the most generous of them.
+        A group with an optional policy is an exception for some callers, and is left out, except for its plans. Of the
+        optional plans that are alone in their groups, a caller without another plan gets the most generous.
         """
         known = {group for group, policy in chosen.items() if policy.partial or self.counted(policy, ask)}
+        lacked = {policy.group for policy in uncertain if policy.optional}
         lone_plans = []
-        for policy in uncertain:
+        for policy in (policy for policy in uncertain if policy.is_plan or policy.group not in lacked):
             other = chosen.get(policy.group)
             if policy.optional and self.alone_in_group(policy, ask):
-                if policy.is_plan:
-                    lone_plans.append(policy)
+                lone_plans.append(policy)
             elif other is None or (policy.group not in known and policy.generosity > other.generosity):
                 chosen[policy.group] = policy
         if lone_plans and not any(policy.is_plan for policy in chosen.values()):

@@ -164,7 +164,7 @@ class Limiter(Gate[Scope]):
         seen = _seen(scope)
         if _is_preflight(scope) and _cors_in(app):
             seen = seen._replace(own_preflight=True)
-        admission = scope.setdefault("state", {})["weir"] = await self.admit(scope, scope[VISIT], seen)
+        admission = scope.setdefault("state", {})["weir"] = await self.admit(scope, scope[VISIT], seen, guarded=app)
 
         async def deny(scope: Scope, receive: Receive, send: Send) -> None:
             status, content_type, body = admission._denial()

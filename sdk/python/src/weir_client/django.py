@@ -137,8 +137,11 @@ class Limiter(Gate[Any]):
         if self.rate and answers_preflight(request):
             seen = seen._replace(own_preflight=True)
         route = route_name(request, view) if self.rate and not self.name else ""
-        admission = request.weir = run(self.admit(request, visit, seen, route))
+        admission = request.weir = run(self.admit(request, visit, seen, route, view))
         if admission.verdict:
-            return respond()
+            try:
+                return respond()
+            finally:
+                admission._guarded.clear()
         status, content_type, body = admission._denial()
         return run(self.own_denial(request, admission.verdict)) or HttpResponse(body, content_type, status)

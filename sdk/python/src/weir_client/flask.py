@@ -8,7 +8,7 @@ import threading
 from collections.abc import Callable
 from typing import Any, TypeVar, cast
 
-from flask import Blueprint, Flask, Request, Response, after_this_request, current_app, g, request
+from flask import Blueprint, Flask, Request, Response, abort, after_this_request, current_app, g, request
 
 from ._admission import VISIT, Visit
 from ._gate import Gate, route_of
@@ -62,17 +62,23 @@ class Limiter(Gate[Request]):
 
     def init_app(self, app: Flask | Blueprint) -> None:
         """Limits all requests of an application, or of a blueprint."""
-        app.before_request(self._before)
+        app.before_request(lambda: self._before(app))
 
     def __call__(self, view: _View) -> _View:
         @functools.wraps(view)
         def limited(*args: Any, **kwargs: Any) -> Any:
-            refusal = self._before(f"{route_of(view)} {current_app.name} {request.endpoint}")
-            return current_app.ensure_sync(view)(*args, **kwargs) if refusal is None else refusal
+            refusal = self._before(view, f"{route_of(view)} {current_app.name} {request.endpoint}")
+            if refusal is not None:
+                abort(current_app.make_response(refusal))  # a decorator above would take a returned one for data
+            admission = g.weir
+            try:
+                return current_app.ensure_sync(view)(*args, **kwargs)
+            finally:
+                admission._guarded.clear()
 
         return cast(_View, limited)
 
-    def _before(self, route: str = "") -> Any:
+    def _before(self, guarded: object, route: str = "") -> Any:
         environ = request.environ
         if __name__ not in current_app.extensions:
             _follow(getattr(current_app, "_get_current_object")())
@@ -82,7 +88,7 @@ class Limiter(Gate[Request]):
         seen = _seen(environ)
         if request.method == "OPTIONS" and getattr(request.url_rule, "provide_automatic_options", False):
             seen = seen._replace(own_preflight=True)
-        admission = g.weir = run(self.admit(request, environ[_OWN_VISIT], seen, route))
+        admission = g.weir = run(self.admit(request, environ[_OWN_VISIT], seen, route, guarded))
         if admission.verdict:
             return None
         own = run(self.own_denial(request, admission.verdict))

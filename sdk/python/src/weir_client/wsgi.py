@@ -50,7 +50,9 @@ class Limiter(Gate[WSGIEnvironment]):
     def __call__(self, app: WSGIApplication) -> WSGIApplication:
         def limited(environ: WSGIEnvironment, start_response: StartResponse) -> Iterable[bytes]:
             visit = environ[VISIT] = Visit(environ["REQUEST_METHOD"], environ.get(VISIT))
-            admission = environ["weir"] = run(self.admit(environ, visit, _seen(environ)))
+            admission = environ["weir"] = run(self.admit(environ, visit, _seen(environ), guarded=app))
+            if admission not in visit.admissions:  # the same limiter stands further out
+                return app(environ, start_response)
 
             def start(status: str, headers: Fields, exc_info: Any = None) -> Any:
                 visit.raised |= exc_info is not None

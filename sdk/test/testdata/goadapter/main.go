@@ -3,6 +3,8 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,6 +12,7 @@ import (
 	"log"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -20,6 +23,7 @@ import (
 type call struct {
 	ID, Of, Size     int
 	Op, Client, Mode string
+	CA               string
 	Nodes            []string
 	Attributes       map[string]string
 	Timeout, Wait    float64
@@ -28,8 +32,8 @@ type call struct {
 	Together         bool
 }
 
-// The clients by their names, and the cancel functions and holds by the ids of their calls.
-var clients, cancels, holds sync.Map
+// The clients and their CAs by their names, and the cancel functions and holds by the ids of their calls.
+var clients, trusted, cancels, holds sync.Map
 
 func load[T any](m *sync.Map, key any) T {
 	value, _ := m.Load(key)
@@ -50,10 +54,39 @@ func (c *call) request() client.Request {
 	return r
 }
 
+// lookUp reads the addresses of a name from the file that HOSTS names.
+func lookUp(_ context.Context, host string) (found []string, err error) {
+	hosts, err := os.ReadFile(os.Getenv("HOSTS"))
+	for line := range strings.Lines(string(hosts)) {
+		if words := strings.Fields(line); words[1] == host {
+			found = append(found, words[0])
+		}
+	}
+	return found, err
+}
+
+func (c *call) trust() error {
+	roots := x509.NewCertPool()
+	pem, err := os.ReadFile(c.CA)
+	roots.AppendCertsFromPEM(pem)
+	trusted.Store(c.Client, &tls.Config{RootCAs: roots})
+	return err
+}
+
 func (c *call) open() error {
 	options := []client.Option{client.WithTimeout(time.Duration(c.Timeout * float64(time.Second))), client.WithNoAnswer(client.FailClosed)}
 	if c.Mode == "local" {
 		options = append(options, client.WithNoAnswer(client.FailLocal), client.WithBeforeFirstVerdict(client.FailClosed))
+	}
+	if c.CA != "" {
+		options = append(options, client.WithTLSFunc(func() *tls.Config { return load[*tls.Config](&trusted, c.Client) }))
+		if err := c.trust(); err != nil {
+			return err
+		}
+	}
+	if os.Getenv("HOSTS") != "" {
+		options = append(options, client.WithLookUp(lookUp))
+		c.Nodes = []string{"dns:///" + c.Nodes[0]}
 	}
 	weir, err := client.New(c.Nodes, options...)
 	clients.Store(c.Client, weir)
@@ -93,6 +126,8 @@ func (c *call) perform(ctx context.Context) ([]client.Verdict, error) {
 	switch c.Op {
 	case "open":
 		return nil, c.open()
+	case "trust":
+		return nil, c.trust()
 	case "check":
 		v, err := weir.Check(ctx, c.request())
 		_, unreleased := weir.Release(ctx, v.Permits()...)
