@@ -15,13 +15,13 @@ import (
 // Connect returns the service as a connect handler. The attribute path is the procedure, and a
 // denial is resource_exhausted in the protocol that the caller speaks.
 func Connect(weir client.Checker) http.Handler {
-	writer := connect.NewErrorWriter()
-	denied := func(w http.ResponseWriter, r *http.Request) {
-		_ = writer.Write(w, r, connect.NewError(connect.CodeResourceExhausted, errors.New("too many requests")))
-	}
 	order := func(context.Context, *emptypb.Empty) (*wrapperspb.StringValue, error) {
 		return wrapperspb.String("ordered"), nil
 	}
-	limited := limit(weir, client.MiddlewareOptions{Denied: http.HandlerFunc(denied)})
+	limited := limit(weir, client.MiddlewareOptions{Denied: http.HandlerFunc(connectDenial)})
 	return limited(connect.NewUnaryHandlerSimple("/shop.v1.Orders/Order", order))
+}
+
+func connectDenial(w http.ResponseWriter, r *http.Request) {
+	_ = connect.NewErrorWriter().Write(w, r, connect.NewError(connect.CodeResourceExhausted, errors.New("too many requests")))
 }

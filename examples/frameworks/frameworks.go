@@ -11,8 +11,11 @@ import (
 	"github.com/weir-io/weir/client"
 )
 
+// A middleware is what [client.Middleware] returns.
+type middleware = func(http.Handler) http.Handler
+
 // limit returns the middleware that holds requests to the policies of domain shop-api.
-func limit(weir client.Checker, opts client.MiddlewareOptions) func(http.Handler) http.Handler {
+func limit(weir client.Checker, opts client.MiddlewareOptions) middleware {
 	request := client.HTTPRequest("shop-api", client.FromHTTP(nil), client.FromHeader("client", "X-Client"))
 	return client.Middleware(weir, request, opts)
 }
