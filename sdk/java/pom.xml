@@ -22,6 +22,8 @@
     <!-- The jar is compiled for this version. test.sh also runs it with Spring Boot 4. -->
     <spring-boot.version>3.5.16</spring-boot.version>
     <micrometer.version>1.15.12</micrometer.version>
+    <!-- The artifact with @WebMvcTest, which is another in Spring Boot 4. -->
+    <webmvc-test>spring-boot-test-autoconfigure</webmvc-test>
   </properties>
 
   <!-- None of these reaches an application. -->
@@ -54,6 +56,32 @@
       <groupId>org.junit.jupiter</groupId>
       <artifactId>junit-jupiter</artifactId>
       <version>5.12.2</version>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.springframework.boot</groupId>
+      <artifactId>${webmvc-test}</artifactId>
+      <version>${spring-boot.version}</version>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.springframework</groupId>
+      <artifactId>spring-webflux</artifactId>
+      <version>6.2.11</version>
+      <scope>test</scope>
+      <!-- Spring Boot only has to find one of its classes, so this version serves both runs. -->
+      <exclusions>
+        <exclusion>
+          <groupId>org.springframework</groupId>
+          <artifactId>*</artifactId>
+        </exclusion>
+      </exclusions>
+    </dependency>
+    <dependency>
+      <!-- Spring Boot's runners of contexts need it. -->
+      <groupId>org.assertj</groupId>
+      <artifactId>assertj-core</artifactId>
+      <version>3.27.3</version>
       <scope>test</scope>
     </dependency>
   </dependencies>
@@ -95,6 +123,17 @@
             </manifestEntries>
           </archive>
         </configuration>
+      </plugin>
+      <plugin>
+        <artifactId>maven-source-plugin</artifactId>
+        <version>3.3.1</version>
+        <executions>
+          <execution>
+            <goals>
+              <goal>jar-no-fork</goal>
+            </goals>
+          </execution>
+        </executions>
       </plugin>
       <plugin>
         <artifactId>maven-install-plugin</artifactId>

@@ -8,7 +8,7 @@ root=$(cd ../.. && pwd)
 export PATH=$root/bin:$PATH
 unset "${!WEIR_@}"
 
-boot4=(-Dspring-boot.version=4.2.0 -Dmicrometer.version=1.18.0)
+boot4=(-Dspring-boot.version=4.2.0 -Dmicrometer.version=1.18.0 -Dwebmvc-test=spring-boot-webmvc-test)
 pytest_version=9.2.0
 openjdk_version=25.0.2
 
@@ -33,7 +33,7 @@ shared_cases() {
 	export ADAPTER="'$jdk/bin/java' -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -cp '$PWD/target/classes:$PWD/target/test-classes' io.weir.client.Adapter"
 	cd ../test
 	PYTHONPATH=.:../python/src:$pytest python3 -s -m pytest --quiet --tb=short -p no:cacheprovider -p one_adapter \
-		test_conformance.py test_no_answer.py::test_cases
+		test_conformance.py test_answers.py test_names.py test_no_answer.py::test_cases
 }
 
 # Only one Maven downloads at a time, so this one follows the run on Spring Boot 3.5.

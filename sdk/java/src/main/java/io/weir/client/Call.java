@@ -3,6 +3,7 @@ package io.weir.client;
 import io.weir.client.internal.Json;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /** One call to the nodes. Only the thread that makes the call uses it. */
@@ -49,6 +50,11 @@ class Call {
     /** Reports whether an answer that comes after the deadline is still of use. */
     boolean wantsLateAnswer() {
         return false;
+    }
+
+    /** Returns what a client that limits nothing has in place of a node's answer. */
+    Json unlimitedAnswer() {
+        return Json.of(Map.of("allowed", true, "reason", "exempt"));
     }
 
     /** Is called when the call is about to wait for longer than a healthy node takes. */

@@ -1,7 +1,9 @@
 package io.weir.client;
 
+import io.weir.client.internal.Addresses;
 import io.weir.client.internal.Json;
 import io.weir.client.internal.Rate;
+import java.net.InetAddress;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -70,6 +72,15 @@ public final class Check {
      */
     public static Check of(Map<String, ? extends @Nullable Object> attributes) {
         return new Check(Attributes.of(attributes), null, 1);
+    }
+
+    /** Returns the key by which a filter with a rate counts an IP address, as for {@link Weir#reset}. */
+    public static String addressKey(String address) {
+        InetAddress parsed = Addresses.parse(address);
+        if (parsed == null) {
+            throw new IllegalArgumentException(Json.quote(address) + " is not an IP address");
+        }
+        return Addresses.key(parsed);
     }
 
     /**

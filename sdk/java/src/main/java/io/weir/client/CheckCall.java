@@ -3,6 +3,7 @@ package io.weir.client;
 import io.weir.client.WeirException.Kind;
 import io.weir.client.internal.Json;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -63,6 +64,11 @@ class CheckCall extends Call {
 
     /** Gets the verdict of a repeat that has allowed a request, while other requests wait for the earlier attempt. */
     void onEarlyAllow(int place, Verdict verdict) {}
+
+    @Override
+    final Json unlimitedAnswer() {
+        return Json.of(Map.of("responses", Collections.nCopies(requests.size(), super.unlimitedAnswer())));
+    }
 
     @Override
     final boolean isRepeatable() {

@@ -6,15 +6,18 @@ import io.weir.client.WeirException.Kind;
 import io.weir.client.internal.Json;
 import java.io.IOException;
 import java.net.SocketTimeoutException;
+import java.util.Comparator;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Supplier;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
-/** The nodes of a client, in the order in which calls try them. */
+/** The nodes of a client, in the order in which calls try them. Without any, every call is allowed. */
 final class Cluster {
     /** After so many timeouts in a row, a node is skipped for a second even if it answers probes. */
     private static final int MAX_TIMEOUTS = 3;
@@ -39,6 +42,12 @@ final class Cluster {
     final Semaphore lateListeners = new Semaphore(256);
 
     private final AtomicReference<List<Node>> nodes;
+    private final List<Name> names;
+
+    /** The nodes that have left their names, each with the time until which a call may still begin there. */
+    private final Map<Node, Double> retired = new ConcurrentHashMap<>();
+
+    private volatile double failedAt;
     private final Supplier<String> key;
     private volatile String validKey = "";
     private volatile double nextDetour;
@@ -49,6 +58,10 @@ final class Cluster {
         this.timeout = timeout;
         this.key = key;
         this.background = background;
+        names = nodes.stream()
+                .filter(Node::hasName)
+                .map(node -> new Name(this, node))
+                .toList();
     }
 
     /** Returns a key without surrounding space, or throws if it does not fit a header. */
@@ -63,6 +76,20 @@ final class Cluster {
         return requireNonNull(nodes.get());
     }
 
+    /** Replaces the nodes of a name. Those that stay keep their places, and new ones take that of the first to leave. */
+    void replace(List<Node> earlier, List<Node> current) {
+        List<Node> gone =
+                earlier.stream().filter(node -> !current.contains(node)).toList();
+        List<Node> added =
+                current.stream().filter(node -> !earlier.contains(node)).toList();
+        gone.forEach(node -> retired.put(node, Time.now() + 2 * timeout));
+        nodes.updateAndGet(order -> Stream.concat(
+                        order.stream().flatMap(node -> gone.contains(node) ? added.stream() : Stream.of(node)),
+                        added.stream())
+                .distinct()
+                .toList());
+    }
+
     Json call(Call call) {
         return call(call, Time.now() + timeout);
     }
@@ -71,7 +98,11 @@ final class Cluster {
     Json call(Call call, double deadline) {
         if (closed) {
             throw new WeirException(Kind.UNAVAILABLE, "the client is closed");
+        } else if (nodes().isEmpty()) {
+            return call.unlimitedAnswer();
         }
+        names.forEach(name -> name.refresh(failedAt));
+        names.forEach(Name::await);
         double asked = Time.now();
         String current = currentKey();
         // Renewing a token must not count as a node's timeout.
@@ -106,6 +137,7 @@ final class Cluster {
 
     /** Makes the next calls avoid a node that has failed. */
     void blame(Node node, boolean timedOut) {
+        failedAt = Time.now();
         demote(node);
         int timeouts = node.timeouts.updateAndGet(count -> timedOut ? count + 1 : 0);
         if (timeouts >= MAX_TIMEOUTS) {
@@ -133,12 +165,16 @@ final class Cluster {
     /** Closes expired connections now, and then once a second. */
     void sweep() {
         nodes().forEach(Node::closeExpired);
+        retired.keySet().forEach(Node::closeExpired);
+        retired.entrySet()
+                .removeIf(node -> Time.now() > node.getValue() && node.getKey().isUnused());
         var unused = background.after(1, this::sweep);
     }
 
     void close() {
         closed = true;
         nodes().forEach(Node::close);
+        retired.keySet().forEach(Node::close);
     }
 
     private String currentKey() {
@@ -155,7 +191,8 @@ final class Cluster {
     }
 
     private void demote(Node node) {
-        nodes.updateAndGet(order -> Stream.concat(order.stream().filter(other -> other != node), Stream.of(node))
+        nodes.updateAndGet(order -> order.stream()
+                .sorted(Comparator.comparing(other -> other == node))
                 .toList());
     }
 

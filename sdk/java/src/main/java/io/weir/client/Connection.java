@@ -24,6 +24,8 @@ final class Connection {
     /** When {@link Node#closeExpired} closes it. A socket's own timeout covers no write, and only one read. */
     volatile double expires;
 
+    final double opened = Time.now();
+
     /** When its last call ended. */
     double idleSince;
 

@@ -42,6 +42,9 @@ final class Failover {
     /** The earlier attempt comes first. */
     private final List<Attempt> open = new ArrayList<>(2);
 
+    /** The nodes at which the call holds one of {@link Node#calls}. */
+    private final List<Node> entered = new ArrayList<>(2);
+
     private final List<String> failures = new ArrayList<>();
     private @Nullable Json deniedRepeat;
     private @Nullable WeirException refusal;
@@ -66,6 +69,7 @@ final class Failover {
             }
         } finally {
             open.forEach(this::leaveOpen);
+            entered.forEach(node -> node.calls.release());
         }
         if (refusal != null) {
             throw refusal;
@@ -122,6 +126,11 @@ final class Failover {
         }
         boolean isLast = untried.isEmpty() && open.isEmpty();
         double moveOnAt = isLast ? deadline : now + SILENT_SHARE * (deadline - now);
+        boolean hasRoom = entered.contains(node) || enter(node, moveOnAt);
+        if (!hasRoom) {
+            failures.add(node.url + ": too many calls are open");
+            return;
+        }
         Connection idle = idleConnection(node);
         Connection connection = idle == null ? connect(node, moveOnAt) : idle;
         if (connection == null) {
@@ -133,6 +142,17 @@ final class Failover {
         Attempt attempt = new Attempt(node, connection, idle != null, moveOnAt);
         open.add(attempt);
         attempt.start(cluster, call, node.request(call.route, key, body), deadline, open.size() == 1);
+    }
+
+    private boolean enter(Node node, double until) {
+        if (node.calls.availablePermits() == 0 || node.calls.hasQueuedThreads()) {
+            call.onSlow();
+        }
+        boolean acquired = Time.acquire(node.calls, until);
+        if (acquired) {
+            entered.add(node);
+        }
+        return acquired;
     }
 
     private @Nullable Connection idleConnection(Node node) {
@@ -220,6 +240,9 @@ final class Failover {
             untried.clear();
         } else if (error instanceof NodeError e && attempt.reply.join().status() == 503) {
             blame(node, e.getMessage(), false);
+            if (!e.isOverload()) {
+                node.closeIdle();
+            }
             boolean othersHaveMovedOn = e.isOverload() && !node.startPause();
             if (othersHaveMovedOn) {
                 untried.clear(); // otherwise the load would multiply
@@ -234,6 +257,7 @@ final class Failover {
     /** Records the failure of an attempt that may have had its effect. */
     private void failed(Attempt attempt, String why, boolean timedOut) {
         blame(attempt.node, why, timedOut);
+        attempt.node.closeIdle(); // a balancer may lead a new connection to another node
         if (!call.isRepeatable()) {
             throw new WeirException(
                     Kind.UNKNOWN_OUTCOME,

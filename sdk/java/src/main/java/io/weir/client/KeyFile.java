@@ -9,7 +9,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.function.Supplier;
 
-/** A file with a key, which is read at most once a second. */
+/** A file with a key, which is read at most once a second. While it is missing or empty, the last key stays. */
 final class KeyFile implements Supplier<String> {
     private static final int MAX_SIZE = 17 << 10;
 
@@ -25,8 +25,13 @@ final class KeyFile implements Supplier<String> {
     @Override
     public String get() {
         if (Time.now() >= nextRead) {
-            key = read();
             nextRead = Time.now() + 1;
+            try {
+                String current = read();
+                key = current.isEmpty() ? key : current;
+            } catch (UncheckedIOException | IllegalArgumentException e) {
+                // The nodes refuse the last key once it has expired, and that is reported.
+            }
         }
         return key;
     }

@@ -136,7 +136,7 @@ final class KnownPolicies {
                 continue;
             }
             if (policy.partial) {
-                policy.optional = true;
+                policy.optional |= applied.stream().noneMatch(other -> other.group.equals(policy.group));
                 callers.put(policy.callerId(check), Applies.NO);
             } else {
                 known.remove();
@@ -158,9 +158,9 @@ final class KnownPolicies {
     }
 
     /**
-     * Adds the most generous policy that may apply in each group in which the caller's plan is not known. An optional
-     * policy that is alone in its group is an exception for some callers, and is left out. If such policies are plans,
-     * a caller without another plan gets the most generous of them.
+     * Adds the most generous policy that may apply in each group in which the caller's plan is not known. A group with an
+     * optional policy is an exception for some callers, and is left out, except for its plans. Of the optional plans
+     * that are alone in their groups, a caller without another plan gets the most generous.
      */
     private List<KnownPolicy> withMostGenerous(
             Map<String, KnownPolicy> byGroup, List<KnownPolicy> uncertain, Check check) {
@@ -170,10 +170,12 @@ final class KnownPolicies {
         List<KnownPolicy> lonePlans = new ArrayList<>();
         for (KnownPolicy policy : uncertain) {
             KnownPolicy other = byGroup.get(policy.group);
+            boolean lacked = uncertain.stream().anyMatch(one -> one.optional && one.group.equals(policy.group));
+            if (lacked && !policy.isPlan()) {
+                continue;
+            }
             if (policy.optional && isAloneInGroup(policy, check)) {
-                if (policy.isPlan()) {
-                    lonePlans.add(policy);
-                }
+                lonePlans.add(policy);
             } else if (other == null || (!certain.contains(other) && policy.generosity() > other.generosity())) {
                 byGroup.put(policy.group, policy);
             }

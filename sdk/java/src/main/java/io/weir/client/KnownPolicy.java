@@ -42,7 +42,7 @@ final class KnownPolicy {
 
     double seenAt;
 
-    /** Whether a verdict has shown that it does not apply to every request that matches it. */
+    /** Whether a verdict on a request that matches it has had no policy of its group. */
     boolean optional;
 
     private final Map<String, Pattern> conditions = new HashMap<>();

@@ -8,12 +8,14 @@ import io.weir.client.internal.Json;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
+import java.net.UnknownHostException;
 import java.util.Arrays;
 import java.util.Deque;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedDeque;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Supplier;
@@ -26,13 +28,21 @@ import org.jspecify.annotations.Nullable;
 final class Node {
     private static final int MAX_IDLE = 64;
 
-    /** A node closes an idle connection after two minutes. */
-    private static final double IDLE_TIME = 30;
+    /** Further calls wait for one of these to end. Each has a connection. */
+    private static final int MAX_CALLS = 128;
+
+    /** An older connection gets no call, since its name or its balancer may lead elsewhere by now. */
+    private static final double MAX_AGE = 30;
 
     /** The mean time for which an overloaded node gets no call. */
     private static final double OVERLOAD_PAUSE = 0.1;
 
     final String url;
+
+    /** One of the several addresses of the URL's name. If it is null, each connection looks the name up. */
+    final @Nullable InetAddress address;
+
+    final Semaphore calls = new Semaphore(MAX_CALLS, true);
 
     /** How many calls in a row have timed out. */
     final AtomicInteger timeouts = new AtomicInteger();
@@ -51,7 +61,7 @@ final class Node {
     private final String authority;
     private final String host;
     private final int port;
-    private final @Nullable SSLContext tls;
+    private final @Nullable Supplier<SSLContext> tls;
     private final Set<Connection> connections = ConcurrentHashMap.newKeySet();
 
     /** The connection that was used last comes first. */
@@ -59,7 +69,7 @@ final class Node {
 
     private volatile boolean closed;
 
-    Node(String url, Supplier<SSLContext> tls) {
+    Node(String url, @Nullable Supplier<SSLContext> tls, @Nullable InetAddress address) {
         Matcher parts = Pattern.compile("http(s?)://((?:([\\w.-]+)|\\[([\\da-fA-F:.]+)])(?::(\\d{1,5}))?)/?")
                 .matcher(url);
         if (!parts.matches() || (parts.group(5) != null && Integer.parseInt(parts.group(5)) > 65535)) {
@@ -68,16 +78,34 @@ final class Node {
         }
         boolean secure = !parts.group(1).isEmpty();
         this.url = url;
-        this.tls = secure ? tls.get() : null;
+        this.tls = secure ? tls : null;
+        this.address = address;
         authority = parts.group(2);
         host = Objects.requireNonNullElse(parts.group(3), parts.group(4));
         port = Integer.parseInt(Objects.requireNonNullElse(parts.group(5), secure ? "443" : "80"));
     }
 
+    /** Returns a new node for another address of the same URL. */
+    Node at(@Nullable InetAddress other) {
+        return new Node(url, tls, other);
+    }
+
+    boolean hasName() {
+        return Addresses.parse(host) == null;
+    }
+
+    InetAddress[] lookUp() throws UnknownHostException {
+        return InetAddress.getAllByName(host);
+    }
+
+    boolean isUnused() {
+        return connections.isEmpty() && calls.availablePermits() == MAX_CALLS && !probing.get();
+    }
+
     /** Reports whether nobody else can read what is sent to the node. */
     boolean isConfidential() {
-        InetAddress address = Addresses.parse(host);
-        return tls != null || host.equals("localhost") || (address != null && address.isLoopbackAddress());
+        InetAddress literal = Addresses.parse(host);
+        return tls != null || host.equals("localhost") || (literal != null && literal.isLoopbackAddress());
     }
 
     /** Returns the bytes of a request. The key may be empty. */
@@ -94,7 +122,7 @@ final class Node {
 
     /** Resolves the host and tries each of its addresses. A lookup has no timeout, so callers leave this to a worker. */
     Connection connect(double until) throws IOException {
-        InetAddress[] addresses = InetAddress.getAllByName(host);
+        InetAddress[] addresses = address == null ? lookUp() : new InetAddress[] {address};
         for (int i = 0; ; i++) {
             Connection connection = new Connection(until);
             connections.add(connection);
@@ -105,7 +133,7 @@ final class Node {
                 double share = (until - Time.now()) / (addresses.length - i);
                 connection.connect(new InetSocketAddress(addresses[i], port), Time.now() + share);
                 if (tls != null) {
-                    connection.startTls(tls, host, until);
+                    connection.startTls(contextOf(tls), host, until);
                 }
                 return connection;
             } catch (IOException e) {
@@ -114,6 +142,14 @@ final class Node {
                     throw e;
                 }
             }
+        }
+    }
+
+    private static SSLContext contextOf(Supplier<SSLContext> tls) throws IOException {
+        try {
+            return Objects.requireNonNull(tls.get());
+        } catch (RuntimeException e) {
+            throw new IOException("getting the SSLContext has failed: " + e, e);
         }
     }
 
@@ -131,7 +167,7 @@ final class Node {
 
     void keep(Connection connection) {
         connection.idleSince = Time.now();
-        connection.expires = connection.idleSince + IDLE_TIME;
+        connection.expires = connection.opened + MAX_AGE;
         if (connections.size() > MAX_IDLE && idle.size() >= MAX_IDLE) {
             discard(connection);
         } else {
@@ -150,7 +186,7 @@ final class Node {
         }
     }
 
-    /** Closes the connections that are idle for too long, or are stuck beyond the deadline of their call. */
+    /** Closes the connections that are idle and too old, or are stuck beyond the deadline of their call. */
     void closeExpired() {
         for (Connection connection : connections) {
             if (Time.now() > connection.expires) {

@@ -97,6 +97,8 @@ final class ReplyParser {
                 }
                 status = size(line.substring(9, 12), 10);
                 keepsAlive = line.startsWith("HTTP/1.1");
+            } else if (status < 200) {
+                status = line.isEmpty() ? 0 : status; // an interim response is skipped
             } else if (line.isEmpty()) {
                 bodyStart = at;
                 bodyEnd = at;

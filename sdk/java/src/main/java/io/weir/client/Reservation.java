@@ -60,6 +60,14 @@ public final class Reservation implements AutoCloseable {
         }
     }
 
+    /**
+     * Returns the reservation of some of the checks, counted as by {@link List#subList}, so that they can have a cost of
+     * their own. All parts share the verdict and the permit.
+     */
+    public Reservation part(int from, int to) {
+        return new Reservation(permit, accounts.subList(from, to), unsettled);
+    }
+
     /** Gives everything back, and closes the reservation. */
     public void cancel() {
         setCost(0);

@@ -3,6 +3,7 @@ package io.weir.client;
 import java.time.Duration;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
@@ -37,6 +38,17 @@ final class Time {
 
     static void sleep(double seconds) throws InterruptedException {
         TimeUnit.NANOSECONDS.sleep((long) (seconds * 1e9));
+    }
+
+    /** Takes a permit unless an instant comes first. An interrupt does not end the wait, and stays set. */
+    static boolean acquire(Semaphore permits, double until) {
+        try {
+            return permits.tryAcquire((long) ((until - now()) * 1e9), TimeUnit.NANOSECONDS);
+        } catch (InterruptedException e) {
+            boolean acquired = acquire(permits, until);
+            Thread.currentThread().interrupt();
+            return acquired;
+        }
     }
 
     /** Waits until a future is done or an instant has come. An interrupt does not end the wait, and stays set. */

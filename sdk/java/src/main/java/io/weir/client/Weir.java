@@ -75,6 +75,11 @@ public final class Weir implements AutoCloseable {
         return new Builder(String.join(",", nodes));
     }
 
+    /** Returns a client that needs no node, allows everything and reports nothing, as for tests. */
+    public static Weir unlimited() {
+        return new Weir(builder().domain("unlimited").onError(error -> {}), List.of());
+    }
+
     /** Counts a request with these attributes, if its policies have room. */
     public Verdict check(Map<String, ? extends @Nullable Object> attributes) {
         return check(Check.of(attributes));
@@ -315,7 +320,7 @@ public final class Weir implements AutoCloseable {
         private NoAnswer beforeFirstVerdict = NoAnswer.OPEN;
         private @Nullable Supplier<String> key;
         private boolean plaintextKey;
-        private @Nullable SSLContext tls;
+        private @Nullable Supplier<SSLContext> tls;
         private Consumer<WeirException> onError = new ErrorLog();
         private @Nullable BiConsumer<Verdict, Duration> onVerdict;
 
@@ -372,6 +377,12 @@ public final class Weir implements AutoCloseable {
 
         /** Sets the CAs and the client's certificate for nodes with "https://". The default is that of the JVM. */
         public Builder tls(SSLContext tls) {
+            this.tls = tls == null ? null : () -> tls;
+            return this;
+        }
+
+        /** Does the same for CAs and certificates that change. The function runs for each new connection. */
+        public Builder tlsSource(Supplier<SSLContext> tls) {
             this.tls = tls;
             return this;
         }
@@ -408,7 +419,10 @@ public final class Weir implements AutoCloseable {
         }
 
         private Node node(String url) {
-            Node node = new Node(url.strip(), this::tlsOrDefault);
+            Node node = new Node(url.strip(), tls == null ? Builder::defaultTls : tls, null);
+            if (tls == null && node.url.startsWith("https://")) {
+                var unused = defaultTls(); // loading it would take the time of the first call
+            }
             if (tls != null && !node.url.startsWith("https://")) {
                 throw new IllegalArgumentException(
                         "TLS is set up, but " + node.url + " would not use it: write https://");
@@ -419,9 +433,9 @@ public final class Weir implements AutoCloseable {
             return node;
         }
 
-        private SSLContext tlsOrDefault() {
+        private static SSLContext defaultTls() {
             try {
-                return tls == null ? SSLContext.getDefault() : tls;
+                return SSLContext.getDefault();
             } catch (NoSuchAlgorithmException e) {
                 throw new IllegalStateException("the JVM's default for TLS cannot be loaded", e);
             }

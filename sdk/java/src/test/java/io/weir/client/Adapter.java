@@ -5,8 +5,12 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import io.weir.client.Weir.NoAnswer;
 import io.weir.client.internal.Json;
 import java.io.BufferedReader;
+import java.io.FileInputStream;
 import java.io.IOException;
 import java.io.InputStreamReader;
+import java.security.KeyStore;
+import java.security.Security;
+import java.security.cert.CertificateFactory;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
@@ -14,16 +18,23 @@ import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
 import java.util.stream.Collectors;
+import javax.net.ssl.SSLContext;
+import javax.net.ssl.TrustManagerFactory;
 
 /** The adapter for the conformance suite. docs/internals/clients.md describes what it reads and writes. */
 final class Adapter {
     private static final Duration FOREVER = Duration.ofDays(1);
 
     private final Map<String, Weir> clients = new ConcurrentHashMap<>();
+    private final Map<String, SSLContext> trusted = new ConcurrentHashMap<>();
     private final Map<Double, Thread> calls = new ConcurrentHashMap<>();
     private final Map<Double, Permit> held = new ConcurrentHashMap<>();
 
     public static void main(String[] arguments) throws IOException {
+        if (!System.getenv().getOrDefault("HOSTS", "").isEmpty()) {
+            System.setProperty("jdk.net.hosts.file", System.getenv("HOSTS"));
+            Security.setProperty("networkaddress.cache.ttl", "0");
+        }
         Adapter adapter = new Adapter();
         BufferedReader in = new BufferedReader(new InputStreamReader(System.in, UTF_8));
         for (String line = in.readLine(); line != null; line = in.readLine()) {
@@ -43,7 +54,7 @@ final class Adapter {
             verdicts = perform(call, clients.get(call.text("client")));
         } catch (DeniedException e) {
             verdicts = List.of(e.verdict());
-        } catch (InterruptedException | RuntimeException e) {
+        } catch (Exception e) {
             error = e.toString();
         }
         System.out.println("{\"id\":" + (long) call.number("id") + ",\"passed\":"
@@ -51,7 +62,7 @@ final class Adapter {
                 + verdicts.stream().anyMatch(Verdict::isLocal) + ",\"error\":" + Json.quote(error) + "}");
     }
 
-    private List<Verdict> perform(Json call, Weir weir) throws InterruptedException {
+    private List<Verdict> perform(Json call, Weir weir) throws Exception {
         Check check = checkOf(call);
         Duration wait = Time.duration(call.number("wait"));
         switch (call.text("op")) {
@@ -88,6 +99,7 @@ final class Adapter {
             case "release" -> held.get(call.number("of")).close();
             case "cancel" -> calls.get(call.number("of")).interrupt();
             case "open" -> clients.put(call.text("client"), open(call));
+            case "trust" -> trust(call);
             case "close" -> weir.close();
             default -> throw new IllegalArgumentException("unknown op " + call.text("op"));
         }
@@ -103,16 +115,35 @@ final class Adapter {
         return Check.of(attributes.names().stream().collect(Collectors.toMap(name -> name, attributes::text)));
     }
 
-    private static Weir open(Json call) {
+    private void trust(Json call) throws Exception {
+        KeyStore store = KeyStore.getInstance(KeyStore.getDefaultType());
+        store.load(null, null);
+        try (var in = new FileInputStream(call.text("ca"))) {
+            for (var ca : CertificateFactory.getInstance("X.509").generateCertificates(in)) {
+                store.setCertificateEntry("ca" + store.size(), ca);
+            }
+        }
+        TrustManagerFactory managers = TrustManagerFactory.getInstance("PKIX");
+        managers.init(store);
+        SSLContext context = SSLContext.getInstance("TLS");
+        context.init(null, managers.getTrustManagers(), null);
+        trusted.put(call.text("client"), context);
+    }
+
+    private Weir open(Json call) throws Exception {
         boolean local = call.text("mode").equals("local");
-        return Weir.builder(call.list("nodes", String.class).stream()
-                        .map(node -> "http://" + node)
+        Weir.Builder builder = Weir.builder(call.list("nodes", String.class).stream()
+                        .map(node -> (call.has("ca") ? "https://" : "http://") + node)
                         .toArray(String[]::new))
                 .domain("outage")
                 .timeout(Time.duration(call.number("timeout")))
                 .noAnswer(local ? NoAnswer.LOCAL : NoAnswer.CLOSED)
                 .beforeFirstVerdict(local ? NoAnswer.CLOSED : NoAnswer.OPEN)
-                .onError(error -> {})
-                .build();
+                .onError(error -> {});
+        if (call.has("ca")) {
+            trust(call);
+            builder.tlsSource(() -> trusted.get(call.text("client")));
+        }
+        return builder.build();
     }
 }

@@ -11,11 +11,14 @@ import org.jspecify.annotations.Nullable;
 public final class Addresses {
     private static final Pattern IPV4 = Pattern.compile("((25[0-5]|2[0-4]\\d|1\\d\\d|[1-9]?\\d)(\\.(?!$)|$)){4}");
     private static final Pattern IPV6 = Pattern.compile("\\[?([\\da-fA-F]*:[\\da-fA-F:.]{1,44})(%[^\\]]*)?]?");
+    private static final Pattern WITH_PORT = Pattern.compile("([\\d.]+|\\[[^\\]]+]):\\d{1,5}");
 
     private Addresses() {}
 
-    /** Returns the address of a string, which may have brackets and a zone, or null if it is none. */
-    public static @Nullable InetAddress parse(String text) {
+    /** Returns the address of a string, which may have brackets, a zone and a port, or null if it is none. */
+    public static @Nullable InetAddress parse(String written) {
+        Matcher withPort = WITH_PORT.matcher(written);
+        String text = withPort.matches() ? withPort.group(1) : written;
         try {
             if (IPV4.matcher(text).matches()) {
                 return InetAddress.getByName(text);

@@ -30,6 +30,13 @@ import org.jspecify.annotations.Nullable;
  * }</pre>
  */
 public final class Admission {
+    /** What applies a filter: a filter chain, an interceptor before a handler, or any other code. */
+    enum Caller {
+        CHAIN,
+        HANDLER,
+        OTHER
+    }
+
     private static final String ATTRIBUTE = Admission.class.getName();
 
     /** Guards all fields. A handler may use its admission on any thread, and after the response. */
@@ -44,8 +51,8 @@ public final class Admission {
     private final HttpServletResponse response;
     private final boolean isOptions;
 
-    /** How many calls of {@link WeirFilter#admit} are not finished. */
-    private int depth;
+    /** The filter of each call of {@link WeirFilter#admit} that is not finished. */
+    private final List<WeirFilter> unfinished = new ArrayList<>(2);
 
     private boolean failed;
     private boolean followsAsync;
@@ -131,15 +138,17 @@ public final class Admission {
         return admission;
     }
 
-    /** Records that the request enters a filter. It returns the dispatch in which it first passed it, if any. */
-    @Nullable
-    DispatcherType enter(WeirFilter filter) {
+    /** Records that the request enters a filter, and reports whether that has counted this passage already. */
+    boolean enter(WeirFilter filter, DispatcherType dispatch, Caller caller) {
         return lock.get(() -> {
-                    depth++;
-                    filters.add(filter);
-                    return Optional.ofNullable(passed.get(filter));
-                })
-                .orElse(null);
+            boolean isInside = unfinished.contains(filter);
+            unfinished.add(filter);
+            filters.add(filter);
+            DispatcherType first = passed.get(filter);
+            boolean goesOn = dispatch == DispatcherType.ASYNC || (dispatch == DispatcherType.FORWARD && isInside);
+            return first != null
+                    && (first != dispatch || caller == Caller.CHAIN || (caller == Caller.HANDLER && goesOn));
+        });
     }
 
     void add(Ticket ticket) {
@@ -155,11 +164,11 @@ public final class Admission {
     }
 
     /** Records that the request leaves a filter. Without an {@link AdmissionListener}, the outermost one ends it. */
-    void leave(ServletRequest request, boolean threw) {
+    void leave(WeirFilter filter, ServletRequest request, boolean threw) {
         boolean isOutermost = lock.get(() -> {
             failed |= threw;
-            depth--;
-            return depth == 0;
+            unfinished.remove(filter);
+            return unfinished.isEmpty();
         });
         if (isOutermost && (request.isAsyncStarted() || !AdmissionListener.watches(request))) {
             endWithResponse(request);

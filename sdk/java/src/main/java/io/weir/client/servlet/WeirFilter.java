@@ -7,6 +7,7 @@ import io.weir.client.Reservation;
 import io.weir.client.Verdict;
 import io.weir.client.Weir;
 import io.weir.client.WeirException;
+import io.weir.client.servlet.Admission.Caller;
 import jakarta.servlet.DispatcherType;
 import jakarta.servlet.Filter;
 import jakarta.servlet.FilterChain;
@@ -16,6 +17,7 @@ import jakarta.servlet.ServletResponse;
 import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpServletResponse;
 import java.io.IOException;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -76,7 +78,9 @@ public final class WeirFilter implements Filter {
             chain.doFilter(request, response);
             return;
         }
-        if (admit((HttpServletRequest) request, (HttpServletResponse) response, true)) {
+        boolean passes =
+                admit(List.of(this), (HttpServletRequest) request, (HttpServletResponse) response, Caller.CHAIN);
+        if (passes) {
             boolean threw = true;
             try {
                 chain.doFilter(request, response);
@@ -95,67 +99,103 @@ public final class WeirFilter implements Filter {
      * another type of dispatch, as before a forward or an asynchronous result.
      */
     public boolean admit(HttpServletRequest request, HttpServletResponse response) throws IOException {
-        return admit(request, response, false);
+        return admit(List.of(this), request, response, Caller.OTHER);
     }
 
-    private boolean admit(HttpServletRequest request, HttpServletResponse response, boolean inChain)
+    private static boolean admit(
+            List<WeirFilter> filters, HttpServletRequest request, HttpServletResponse response, Caller caller)
             throws IOException {
         Admission admission = Admission.findOrCreate(request, response);
-        DispatcherType passedIn = admission.enter(this);
-        boolean isCounted = passedIn != null && (inChain || passedIn != request.getDispatcherType());
+        List<WeirFilter> due = new ArrayList<>();
+        for (WeirFilter filter : filters) {
+            boolean isCounted = admission.enter(filter, request.getDispatcherType(), caller);
+            if (!isCounted) {
+                due.add(filter);
+            }
+        }
         boolean passes = false;
         try {
-            passes = isCounted || decide(request, response, admission);
+            passes = due.isEmpty() || decide(due, request, response, admission);
             return passes;
         } finally {
-            if (passes) {
-                admission.pass(this, request.getDispatcherType());
-            } else {
-                admission.leave(request, false);
+            for (WeirFilter filter : filters) {
+                if (passes) {
+                    admission.pass(filter, request.getDispatcherType());
+                } else {
+                    admission.leave(filter, request, false);
+                }
             }
         }
     }
 
+    /**
+     * Decides a request by all filters of its handler in one call, so that all count it or none. If it returns true,
+     * serve the request and then call {@link #finish} of each. Otherwise the first filter has written the response.
+     *
+     * <p>The handler's asynchronous result and its forward to itself do not count again.
+     *
+     * @throws IllegalArgumentException if the filters have different clients
+     */
+    public static boolean admitTogether(
+            List<WeirFilter> filters, HttpServletRequest request, HttpServletResponse response) throws IOException {
+        if (filters.stream().anyMatch(filter -> filter.weir != filters.get(0).weir)) {
+            throw new IllegalArgumentException("give filters of one client");
+        }
+        return filters.isEmpty() || admit(filters, request, response, Caller.HANDLER);
+    }
+
     /** Records that the handler of an admitted request has returned, or has thrown an exception. */
     public void finish(ServletRequest request, boolean threw) {
-        Admission.of(request).leave(request, threw);
+        Admission.of(request).leave(this, request, threw);
     }
 
     /** Writes the response for a verdict that denies a request, such as that of a {@link DeniedException}. */
     public void deny(HttpServletRequest request, HttpServletResponse response, Verdict verdict) throws IOException {
+        deny(request, response, verdict, countsRequests());
+    }
+
+    private void deny(HttpServletRequest request, HttpServletResponse response, Verdict verdict, boolean countsRequests)
+            throws IOException {
         if (verdict.reason() == Verdict.Reason.UNAVAILABLE) {
             Denials.writeUnavailable(response);
             return;
         }
         Denials.writeHead(response, verdict);
         if (denied == null) {
-            Denials.writeBody(response, verdict, hasRate && hits == null && !terms.estimates());
+            Denials.writeBody(response, verdict, countsRequests);
         } else {
             denied.write(request, response, verdict);
         }
     }
 
-    private boolean decide(HttpServletRequest request, HttpServletResponse response, Admission admission)
+    private boolean countsRequests() {
+        return hasRate && hits == null && !terms.estimates();
+    }
+
+    private static boolean decide(
+            List<WeirFilter> filters, HttpServletRequest request, HttpServletResponse response, Admission admission)
             throws IOException {
         if (RequestAttributes.hasAmbiguousPath(request)) {
             Denials.writeMalformed(response);
             return false;
-        } else if (skip.test(request)) {
+        }
+        List<WeirFilter> due =
+                filters.stream().filter(filter -> !filter.skip.test(request)).toList();
+        if (due.isEmpty()) {
             return true;
         }
+        WeirFilter first = filters.get(0);
         try {
-            Ticket ticket = acquire(request);
-            admission.add(ticket);
-            Verdict verdict = ticket.permit.verdict();
+            Verdict verdict = acquire(due, request, admission);
             RateLimitFields.add(response, verdict);
             if (verdict.isAnswered()) {
-                subjects.allowed(request, verdict);
+                due.forEach(filter -> filter.subjects.allowed(request, verdict));
             }
             return true;
         } catch (DeniedException e) {
-            deny(request, response, e.verdict());
+            first.deny(request, response, e.verdict(), due.stream().allMatch(WeirFilter::countsRequests));
         } catch (WeirException | IllegalArgumentException e) {
-            weir.warn("a request is refused as malformed: " + e.getMessage());
+            first.weir.warn("a request is refused as malformed: " + e.getMessage());
             Denials.writeMalformed(response);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
@@ -164,15 +204,34 @@ public final class WeirFilter implements Filter {
         return false;
     }
 
-    private Ticket acquire(HttpServletRequest request) throws InterruptedException {
+    /** Gives the admission a ticket of each filter. */
+    private static Verdict acquire(List<WeirFilter> filters, HttpServletRequest request, Admission admission)
+            throws InterruptedException {
+        Weir weir = filters.get(0).weir;
+        List<List<Check>> checks =
+                filters.stream().map(filter -> filter.checksOf(request)).toList();
+        List<Check> all = checks.stream().flatMap(List::stream).toList();
+        boolean reserves = filters.stream().anyMatch(filter -> filter.terms.needsReservation());
+        Reservation reservation = reserves ? weir.reserve(all) : null;
+        Permit permit = reservation == null ? weir.permit(all) : reservation.permit();
+        int from = 0;
+        for (int i = 0; i < filters.size(); i++) {
+            WeirFilter filter = filters.get(i);
+            int to = from + checks.get(i).size();
+            Reservation part = reservation == null ? null : reservation.part(from, to);
+            admission.add(new Ticket(weir, filter, filter.hasRate ? checks.get(i) : List.of(), permit, part));
+            from = to;
+        }
+        return permit.verdict();
+    }
+
+    private List<Check> checksOf(HttpServletRequest request) {
         List<Check> checks = subjects.checksOf(request);
         if (hits != null) {
             long cost = hits.applyAsLong(request);
             checks = checks.stream().map(check -> check.hits(cost)).toList();
         }
-        Reservation reservation = terms.needsReservation() ? weir.reserve(checks) : null;
-        Permit permit = reservation == null ? weir.permit(checks) : reservation.permit();
-        return new Ticket(weir, this, hasRate ? checks : List.of(), permit, reservation);
+        return checks;
     }
 
     /** The options of a filter. If a function throws {@link IllegalArgumentException}, the request gets 400. */
@@ -184,6 +243,7 @@ public final class WeirFilter implements Filter {
         private @Nullable Function<String, List<Check>> rates;
         private @Nullable Function<HttpServletRequest, @Nullable String> key;
         private Predicate<HttpServletRequest> skip = request -> false;
+        private boolean hasSkip;
         private @Nullable ToLongFunction<HttpServletRequest> hits;
         private @Nullable IntPredicate counts;
         private boolean reserve;
@@ -220,8 +280,12 @@ public final class WeirFilter implements Filter {
             return this;
         }
 
-        /** Exempts requests. */
+        /** Exempts requests. A second call replaces the first, and warns. */
         public Builder skip(Predicate<HttpServletRequest> skip) {
+            if (hasSkip) {
+                weir.warn("a filter's skip is set twice, and only the last applies: join them with Predicate.or");
+            }
+            hasSkip = true;
             this.skip = skip;
             return this;
         }

@@ -57,6 +57,7 @@ final class LoginGuard {
     private final Weir weir;
     private final String accountRate;
     private final String addressRate;
+    private final RightLogins rightLogins = new RightLogins();
 
     /** Is set while a login is guarded, since a manager also asks its parent. */
     @SuppressWarnings("ThreadLocalUsage") // each application has a guard of its own
@@ -89,19 +90,59 @@ final class LoginGuard {
         } else if (!(login instanceof UsernamePasswordAuthenticationToken)) {
             return authenticateUncounted(manager, login);
         }
+        guarding.set(true);
+        try {
+            return authenticateCounted(manager, login);
+        } finally {
+            guarding.remove();
+        }
+    }
+
+    private Authentication authenticateCounted(AuthenticationManager manager, Authentication login) {
         String account = accountOf(login);
+        String address = addressKey();
+        List<Check> checks = checksOf(account, address);
+        String hash = rightLogins.hashOf(login, address);
         Semaphore turn = turns.get(Math.floorMod(account.hashCode(), STRIPES));
         boolean hasTurn = awaitTurn(turn);
-        guarding.set(true);
-        try (Reservation reservation = reserve(account)) {
+        try {
+            // A repeat peeks in its turn. Otherwise the right one of many parallel guesses would overtake the others.
+            boolean isRepeat = hasTurn
+                    && rightLogins.contains(hash)
+                    && checks.stream().map(weir::peek).allMatch(Verdict::allowed);
+            if (!isRepeat) {
+                return authenticateReserved(manager, login, checks, hash);
+            }
+        } finally {
+            turn.release(hasTurn ? 1 : 0);
+        }
+        return authenticateRepeat(manager, login, checks, hash);
+    }
+
+    private Authentication authenticateReserved(
+            AuthenticationManager manager, Authentication login, List<Check> checks, String hash) {
+        try (Reservation reservation = reserve(checks)) {
             Authentication result = manager.authenticate(login);
             if (isSuccess(result)) {
+                rightLogins.record(hash, true);
                 reservation.cancel();
             }
             return result;
+        }
+    }
+
+    /** A login that was right a moment ago is no guess, so it holds no hit. It counts afterwards if it fails. */
+    private Authentication authenticateRepeat(
+            AuthenticationManager manager, Authentication login, List<Check> checks, String hash) {
+        Authentication result = null;
+        try {
+            result = manager.authenticate(login);
+            return result;
         } finally {
-            guarding.remove();
-            turn.release(hasTurn ? 1 : 0);
+            rightLogins.record(hash, isSuccess(result));
+            if (!isSuccess(result)) {
+                weir.batch(checks);
+            }
         }
     }
 
@@ -152,16 +193,26 @@ final class LoginGuard {
         }
     }
 
-    private Reservation reserve(String account) {
-        List<Check> checks = new ArrayList<>();
-        checks.add(Check.limit(account.isEmpty() ? " " : account, accountRate).name("login-account"));
+    /** Returns the key of the current request's address, or "" if that is not known. */
+    private static String addressKey() {
         if (RequestContextHolder.getRequestAttributes() instanceof ServletRequestAttributes current) {
             InetAddress address = Addresses.parse(
                     Objects.requireNonNullElse(current.getRequest().getRemoteAddr(), ""));
-            if (address != null) {
-                checks.add(Check.limit(Addresses.key(address), addressRate).name("login-address"));
-            }
+            return address == null ? "" : Addresses.key(address);
         }
+        return "";
+    }
+
+    private List<Check> checksOf(String account, String address) {
+        List<Check> checks = new ArrayList<>();
+        checks.add(Check.limit(account.isEmpty() ? " " : account, accountRate).name("login-account"));
+        if (!address.isEmpty()) {
+            checks.add(Check.limit(address, addressRate).name("login-address"));
+        }
+        return checks;
+    }
+
+    private Reservation reserve(List<Check> checks) {
         try {
             return weir.reserve(checks);
         } catch (DeniedException e) {

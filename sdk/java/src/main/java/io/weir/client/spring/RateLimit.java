@@ -16,7 +16,8 @@ import java.lang.annotation.Target;
  * List&lt;Order&gt; orders() { ... }
  * </pre>
  *
- * <p>On a controller it gives each handler that limit, beside the handler's own. Anywhere else, and with a malformed
+ * <p>On a controller it gives each handler that limit, beside the handler's own: a request counts in both or in
+ * neither. Anywhere else, and with a malformed
  * rate, it stops the start of the application.
  */
 @Documented

@@ -56,6 +56,9 @@ final class RateLimitInterceptor implements AsyncHandlerInterceptor {
                 limits.add(filter(inherited, route, "controller"));
             }
             if (own != null) {
+                if (inherited != null && !own.name().isEmpty() && own.name().equals(inherited.name())) {
+                    limits.clear(); // both are one count, for which the handler's options hold
+                }
                 limits.add(filter(own, route, "handler"));
             }
             return limits;
@@ -65,18 +68,7 @@ final class RateLimitInterceptor implements AsyncHandlerInterceptor {
     @Override
     public boolean preHandle(HttpServletRequest request, HttpServletResponse response, Object handler)
             throws IOException {
-        List<WeirFilter> limits = filtersOf(request, handler);
-        int admitted = 0;
-        try {
-            while (admitted < limits.size() && limits.get(admitted).admit(request, response)) {
-                admitted++;
-            }
-            return admitted == limits.size();
-        } finally {
-            if (admitted < limits.size()) { // Spring then does not call afterCompletion
-                limits.subList(0, admitted).forEach(filter -> filter.finish(request, false));
-            }
-        }
+        return WeirFilter.admitTogether(filtersOf(request, handler), request, response);
     }
 
     @Override

@@ -53,10 +53,12 @@ class ServletConfiguration {
             WeirProperties properties,
             Environment environment,
             ObjectProvider<WeirFilter.DenialWriter> denied,
-            ObjectProvider<Consumer<WeirFilter.Builder>> customizers) {
+            ObjectProvider<WeirFilterCustomizer> customizers,
+            ObjectProvider<Consumer<WeirFilter.Builder>> consumers) {
         WeirFilter.Builder builder = builder(weir, denied);
         properties.filter().headers().forEach(builder::header);
-        customizers.orderedStream().forEach(customizer -> customizer.accept(builder));
+        customizers.orderedStream().forEach(customizer -> customizer.customize(builder));
+        consumers.orderedStream().forEach(consumer -> consumer.accept(builder));
         FilterRegistrationBean<WeirFilter> registration = new FilterRegistrationBean<>(builder.build());
         registration.setEnabled(properties.filter().enabled());
         registration.setOrder(properties.filter().orderIn(environment));
@@ -73,6 +75,11 @@ class ServletConfiguration {
                 ObjectProvider<WeirFilter.DenialWriter> denied,
                 ConfigurableListableBeanFactory beans) {
             return new RateLimitInterceptor(() -> builder(weir.getObject(), denied), beans);
+        }
+
+        @Bean
+        DenialResolver weirDenialResolver(Weir weir, ObjectProvider<WeirFilter.DenialWriter> denied) {
+            return new DenialResolver(builder(weir, denied).build());
         }
 
         /** Every handler mapping finds such a bean, also in an application that configures Spring MVC by itself. */

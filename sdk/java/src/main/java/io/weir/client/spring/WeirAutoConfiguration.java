@@ -5,7 +5,11 @@ import io.weir.client.Weir;
 import io.weir.client.servlet.WeirFilter;
 import java.nio.file.Path;
 import java.util.Map;
+import java.util.Objects;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
+import java.util.function.Supplier;
+import javax.net.ssl.SSLContext;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.beans.factory.SmartInitializingSingleton;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
@@ -25,7 +29,7 @@ import org.springframework.context.annotation.Import;
  * Makes a {@link Weir} from the properties "weir.nodes" and "weir.domain", and applies it to a servlet application.
  * Spring closes the client after the web server has finished its requests.
  *
- * <p>A bean of the type {@code Consumer<Weir.Builder>} or {@code Consumer<WeirFilter.Builder>} sets further options of
+ * <p>A bean of the type {@link WeirCustomizer} or {@link WeirFilterCustomizer} sets further options of
  * the client or of the filter for policies. A {@link WeirFilter.DenialWriter} writes all denials.
  */
 @AutoConfiguration
@@ -39,8 +43,12 @@ public final class WeirAutoConfiguration {
     Weir weir(
             WeirProperties properties,
             ObjectProvider<SslBundles> bundles,
-            ObjectProvider<Consumer<Weir.Builder>> customizers) {
-        if (properties.nodes().isEmpty() || properties.domain().isEmpty()) {
+            ObjectProvider<WeirCustomizer> customizers,
+            ObjectProvider<Consumer<Weir.Builder>> consumers) {
+        if (!properties.enabled()) {
+            warnOfNoLimits("weir.enabled is false");
+            return Weir.unlimited();
+        } else if (properties.nodes().isEmpty() || properties.domain().isEmpty()) {
             throw new IllegalStateException(
                     "set the properties weir.nodes and weir.domain, such as http://127.0.0.1:7072 and site");
         } else if (!properties.key().isEmpty() && !properties.keyFile().isEmpty()) {
@@ -58,17 +66,34 @@ public final class WeirAutoConfiguration {
             builder.keyFile(Path.of(properties.keyFile()));
         }
         if (!properties.sslBundle().isEmpty()) {
-            builder.tls(bundles.getObject().getBundle(properties.sslBundle()).createSslContext());
+            builder.tlsSource(contextsOf(bundles.getObject(), properties.sslBundle()));
         }
-        customizers.orderedStream().forEach(customizer -> customizer.accept(builder));
+        customizers.orderedStream().forEach(customizer -> customizer.customize(builder));
+        consumers.orderedStream().forEach(consumer -> consumer.accept(builder));
         return builder.build();
+    }
+
+    static void warnOfNoLimits(String why) {
+        System.getLogger("io.weir.client").log(System.Logger.Level.WARNING, "weir: nothing is limited, since " + why);
+    }
+
+    /** Returns the context of a bundle as it was last loaded. */
+    private static Supplier<SSLContext> contextsOf(SslBundles bundles, String name) {
+        AtomicReference<SSLContext> context =
+                new AtomicReference<>(bundles.getBundle(name).createSslContext());
+        bundles.addBundleUpdateHandler(name, bundle -> context.set(bundle.createSslContext()));
+        return () -> Objects.requireNonNull(context.get());
     }
 
     @Bean
     @ConditionalOnWebApplication(type = ConditionalOnWebApplication.Type.REACTIVE)
-    SmartInitializingSingleton weirReactiveAudit(WeirProperties properties, ConfigurableListableBeanFactory beans) {
+    SmartInitializingSingleton weirReactiveAudit(
+            Weir weir, WeirProperties properties, ConfigurableListableBeanFactory beans) {
         if (properties.login().rate() != null) {
             throw new IllegalStateException("weir.login.rate does not work with WebFlux");
+        } else if (properties.filter().enabled()) {
+            weir.warn("policies are not applied to requests under WebFlux: use weir proxy or call Weir yourself, "
+                    + "and set weir.filter.enabled=false");
         }
         return () -> RateLimitAudit.requireOnlyOn(Map.of(), beans);
     }
@@ -93,7 +118,7 @@ public final class WeirAutoConfiguration {
     @ConditionalOnClass(MeterRegistry.class)
     static class Metrics {
         @Bean
-        Consumer<Weir.Builder> weirTimers(ObjectProvider<MeterRegistry> registries) {
+        WeirCustomizer weirTimers(ObjectProvider<MeterRegistry> registries) {
             return builder -> registries.ifUnique(registry -> builder.onVerdict(new VerdictTimers(registry)));
         }
     }

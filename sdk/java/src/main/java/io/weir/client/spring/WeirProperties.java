@@ -13,6 +13,7 @@ import org.springframework.core.env.Environment;
 /** The properties "weir.*". sdk/java/README.md describes them. An unknown one stops the start. */
 @ConfigurationProperties(prefix = "weir", ignoreUnknownFields = false)
 record WeirProperties(
+        @DefaultValue("true") boolean enabled,
         @DefaultValue List<String> nodes,
         @DefaultValue("") String domain,
         @DefaultValue("1s") Duration timeout,

@@ -5,13 +5,12 @@ import static io.weir.client.testing.Nodes.newKey;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
-import static org.junit.jupiter.api.DynamicTest.dynamicTest;
 
 import io.weir.client.Check;
 import io.weir.client.Weir;
-import io.weir.client.internal.Json;
 import io.weir.client.testing.Http;
 import io.weir.client.testing.Nodes;
+import io.weir.client.testing.SharedCases;
 import io.weir.client.testing.WeirServer;
 import jakarta.servlet.AsyncContext;
 import jakarta.servlet.DispatcherType;
@@ -23,21 +22,17 @@ import jakarta.servlet.http.HttpServletResponse;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.Socket;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.EnumSet;
-import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
-import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.apache.catalina.Context;
 import org.apache.catalina.connector.Connector;
@@ -60,6 +55,7 @@ class WeirFilterTest {
     private static WeirServer node;
     private static Weir weir;
     private static int port;
+    private static WeirFilter calls;
 
     @BeforeAll
     static void start(@TempDir Path folder) throws Exception {
@@ -128,6 +124,23 @@ class WeirFilterTest {
                         .key(user)
                         .hits(request -> 50)
                         .reserve());
+        for (String name : List.of("a", "b", "wrapped")) {
+            filters.put(
+                    "/code/" + name, WeirFilter.builder(weir).rate(name, "1/h").key(user));
+        }
+        filters.put("/code/principal", WeirFilter.builder(weir).rate("principal", "1/h"));
+        filters.put(
+                "/code/login",
+                WeirFilter.builder(weir).rate("passwords", "3/h").key(user).counts(status -> status == 401));
+        calls = WeirFilter.builder(weir).rate("calls", "3/h").key(user).build();
+        WeirFilter twice = WeirFilter.builder(weir)
+                .rate("twice", "100/h")
+                .key(user)
+                .costField("", "X-Cost")
+                .build();
+        for (String name : List.of("outer", "inner")) {
+            context.addFilter(name, twice).addMappingForUrlPatterns(null, true, "/code/twice");
+        }
         filters.forEach((path, builder) -> {
             FilterRegistration.Dynamic filter = context.addFilter(path, builder.build());
             filter.setAsyncSupported(true);
@@ -149,6 +162,10 @@ class WeirFilterTest {
     private static final class Shop extends HttpServlet {
         @Override
         protected void service(HttpServletRequest request, HttpServletResponse response) throws IOException {
+            if (request.getRequestURI().equals("/code/calls")) {
+                SharedCases.callTwentyTimes(calls, request, response);
+                return;
+            }
             Map<String, String[]> query = request.getParameterMap();
             if (query.containsKey("raise") && request.getDispatcherType() == DispatcherType.REQUEST) {
                 throw request.getParameter("raise").equals("401")
@@ -205,58 +222,7 @@ class WeirFilterTest {
 
     @TestFactory
     Stream<DynamicTest> sharedCases() throws IOException {
-        Json cases = Json.parse(Files.readString(Path.of("../test/cases.json")));
-        return cases.names().stream()
-                .map(name -> dynamicTest(name, () -> {
-                    String user = newKey();
-                    for (Json step : cases.list(name, Json.class)) {
-                        play(step, user);
-                    }
-                }));
-    }
-
-    private static void play(Json step, String user) throws Exception {
-        Map<String, String> sent = new HashMap<>(Map.of("X-User", user));
-        step.object("send")
-                .names()
-                .forEach(name -> sent.put(name, expand(step.object("send").text(name))));
-        String target = step.text("get");
-        Http response = Http.get(
-                port,
-                expand(target),
-                sent.entrySet().stream()
-                        .map(h -> h.getKey() + ": " + h.getValue())
-                        .toArray(String[]::new));
-        assertEquals(step.number("status"), response.status(), target);
-        if (response.status() != 500) {
-            assertEquals(
-                    Set.of("ok", "no_policy").contains(step.text("verdict")),
-                    response.body().equals("served"),
-                    target);
-            assertEquals(
-                    Set.of("ok", "limited").contains(step.text("verdict")),
-                    response.headers().containsKey("RateLimit"),
-                    target);
-        }
-        for (String name : step.object("fields").names()) {
-            String got = response.headers().get(name);
-            assertTrue(matches(got, step.object("fields"), name), target + " has " + name + ": " + got);
-        }
-        assertTrue(!step.has("body") || matches(response.body(), step, "body"), response.body());
-        if (step.has("left")) {
-            eventually((long) step.number("left"), () -> left(user, target));
-        }
-    }
-
-    private static String expand(String text) {
-        return text.replace("<long>", "a".repeat(3000)).replace("<deep>", "/a".repeat(1500));
-    }
-
-    /** A wanted value of null means that there is none. */
-    private static boolean matches(String got, Json wanted, String name) {
-        String pattern =
-                Pattern.quote(wanted.text(name)).replace("<n>", "\\E\\d+\\Q").replace("<any>", "\\E.*\\Q");
-        return got == null ? !wanted.has(name) : wanted.has(name) && got.matches("(?s)" + pattern);
+        return new SharedCases(weir, port).tests();
     }
 
     @Test

@@ -25,10 +25,13 @@ import jakarta.servlet.http.HttpServletResponse;
 import java.io.IOException;
 import java.security.Principal;
 import java.util.Base64;
+import java.util.Collections;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 import java.util.function.Function;
@@ -388,5 +391,56 @@ class OwnCodeTest {
         handler = (request, response) -> filter.doFilter(request, response, fails);
         assertEquals(500, Http.get(port, "/own").status());
         eventually(left, () -> weir.peek(Check.limit(key, "2/h").name("thrown")).remaining());
+    }
+
+    private int logIn(String user, String password) throws IOException {
+        String basic = Base64.getEncoder().encodeToString((user + ":" + password).getBytes(UTF_8));
+        return Http.get(port, "/export", from, "Authorization: Basic " + basic).status();
+    }
+
+    private static Authentication compare(Authentication login) {
+        return login.getCredentials().equals("right")
+                ? UsernamePasswordAuthenticationToken.authenticated(login.getName(), null, List.of())
+                : null;
+    }
+
+    @Test
+    void manyRightLoginsAtOnceAllPass() throws Exception {
+        String user = newKey();
+        provider = login -> {
+            new CompletableFuture<>()
+                    .completeOnTimeout(true, 200, TimeUnit.MILLISECONDS)
+                    .join();
+            return compare(login);
+        };
+        assertEquals(Collections.nCopies(150, 200), Nodes.atOnce(150, () -> logIn(user, "right")));
+    }
+
+    @ParameterizedTest
+    @CsvSource({"guess", "right"})
+    void aRememberedLoginAvoidsNoLimit(String failing) throws IOException {
+        String user = newKey();
+        provider = OwnCodeTest::compare;
+        assertEquals(200, logIn(user, "right"));
+        provider = login -> null;
+        for (int i = 0; i < 5; i++) {
+            assertEquals(401, logIn(user, failing));
+        }
+        provider = OwnCodeTest::compare;
+        assertEquals(429, logIn(user, "right"));
+    }
+
+    @Test
+    void codeReachesACountByAddress() throws IOException {
+        WeirFilter filter = WeirFilter.builder(weir).rate("address", "3/h").build();
+        handler = (request, response) -> filter.doFilter(request, response, (in, out) -> Shop.SERVED.incrementAndGet());
+        weir.check(Check.limit(Check.addressKey(from.split(" ")[1]), "3/h").name("address"));
+        assertEquals(2, served(8, "/own"));
+    }
+
+    @Test
+    void aSecondSkipIsReported() {
+        WeirFilter.builder(weir).skip(request -> true).skip(request -> false).build();
+        assertWarned("skip is set twice");
     }
 }
