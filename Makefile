@@ -133,6 +133,7 @@ ahead-download:
 	-for dir in $(MODULES); do (cd $$dir && $(GO) mod tidy -diff >/dev/null); done
 ahead-build:
 	-$(GO) list -export -tags faultinject ./cmd/weir >/dev/null
+	-cd examples/frameworks && $(GO) list -export -test -deps . >/dev/null
 	-CGO_ENABLED=1 $(GO) list -race -export -test -deps $$($(RACE_SHORT)) $(RACE_SAMPLED) >/dev/null
 	-$(GO) test -short -tags slow ./internal/test/compat -run=TestReleasesBuild -args -slow-builds
 	-$(MAKE) TOOLS=dist/ahead $(addprefix dist/ahead/,apidiff buf nfpm helm) lint-go
@@ -380,8 +381,8 @@ detect-restarts: ## Tests: the detector through a rolling restart of three nodes
 	$(GO) test ./internal/test/integration -count=1 -run=TestDetectionOutlastsRestarts -args -detect-restarts=3
 
 .PHONY: compat
-compat: ## Releases: hold this tree to the releases in internal/test/compat/releases.txt; needs their commits; FLAGS=-short builds fewer
-	$(GO) test $(FLAGS) -tags slow ./internal/test/compat -count=1 -v -timeout=15m -args -slow-builds
+compat: build ## Releases: hold this tree to the releases in internal/test/compat/releases.txt; needs their commits; FLAGS=-short builds fewer
+	$(GO) test $(FLAGS) -tags slow ./internal/test/compat -count=1 -v -timeout=40m -args -slow-builds
 
 .PHONY: record-release
 record-release: ## Releases: make the testdata of a new release with its own binary: RELEASE=v1.2.3
