@@ -76,7 +76,7 @@ public final class Check {
 
     /** Returns the key by which a filter with a rate counts an IP address, as for {@link Weir#reset}. */
     public static String addressKey(String address) {
-        InetAddress parsed = Addresses.parse(address);
+        InetAddress parsed = Addresses.parseRemote(address);
         if (parsed == null) {
             throw new IllegalArgumentException(Json.quote(address) + " is not an IP address");
         }

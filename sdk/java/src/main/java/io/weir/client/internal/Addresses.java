@@ -15,10 +15,14 @@ public final class Addresses {
 
     private Addresses() {}
 
-    /** Returns the address of a string, which may have brackets, a zone and a port, or null if it is none. */
-    public static @Nullable InetAddress parse(String written) {
-        Matcher withPort = WITH_PORT.matcher(written);
-        String text = withPort.matches() ? withPort.group(1) : written;
+    /** Parses the address of a client, to which some gateways add its port. */
+    public static @Nullable InetAddress parseRemote(String text) {
+        Matcher withPort = WITH_PORT.matcher(text);
+        return parse(withPort.matches() ? withPort.group(1) : text);
+    }
+
+    /** Returns the address of a string, which may have brackets and a zone, or null if it is none. */
+    public static @Nullable InetAddress parse(String text) {
         try {
             if (IPV4.matcher(text).matches()) {
                 return InetAddress.getByName(text);

@@ -66,7 +66,7 @@ final class RequestAttributes {
 
     /** Returns the client's address, and warns if that of all clients is the same. */
     static InetAddress address(HttpServletRequest request, Weir weir) {
-        InetAddress address = Addresses.parse(Objects.requireNonNullElse(request.getRemoteAddr(), ""));
+        InetAddress address = Addresses.parseRemote(Objects.requireNonNullElse(request.getRemoteAddr(), ""));
         if (address == null) {
             weir.warn("the client's address is not known, as on a unix socket, so all such clients share one limit");
             return InetAddress.getLoopbackAddress();

@@ -196,7 +196,7 @@ final class LoginGuard {
     /** Returns the key of the current request's address, or "" if that is not known. */
     private static String addressKey() {
         if (RequestContextHolder.getRequestAttributes() instanceof ServletRequestAttributes current) {
-            InetAddress address = Addresses.parse(
+            InetAddress address = Addresses.parseRemote(
                     Objects.requireNonNullElse(current.getRequest().getRemoteAddr(), ""));
             return address == null ? "" : Addresses.key(address);
         }
