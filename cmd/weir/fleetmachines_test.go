@@ -268,5 +268,5 @@ func (f *fleet) voters() (voters, others []*machine) {
 func (f *fleet) problems() string {
 	found, err := weirv1.NewDoctorClient(f.running[0].conn).Diagnose(f.t.Context(), &weirv1.DiagnoseRequest{})
 	must(f.t, err)
-	return fmt.Sprint(found.GetProblems())
+	return fmt.Sprint(found.GetProblems(), found.GetNotes())
 }

@@ -56,6 +56,8 @@ func (a *Alerter) Diagnose(ctx context.Context, facts func() Facts) (*weirv1.Dia
 	r.led = leader != ""
 	s.Roll.next(r, a.cfg.Table())
 	problems, pending := r.problems(s.Verdict)
+	notes := slices.DeleteFunc(slices.Clone(problems), func(p *weirv1.ClusterProblem) bool { return !isNote(p) })
+	problems = slices.DeleteFunc(problems, isNote)
 	for _, p := range problems {
 		p.Silenced = silenced.until(p.GetName(), p.GetLabels()).After(r.now)
 	}
@@ -72,7 +74,7 @@ func (a *Alerter) Diagnose(ctx context.Context, facts func() Facts) (*weirv1.Dia
 		return Merge(&weirv1.DiagnoseResponse{Problems: append(ranked(slices.DeleteFunc(problems, foreign)), troubles)}), nil
 	}
 	return Merge(&weirv1.DiagnoseResponse{
-		NodeId: a.cfg.NodeID, Nodes: answers.Nodes(), Missing: answers.Missing(), Leader: leader,
+		NodeId: a.cfg.NodeID, Nodes: answers.Nodes(), Missing: answers.Missing(), Leader: leader, Notes: notes,
 		Problems: append(ranked(problems), troubles), Promises: r.promises(problems, pending, answers.Missing()),
 	}), nil
 }

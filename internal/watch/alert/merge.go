@@ -27,6 +27,7 @@ func Merge(views ...*weirv1.DiagnoseResponse) *weirv1.DiagnoseResponse {
 		}
 	}
 	troubles, all.Notes = separateNotes(views, troubles)
+	all.Notes = append(notesOfRules(views), all.GetNotes()...)
 	running := runningNodes(all)
 	all.Missing = slices.DeleteFunc(all.GetMissing(), func(id string) bool { return slices.Contains(all.GetNodes(), id) })
 	links := linkProblems(failingLinks(views, all.GetNodes(), running, troubles), all.GetMissing())

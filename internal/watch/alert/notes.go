@@ -9,6 +9,20 @@ import (
 // noteSeverity is that of a state which harms no check now. It does not change the doctor's exit code.
 const noteSeverity = "note"
 
+func isNote(p *weirv1.ClusterProblem) bool { return p.GetSeverity() == noteSeverity }
+
+// notesOfRules returns the notes of some views that stand for no trouble, each once.
+func notesOfRules(views []*weirv1.DiagnoseResponse) (all []*weirv1.ClusterProblem) {
+	for _, view := range views {
+		for _, note := range view.GetNotes() {
+			if note.GetName() != troubleRule.name {
+				all = withProblem(all, note, view.GetNodeId())
+			}
+		}
+	}
+	return all
+}
+
 // notedTroubles returns the troubles of all notes of a view.
 func notedTroubles(view *weirv1.DiagnoseResponse) []*weirv1.NodeTrouble {
 	return TroublesOf(&weirv1.DiagnoseResponse{Problems: view.GetNotes()})

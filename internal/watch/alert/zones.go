@@ -4,7 +4,7 @@ import "cmp"
 
 // zoneRule is the doctor's note on a zone whose loss would cost the quorum.
 var zoneRule = rule{
-	name: "WeirZoneHoldsQuorum", severity: info, page: "fleets.md#zones",
+	name: "WeirZoneHoldsQuorum", severity: noteSeverity, page: "fleets.md#zones",
 	when:    fact(zonesWithQuorum),
 	summary: "the loss of zone {{ $labels.zone }} would cost the quorum",
 	remedy: remedy{
