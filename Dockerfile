@@ -1,7 +1,7 @@
 # One static binary and nothing else. Built by `make image` and `make release`, whose context holds
-# the binary, the licence and an empty data directory.
+# the binary, the licences and an empty data directory. The images of the chaos tests have no notices.
 FROM scratch
-COPY LICENSE /LICENSE
+COPY LICENSE THIRD_PARTY_NOTICES* /
 COPY weir /weir
 # A volume mounted at one of these starts with that directory's owner.
 COPY --chown=65532:65532 data /data

@@ -439,7 +439,7 @@ release: ## Releases: archives, .deb, .rpm, images, client packages, SBOMs and c
 .PHONY: release-test
 release-test: TRIMPATH =
 release-test: ## Releases: a release for this machine alone: install, upgrade and remove it, and run its demo; needs Linux and root
-	VERSION=v0.0.0-test.1 PLATFORMS=$$($(GO) env GOOS)/$$($(GO) env GOARCH) CGO=$$($(GO) env CGO_ENABLED) $(PACK) packages
+	LEAST_GO=1 VERSION=v0.0.0-test.1 PLATFORMS=$$($(GO) env GOOS)/$$($(GO) env GOARCH) CGO=$$($(GO) env CGO_ENABLED) $(PACK) packages
 	$(GO) test -tags slow ./internal/test/release -count=1 -v -run='$(RUN)' -args -release='$(CURDIR)/dist/release/v0.0.0-test.1'
 
 .PHONY: systemd-test

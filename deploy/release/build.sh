@@ -9,6 +9,7 @@
 # VERSION            v1.2.3 or v1.2.3-rc.1; optional for image and sbom
 # PLATFORMS          some of the six below, separated by spaces or commas
 # SOURCE_DATE_EPOCH  the time of all files, in seconds; that of the last commit by default
+# LEAST_GO           the oldest Go that may build a release; by default the first without a known fault that affects weir
 # TRIMPATH           empty to build without -trimpath, which shares Go's usual build cache
 # CGO                1 to link statically with the C library, for the same reason; for tests only
 set -euo pipefail
@@ -47,6 +48,14 @@ read_platforms() {
 	done
 }
 
+# check_go refuses a toolchain that is older than LEAST_GO. Earlier ones can crash in net/http's server for HTTP/2.
+check_go() {
+	local least=${LEAST_GO:-1.26.9} found
+	found=$("${go[@]}" env GOVERSION | grep -Eo '[0-9]+(\.[0-9]+)+' | sed -n 1p)
+	printf '%s\n' "${least#go}" "$found" | sort --version-sort --check=quiet ||
+		fail "a release needs Go $least or later, and this is $found: install a newer one, or set LEAST_GO=$found"
+}
+
 # read_commit sets revision and SOURCE_DATE_EPOCH, also outside a clone.
 read_commit() {
 	revision=$(git rev-parse HEAD 2>/dev/null) || revision=""
@@ -60,12 +69,50 @@ read_commit() {
 # tool NAME prints the path of a tool of tools/release/go.mod, which is compiled on first use.
 tool() { make --silent "dist/tools/$1" >&2 && echo "$PWD/dist/tools/$1"; }
 
-# binary OS ARCH FILE
+# binary OS ARCH FILE builds FILE, and writes its notices beside it.
 binary() {
 	local ldflags="-s -w -X main.release=$version"
 	if [[ ${CGO:-0} == 1 ]]; then ldflags+=" -linkmode=external -extldflags '-static -Wl,--no-warnings'"; fi
 	CGO_ENABLED=${CGO:-0} GOOS=$1 GOARCH=$2 \
 		"${go[@]}" build ${trimpath[@]+"${trimpath[@]}"} -ldflags "$ldflags" -o "$3" ./cmd/weir
+	notices "$1" "$2" >"${3%/*}/THIRD_PARTY_NOTICES"
+}
+
+# notices OS ARCH prints the licences and notices of all code of others that is linked into a binary.
+notices() {
+	local module version root dir last="" goroot
+	local format='{{with .Module}}{{if not .Main}}{{.Path}}|{{.Version}}|{{.Dir}}|{{$.Dir}}{{end}}{{end}}'
+	echo "weir contains the software below. The source of each Go module is at the address that its name gives."
+	echo "The command 'go mod download NAME@VERSION' fetches it."
+	goroot=$("${go[@]}" env GOROOT)
+	printf '\n=== Go, with its standard library\n'
+	licences "$goroot" || licences "$goroot/.." || fail "$goroot has no LICENSE: build with a toolchain from go.dev"
+	# A package may have a licence of its own, in its folder or in one between that and the module's.
+	CGO_ENABLED=0 GOOS=$1 GOARCH=$2 "${go[@]}" list -deps -f "$format" ./cmd/weir |
+		while IFS='|' read -r module version root dir; do
+			while [[ $dir == "$root"* ]]; do
+				echo "$module $version|$dir"
+				dir=${dir%/*}
+			done
+		done | sort -u |
+		while IFS='|' read -r module dir; do
+			if [[ $module != "$last" ]]; then printf '\n=== %s\n' "$module"; fi
+			licences "$dir" || [[ $module == "$last" ]] || fail "$module has no licence file"
+			last=$module
+		done
+}
+
+# licences DIR prints the licences and notices in DIR, and fails if there are none.
+licences() {
+	local file code=1
+	for file in "$1"/{LICEN[SC]E,[Ll]icen[sc]e,COPYING,NOTICE,PATENTS}*; do
+		if [[ -f $file && $file != *.go ]]; then
+			printf '\n--- %s\n\n' "${file##*/}"
+			cat "$file"
+			code=0
+		fi
+	done
+	return $code
 }
 
 # archive OS DIR packs DIR, which holds the binary, with the files that go with it.
@@ -155,6 +202,7 @@ release() {
 		step "$platform"
 		binary "$os" "$arch" "$exe"
 		archive "$os" "$work/$name"
+		"${PYTHON:-python3}" deploy/release/pack.py "$work/$name" "$os" "$arch" "${version#v}" "$out"
 		if $with_sbom; then sbom "$exe" "$out/$name.cdx.json"; fi
 		if [[ $os != linux ]]; then continue; fi
 		packages "$arch" "$work/$name"
@@ -178,6 +226,7 @@ case ${1:-} in
 release | packages)
 	read_version
 	read_platforms
+	check_go
 	read_commit
 	if [[ $1 == release ]]; then release true; else release false; fi
 	;;

@@ -22,6 +22,7 @@ contents:
   - {src: scripts/needrestart.conf, dst: /etc/needrestart/conf.d/weir.conf, type: config, packager: deb}
   # Not in /usr/share/doc, which minimal systems leave out.
   - {src: systemd/cluster.yaml, dst: /usr/share/weir/cluster.yaml}
+  - {src: THIRD_PARTY_NOTICES, dst: /usr/share/weir/THIRD_PARTY_NOTICES}
   - {dst: /usr/share/weir, type: dir}
   - {src: README.md, dst: /usr/share/doc/weir/README.md}
   - {dst: /usr/share/doc/weir, type: dir}

@@ -121,6 +121,7 @@ func TestArchive(t *testing.T) {
 	} {
 		contains(t, file, read(t, filepath.Join(dir, file)), want)
 	}
+	hasNotices(t, filepath.Join(dir, "weir"), filepath.Join(dir, "THIRD_PARTY_NOTICES"))
 	tryBinary(t, "./weir", func(args ...string) *exec.Cmd {
 		cmd := host(t)(args...)
 		cmd.Dir, cmd.Env = dir, []string{"SSL_CERT_FILE=/dev/null", "SSL_CERT_DIR=/nonexistent"}

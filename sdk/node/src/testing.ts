@@ -1,6 +1,8 @@
 // For the tests of an application: a real node, and a client that needs none.
 
 import { spawn } from "node:child_process";
+import { createRequire } from "node:module";
+import { resolve as resolvePath } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { BaseClient } from "./client.js";
 import { Link, Message, Node, Reply } from "./node.js";
@@ -27,7 +29,7 @@ export class UnlimitedClient extends BaseClient {
 export interface ServeOptions {
   /** A file or folder of policies. */
   policies?: string;
-  /** The weir binary, by default the one on PATH. */
+  /** The weir binary, by default that of an installed package weir-bin, or else the one on PATH. */
   binary?: string;
   /** Further flags of `weir serve`. */
   args?: readonly string[];
@@ -39,9 +41,20 @@ export interface Server {
   stop(): Promise<void>;
 }
 
+const binaryPackage = `weir-bin-${process.platform}-${process.arch}`;
+
+function defaultBinary(): string {
+  const file = process.platform === "win32" ? "weir.exe" : "weir";
+  try {
+    return createRequire(resolvePath("package.json")).resolve(`${binaryPackage}/bin/${file}`);
+  } catch {
+    return "weir";
+  }
+}
+
 /** Starts `weir serve` on free ports, and waits until it is ready. It ignores the WEIR_ variables of this process. */
 export async function serve(options: ServeOptions | string = {}): Promise<Server> {
-  const { policies, binary = "weir", args = [] }: ServeOptions =
+  const { policies, binary = defaultBinary(), args = [] }: ServeOptions =
     typeof options === "string" ? { policies: options } : options;
   const ports = ["grpc", "http", "peer", "gossip"].map((name) => `--${name}-addr=127.0.0.1:0`);
   const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("WEIR_")));
@@ -68,5 +81,6 @@ export async function serve(options: ServeOptions | string = {}): Promise<Server
     await sleep(10);
   }
   await stop();
-  throw new Error(`${binary} serve did not become ready: ${output}`);
+  const advice = child.pid ? "" : `; install the package ${binaryPackage} of a release, or give the path as binary`;
+  throw new Error(`${binary} serve did not become ready: ${output}${advice}`);
 }

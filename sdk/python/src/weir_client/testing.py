@@ -1,10 +1,13 @@
 """For the tests of an application: a real node, and clients that need none."""
 
 import contextlib
+import errno
 import json
 import os
 import re
+import shutil
 import subprocess
+import sysconfig
 import tempfile
 import time
 from collections.abc import Iterator, Sequence
@@ -40,6 +43,16 @@ class AsyncUnlimitedClient(_Unlimited, AsyncClient):
     """An AsyncClient that allows everything without a node. Its verdicts have the reason "exempt"."""
 
 
+def _find(binary: str) -> str:
+    """Looks on the PATH, and then where pip installs scripts, since the environment may not be activated."""
+    scripts = [sysconfig.get_path("scripts"), sysconfig.get_path("scripts", sysconfig.get_preferred_scheme("user"))]
+    found = shutil.which(binary) or shutil.which(binary, path=os.pathsep.join(scripts))
+    if not found:
+        advice = "No such program; install the wheel weir-bin of a release, or give the path as binary"
+        raise FileNotFoundError(errno.ENOENT, advice, binary)
+    return found
+
+
 @contextlib.contextmanager
 def serve(policies: str | Path | None = None, *, binary: str = "weir", args: Sequence[str] = ()) -> Iterator[str]:
     """Runs `weir serve` on free ports, and yields its URL once it is ready.
@@ -47,7 +60,7 @@ def serve(policies: str | Path | None = None, *, binary: str = "weir", args: Seq
     policies is a file or folder, and args are further flags. The WEIR_ variables of this process are ignored.
     """
     ports = [f"--{name}-addr=127.0.0.1:0" for name in ("grpc", "http", "peer", "gossip")]
-    command = [binary, "serve", *ports, *(["--policies", str(policies)] if policies else []), *args]
+    command = [_find(binary), "serve", *ports, *(["--policies", str(policies)] if policies else []), *args]
     env = {name: value for name, value in os.environ.items() if not name.startswith("WEIR_")}
     with tempfile.TemporaryDirectory() as folder:
         log = Path(folder, "log")
