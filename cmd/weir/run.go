@@ -64,6 +64,7 @@ type cli struct {
 	Detect      securitycmd.Detect   `cmd:"" group:"Try" help:"Find attacks in access logs, offline."`
 	Replay      replayCmd            `cmd:"" group:"Try" help:"Send an access log to a live cluster."`
 	Bench       benchCmd             `cmd:"" group:"Try" help:"Benchmark checks against empty calls."`
+	Docs        docsCmd              `cmd:"" group:"Run" help:"Serve the manual for a browser, without a node."`
 	Version     versionCmd           `cmd:"" group:"Run" help:"Print the version and what it was built from."`
 	Completion  completionCmd        `cmd:"" group:"Run" help:"Print the completion script of a shell."`
 }

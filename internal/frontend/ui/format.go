@@ -20,6 +20,7 @@ import (
 // characters as escapes.
 var functions = template.FuncMap{
 	"asset":         asset,
+	"runbook":       runbook,
 	"text":          printable.Text,
 	"count":         count,
 	"amount":        amount,

@@ -81,6 +81,11 @@ func New(cfg Config) *Dashboard {
 		d.mux.HandleFunc(p.pattern, func(w http.ResponseWriter, r *http.Request) { d.serve(w, r, p, call) })
 	}
 	d.mux.HandleFunc("GET "+staticPath+"{file}", serveStatic)
+	d.mux.HandleFunc("GET "+ManualPath+"{name...}", func(w http.ResponseWriter, r *http.Request) {
+		if entered := d.enter(d.newRequest(w, r, &page{})); entered {
+			serveManual(w, r, true)
+		}
+	})
 	d.mux.HandleFunc("GET "+loginPath, d.serveLoginPage)
 	d.mux.HandleFunc("POST "+loginPath, d.serveLogin)
 	d.mux.HandleFunc("POST "+logoutPath, d.serveLogout)

@@ -58,7 +58,12 @@ type pkg struct {
 }
 
 // folder returns where the package lies below the module.
-func (p pkg) folder() string { return strings.TrimPrefix(p.ImportPath, module+"/") }
+func (p pkg) folder() string {
+	if p.ImportPath == module {
+		return "."
+	}
+	return strings.TrimPrefix(p.ImportPath, module+"/")
+}
 
 // files returns the paths of the files that are built.
 func (p pkg) files() []string {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
+	"github.com/weir-io/weir/internal/frontend/manual"
 	"github.com/weir-io/weir/internal/frontend/render"
 	"github.com/weir-io/weir/internal/watch/alert"
 	"github.com/weir-io/weir/printable"
@@ -212,6 +213,14 @@ func unconfirmed(found *weirv1.DiagnoseResponse) string {
 	return ""
 }
 
+// docsCommand returns the command that shows a runbook, or "" if there is none.
+func docsCommand(runbookURL string) string {
+	if runbookURL == "" {
+		return ""
+	}
+	return "weir docs " + strings.NewReplacer("docs/", "", ".md", "", "#", " ").Replace(manual.PageOf(runbookURL))
+}
+
 func printProblems(s *console.Streams, found *weirv1.DiagnoseResponse) {
 	for i, p := range slices.Concat(found.GetProblems(), found.GetNotes()) {
 		if i > 0 {
@@ -238,6 +247,7 @@ func printProblems(s *console.Streams, found *weirv1.DiagnoseResponse) {
 			line("alert", p.GetName()+" is silenced")
 		}
 		line("runbook", p.GetRunbookUrl())
+		line("manual", docsCommand(p.GetRunbookUrl()))
 	}
 	if len(found.GetProblems()) == 0 && len(found.GetNotes()) > 0 {
 		s.Printf("\n")

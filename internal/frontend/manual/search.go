@@ -1,0 +1,144 @@
+package manual
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"unicode"
+
+	"github.com/yuin/goldmark/ast"
+)
+
+const (
+	// MaxQuery is the most bytes of a query.
+	MaxQuery = 100
+	// MaxResults is the most results of a search.
+	MaxResults = 20
+	// excerptWords is the length of a result's excerpt.
+	excerptWords = 36
+)
+
+// How much a word counts in some places, beside 1 in the text.
+const (
+	headingWeight = 5
+	titleWeight   = 50
+)
+
+// A Result is the section of a document that fits a query best.
+type Result struct {
+	Name, Title, Heading, Anchor, Excerpt string
+
+	score float64
+}
+
+// An indexed is a document as the search reads it.
+type indexed struct {
+	name, title string
+	about       string // its title and purpose, normalised
+	weight      float64
+	sections    []section
+}
+
+type section struct {
+	heading, anchor, text string
+	headingWords, words   string // normalised
+}
+
+// normalise returns the words of a text in lower case, each after a space.
+func normalise(text string) string {
+	separates := func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }
+	return " " + strings.Join(strings.FieldsFunc(strings.ToLower(text), separates), " ")
+}
+
+// index takes about 2 MB from the first search on.
+var index = sync.OnceValue(func() (all []indexed) {
+	for _, name := range names() {
+		if path.Ext(name) == ".md" && name != Home {
+			all = append(all, indexOf(parse(name)))
+		}
+	}
+	return all
+})
+
+func indexOf(d *document) indexed {
+	page := indexed{name: d.name, title: d.title(), about: normalise(d.title()), weight: 1}
+	if strings.HasPrefix(d.name, "docs/adr/") || strings.HasPrefix(d.name, "docs/internals/") {
+		page.weight = 0.4 // they are for contributors
+	}
+	for _, guide := range Groups()[0].Entries {
+		if guide.Name == d.name {
+			page.about, page.weight = page.about+normalise(guide.purpose), 1.5
+		}
+	}
+	for block := d.root.FirstChild(); block != nil; block = block.NextSibling() {
+		text := d.textOf(block)
+		if block.Kind() == ast.KindHeading {
+			anchor, _ := block.AttributeString("id")
+			page.sections = append(page.sections, section{heading: text, anchor: fmt.Sprint(anchor), headingWords: normalise(text)})
+		} else if len(page.sections) > 0 {
+			s := &page.sections[len(page.sections)-1]
+			s.text, s.words = s.text+" "+text, s.words+normalise(text)
+		}
+	}
+	return page
+}
+
+// Search returns the documents that have all words of a query, the best first. A word also matches the longer ones that
+// begin with it. The caller refuses a query of more than MaxQuery bytes.
+func Search(query string) (results []Result) {
+	var terms []string
+	for word := range strings.FieldsSeq(query) {
+		if term := normalise(word); term != " " { // "bucket_memory" stays one term
+			terms = append(terms, term)
+		}
+	}
+	for _, page := range index() {
+		if r := page.match(terms); r.score > 0 {
+			results = append(results, r)
+		}
+	}
+	slices.SortStableFunc(results, func(a, b Result) int { return cmp.Compare(b.score, a.score) })
+	return results[:min(len(results), MaxResults)]
+}
+
+// match returns the zero Result if the document lacks a term. Each further use of a term adds less to the score.
+func (p *indexed) match(terms []string) Result {
+	score, bySection := 0.0, make([]float64, len(p.sections))
+	for _, term := range terms {
+		uses := titleWeight * strings.Count(p.about, term)
+		for i, s := range p.sections {
+			here := headingWeight*strings.Count(s.headingWords, term) + strings.Count(s.words, term)
+			uses += here
+			bySection[i] += math.Log1p(float64(here))
+		}
+		if uses == 0 {
+			return Result{}
+		}
+		score += p.weight * math.Log1p(float64(uses))
+	}
+	if score == 0 || len(p.sections) == 0 {
+		return Result{}
+	}
+	best := p.sections[slices.Index(bySection, slices.Max(bySection))]
+	return Result{p.name, p.title, best.heading, best.anchor, excerpt(best.text, terms[0]), score}
+}
+
+// excerpt returns the words around the first use of a term.
+func excerpt(text, term string) string {
+	words := strings.Fields(text)
+	at := slices.IndexFunc(words, func(word string) bool { return strings.Contains(normalise(word), term) })
+	first := max(at-excerptWords/3, 0)
+	end := min(first+excerptWords, len(words))
+	shown := strings.Join(words[first:end], " ")
+	if first > 0 {
+		shown = "… " + shown
+	}
+	if end < len(words) {
+		shown += " …"
+	}
+	return shown
+}
