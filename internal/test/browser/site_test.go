@@ -137,7 +137,8 @@ func traits(u *url.URL) []string {
 	return found
 }
 
-// crawl opens one address of each kind of page that can be reached from /ui/, and calls visit there.
+// crawl opens one address of each kind of page that can be reached from /ui/, and calls visit there. The manual
+// has a test of its own.
 func (b *tab) crawl(visit func(path string)) (paths []string) {
 	b.t.Helper()
 	paths, seen := []string{"/ui/"}, map[string]bool{"/ui/": true}
@@ -146,7 +147,7 @@ func (b *tab) crawl(visit func(path string)) (paths []string) {
 		for _, link := range eval[[]string](b, links) {
 			u, err := url.Parse(link)
 			b.must(err)
-			if "http://"+u.Host != b.origin || !strings.HasPrefix(u.Path, "/ui/") {
+			if "http://"+u.Host != b.origin || !strings.HasPrefix(u.Path, "/ui/") || strings.HasPrefix(u.Path, "/ui/manual/") {
 				continue
 			}
 			known := len(seen)

@@ -1,0 +1,21 @@
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestDocsOpensAPageOrASearch(t *testing.T) {
+	for words, want := range map[string]string{
+		"":                          "docs/README.md",
+		"sizing.md":                 "docs/sizing.md",
+		"runbooks WeirNodeDown":     "docs/runbooks.md#weirnodedown",
+		"runbooks lasting troubles": "docs/runbooks.md#lasting-troubles",
+		"envoy a&b":                 "search?q=envoy+a%26b",
+		"../README":                 "search?q=..%2FREADME",
+	} {
+		if got := (&docsCmd{Words: strings.Fields(words)}).page(); got != want {
+			t.Errorf("weir docs %s: got %s, want %s", words, got, want)
+		}
+	}
+}
