@@ -196,7 +196,7 @@ func refused(all map[string]row, from row, imported string) string {
 	if !below(module, imported) {
 		return from.foreign(imported)
 	}
-	folder := strings.TrimPrefix(imported, module+"/")
+	folder := pkg{ImportPath: imported}.folder()
 	to, ok := all[folder]
 	if !ok {
 		return folder + " is not in " + table

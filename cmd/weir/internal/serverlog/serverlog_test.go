@@ -13,6 +13,7 @@ import (
 
 	"github.com/weir-io/weir/cmd/weir/internal/serverlog"
 	"github.com/weir-io/weir/internal/base/trouble"
+	_ "github.com/weir-io/weir/internal/test/testenv"
 )
 
 func open(t *testing.T, stderr io.Writer) (*serverlog.Log, *trouble.List) {
