@@ -53,3 +53,11 @@ func (s *Store) editKeys(now int64, edit func(sl *slots.Slot, age int64) (change
 		})
 	}
 }
+
+// Applied reports whether a charge that acts once has had its effect, whatever the state of its partition.
+func (s *Store) Applied(now int64, c *Charge) bool {
+	p := s.of(c)
+	p.Lock()
+	defer p.Unlock()
+	return c.once() && p.books.Repeats(p.Time(limit.Clamp(now)), new(c.booking()), c.Extra.claim())
+}
