@@ -57,7 +57,8 @@ func (a *Alerter) Diagnose(ctx context.Context, facts func() Facts) (*weirv1.Dia
 	s.Roll.next(r, a.cfg.Table())
 	problems, pending := r.problems(s.Verdict)
 	notes := slices.DeleteFunc(slices.Clone(problems), func(p *weirv1.ClusterProblem) bool { return !isNote(p) })
-	problems = slices.DeleteFunc(problems, isNote)
+	problems = slices.DeleteFunc(problems, func(p *weirv1.ClusterProblem) bool { return isNote(p) || r.isReplaced(nodeOf(p)) })
+	notes = append(notes, r.replacementNotes()...)
 	for _, p := range problems {
 		p.Silenced = silenced.until(p.GetName(), p.GetLabels()).After(r.now)
 	}

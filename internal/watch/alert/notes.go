@@ -68,3 +68,21 @@ func separateNotes(views []*weirv1.DiagnoseResponse, all []*weirv1.NodeTrouble) 
 	}
 	return harmful, notes
 }
+
+// replacementRule is the note that stands for all symptoms of a silent member which has a successor.
+var replacementRule = rule{name: "WeirNodeReplaced", severity: noteSeverity, page: "nodes.md#members"}
+
+func (r *round) isReplaced(id string) bool {
+	return slices.ContainsFunc(r.members, func(m Member) bool { return m.ID == id && m.Replaced && !m.Alive })
+}
+
+func (r *round) replacementNotes() (notes []*weirv1.ClusterProblem) {
+	for _, m := range r.members {
+		if r.isReplaced(m.ID) {
+			note := replacementRule.problem(m.ID + " does not answer, and a new member takes its place")
+			note.Labels = map[string]string{instance: m.ID}
+			notes = append(notes, note)
+		}
+	}
+	return notes
+}

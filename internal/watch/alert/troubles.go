@@ -27,7 +27,7 @@ func (r *round) troubles(domains []string) (all []*weirv1.NodeTrouble) {
 	for _, id := range slices.Sorted(maps.Keys(r.notes)) {
 		for _, t := range slices.Concat(r.notes[id].Troubles, r.notes[id].Harmless) {
 			ofOthers := len(t.Domains) == 0 || slices.ContainsFunc(t.Domains, foreign)
-			if domains != nil && ofOthers {
+			if (domains != nil && ofOthers) || r.isReplaced(t.Peer) {
 				continue
 			}
 			one := &weirv1.NodeTrouble{
