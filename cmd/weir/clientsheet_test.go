@@ -49,6 +49,7 @@ policies:
 	for _, date := range []string{"4 Mar 2128", "2128/03/04", "04-MAR-2128", `"March 4, 2128"`} {
 		run(exitOK, apply("id,expires\nacme,"+date)+" --dry-run", "2128-03-04")
 	}
+	run(exitError, apply("id,used.cents\nbig,1")+" --skip-column usd", `there is no column "usd"`)
 	run(exitOK, apply("id,City,used.cents\nbig,Rome,\"17,000\"")+" --skip-column city", "the use of 1 client was imported")
 	run(exitOK, "billing --domain api --period current", ",17000,cents,")
 	for _, empty := range []string{"", "id,tier\n"} {

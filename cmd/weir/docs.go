@@ -58,9 +58,10 @@ func (c *docsCmd) page() string {
 	if len(c.Words) == 0 {
 		return manual.Home
 	}
-	name := "docs/" + strings.TrimSuffix(c.Words[0], ".md") + ".md"
+	words := append(strings.Split(strings.TrimPrefix(c.Words[0], "docs/"), "#"), c.Words[1:]...)
+	name := "docs/" + strings.TrimSuffix(words[0], ".md") + ".md"
 	page, found := manual.Open(name)
-	anchor := strings.ToLower(strings.Join(c.Words[1:], "-"))
+	anchor := strings.ToLower(strings.Join(words[1:], "-"))
 	switch {
 	case found && anchor == "":
 		return name

@@ -8,6 +8,7 @@ import (
 func TestDocsOpensAPageOrASearch(t *testing.T) {
 	for words, want := range map[string]string{
 		"":                          "docs/README.md",
+		"docs/fleets.md#zones":      "docs/fleets.md#zones",
 		"sizing.md":                 "docs/sizing.md",
 		"runbooks WeirNodeDown":     "docs/runbooks.md#weirnodedown",
 		"runbooks lasting troubles": "docs/runbooks.md#lasting-troubles",

@@ -69,6 +69,11 @@ func readSpreadsheet(text []byte, domain string, skipped []string) (clients []sh
 
 // columnsOf returns the names of a header in lower case, except for those of labels and attributes. A skipped one is "".
 func columnsOf(header, skipped []string) (columns []string, err error) {
+	for _, name := range skipped {
+		if !slices.ContainsFunc(header, func(written string) bool { return strings.EqualFold(strings.TrimSpace(name), written) }) {
+			return nil, fmt.Errorf("there is no column %.80q: correct --skip-column", name)
+		}
+	}
 	var unknown []string
 	for _, written := range header {
 		if slices.ContainsFunc(skipped, func(name string) bool { return strings.EqualFold(strings.TrimSpace(name), written) }) {
