@@ -14,7 +14,7 @@ const (
 	// beyondHeap is the bytes that a node takes beside [node.Config.MemoryLimit].
 	beyondHeap = 64 << 20
 	// leastAdvised is the smallest memory setting that is proposed, in bytes.
-	leastAdvised = 32 << 20
+	leastAdvised = 64 << 20
 )
 
 // limitHeap has the garbage collector keep the process within its settings, unless GOMEMLIMIT
