@@ -47,9 +47,10 @@ func Open(name string) (page Page, found bool) {
 	}
 	var html bytes.Buffer
 	_ = markdown.Renderer().Render(&html, d.source, d.root) // a buffer takes every write
-	// Wide blocks scroll, so the keyboard must reach them.
-	focusable := strings.NewReplacer("<pre>", `<pre tabindex="0">`, "<table>", `<table tabindex="0">`)
-	return Page{Title: d.title(), HTML: template.HTML(focusable.Replace(html.String()))}, true
+	// Wide blocks scroll, so the keyboard must reach them. Screen readers need the scope of a header.
+	accessible := strings.NewReplacer("<pre>", `<pre tabindex="0">`, "<table>", `<table tabindex="0">`,
+		"<th>", `<th scope="col">`, "<th ", `<th scope="col" `)
+	return Page{Title: d.title(), HTML: template.HTML(accessible.Replace(html.String()))}, true
 }
 
 // A document is a parsed file of Markdown.
