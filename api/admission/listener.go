@@ -74,7 +74,7 @@ func (c *Client) NoVerdict(call, reason string) {
 	if caller := c.caller.Load(); caller.Limited() {
 		domains = caller.Scope
 	}
-	c.budget.Refusals.Call(c.host, call, reason, domains...)
+	c.budget.Refusals.CallIn(domains, c.host, call, reason)
 }
 
 // SetCaller records whose credential the connection has shown last. c may be nil.

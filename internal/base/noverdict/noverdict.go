@@ -63,8 +63,10 @@ type series struct {
 func New(log *slog.Logger) *Tally { return &Tally{log: log, series: map[source]*series{}} }
 
 // Call records that a call from a host got no verdict. call names the method or route, and must not be the caller's text.
-// domains are those of its credential, if that is limited to some.
-func (t *Tally) Call(host, call, reason string, domains ...string) {
+func (t *Tally) Call(host, call, reason string) { t.CallIn(nil, host, call, reason) }
+
+// CallIn is Call for a caller whose credential is limited to some domains.
+func (t *Tally) CallIn(domains []string, host, call, reason string) {
 	t.record(source{host, call, strings.Join(domains, " ")}, reason, callPause)
 }
 
