@@ -33,7 +33,7 @@ type lastKnown struct {
 	addr    string
 	lost    time.Time // zero while it lives
 	removed time.Time // when an operator removed it; zero if none did since it was heard last
-	// memberAddr is where it was last heard with a cluster. A fresh node of the same id may be a stranger.
+	// memberAddr is where it was last heard with a cluster. A fresh node of the same id may belong to another.
 	memberAddr string
 }
 
