@@ -260,10 +260,13 @@ func TestFleetMarksRowsWhileAReplacedNodeMayReturn(t *testing.T) {
 func markRowsOfReplacedNode(f *fleet, end string) {
 	f.run("policy", "apply", "--yes", f.file(otherDomain))
 	time.Sleep(5 * time.Second)
-	cut, began := f.running[2], time.Now()
+	// Some partitions of a leader that is cut off wait for its copies. There are enough keys to meet those.
+	const keys = 60
+	voters, _ := f.voters()
+	cut, began := voters[0], time.Now()
 	mend := f.replaceBehindACut(cut)
-	for _, m := range []*machine{cut, f.running[0]} {
-		_, err := weirv1.NewLimiterClient(m.conn).Check(f.t.Context(), request("other", "c1", 10))
+	for i := range 2 * keys {
+		_, err := weirv1.NewLimiterClient(voters[i%2].conn).Check(f.t.Context(), request("other", fmt.Sprint("c", i/2), 10))
 		must(f.t, err)
 	}
 	wantRow := func(want string) {
@@ -271,10 +274,15 @@ func markRowsOfReplacedNode(f *fleet, end string) {
 		f.within(15*time.Second, "the row "+want, func() error {
 			page, err := weirv1.NewWatchClient(f.running[len(f.running)-1].conn).GetLedger(f.t.Context(),
 				&weirv1.GetLedgerRequest{Domain: "other", Period: time.Now().UTC().Format(time.DateOnly)})
-			if len(page.GetRows()) != 1 {
-				return wantText(fmt.Sprint(page, err), "one row")
+			if len(page.GetRows()) != keys {
+				return wantText(fmt.Sprint(page, err), "a row for each key")
 			}
-			return wantText(fmt.Sprint(page.GetRows()[0].GetUsed(), page.GetRows()[0].GetMarks()), want)
+			for _, row := range page.GetRows() {
+				if fmt.Sprint(row.GetUsed(), row.GetMarks()) != want {
+					return fmt.Errorf("got %v", row)
+				}
+			}
+			return nil
 		})
 	}
 	wantRow("10 [pending]")

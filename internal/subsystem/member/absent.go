@@ -50,7 +50,10 @@ func (m *Member) AbsentSince(id string) int64 {
 // tendLedger keeps the ledger's records of owners, and tells it of the losses that no owner can see.
 func (m *Member) tendLedger(metered bool) {
 	now := m.cfg.Clock.Now()
-	m.Buckets.TendLedger(now, metered)
+	// Without a lease this node books nothing. If it recorded that it still writes, its copies would later mark exact rows.
+	if m.Cluster.Leased() {
+		m.Buckets.TendLedger(now, metered)
+	}
 	since := m.watchAbsences(now)
 	if since == 0 && m.Cluster.GreetedProtocol() < format.Quotas { // such a member books nothing
 		since = now
