@@ -65,7 +65,8 @@ func (b *Batch) fallBack(i int) {
 			p.fail(charge.ErrShed)
 			return
 		}
-		if (checks || p.kind == wire.Release) && !slices.ContainsFunc(charges, strict) {
+		needsOwner := slices.ContainsFunc(charges, func(c bucket.Charge) bool { return strict(c) && !isDeferred(&c) })
+		if (checks || p.kind == wire.Release) && !needsOwner {
 			member, _ = b.divide(i, v.replicaOf) // gather comes to the rest later
 			p = &b.portions[i]
 		}

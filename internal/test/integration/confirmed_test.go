@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -203,27 +204,31 @@ func TestTheGoClientsChecksDoNotWaitForItsReservations(t *testing.T) {
 }
 
 func TestAKeyOutlastsAChangeOfPlanAndACrash(t *testing.T) {
-	bubble.Run(t, func(t *testing.T) {
-		const clients, report = 12, `"hits":500,"report":true,"idempotency_key":"k"`
-		s := startMetered(t, 3, func(*node.Config) {})
-		s.cluster.Apply(s.cluster.Nodes[0], plansWithAFreeOne)
-		each := func(do func(id string)) {
-			time.Sleep(3 * time.Second)
-			for i := range clients {
-				do(fmt.Sprint("c", i))
-			}
+	for _, mode := range []string{"partition_mode: balanced", "partition_mode: strict"} {
+		bubble.Subtest(t, mode, func(t *testing.T) { repeatAfterAChangeOfPlanAndACrash(t, mode) })
+	}
+}
+
+func repeatAfterAChangeOfPlanAndACrash(t *testing.T, mode string) {
+	const clients, report = 30, `"hits":500,"report":true,"idempotency_key":"k"`
+	s := startMetered(t, 3, func(*node.Config) {})
+	s.cluster.Apply(s.cluster.Nodes[0], strings.ReplaceAll(plansWithAFreeOne, "meter: true", "meter: true, "+mode))
+	each := func(do func(id string)) {
+		time.Sleep(3 * time.Second)
+		for i := range clients {
+			do(fmt.Sprint("c", i))
 		}
-		each(func(id string) { s.set(id, `{"tier":"pro"}`) })
-		each(func(id string) { s.call(id, report) })
-		each(func(id string) { s.set(id, `{"tier":"team"}`) })
-		s.cluster.Kill(s.cluster.Nodes[2])
-		each(func(id string) { s.call(id, report) })
-		time.Sleep(takeoverTime)
-		s.cluster.Restart(s.cluster.Nodes[2])
-		each(func(id string) {
-			if got := s.billed(id); got != 500 {
-				t.Errorf("%s is billed %d, want 500", id, got)
-			}
-		})
+	}
+	each(func(id string) { s.set(id, `{"tier":"pro"}`) })
+	each(func(id string) { s.call(id, report) })
+	each(func(id string) { s.set(id, `{"tier":"team"}`) })
+	s.cluster.Kill(s.cluster.Nodes[2])
+	each(func(id string) { s.call(id, report) })
+	time.Sleep(takeoverTime)
+	s.cluster.Restart(s.cluster.Nodes[2])
+	each(func(id string) {
+		if got := s.billed(id); got != 500 {
+			t.Errorf("%s is billed %d, want 500", id, got)
+		}
 	})
 }
