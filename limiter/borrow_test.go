@@ -135,9 +135,10 @@ func TestBorrowingAcrossRequestsThatAreDecidedTogether(t *testing.T) {
 
 func TestNothingIsBorrowedWhileDegraded(t *testing.T) {
 	for what, degrade := range map[string]func(s []bucket.Status){
-		"the guarantee": func(s []bucket.Status) { s[0].Degraded = bucket.Replica },
-		"the cap":       func(s []bucket.Status) { s[1].Degraded = bucket.OwnRight },
-		"a cold cap":    func(s []bucket.Status) { s[1].Cold = true },
+		"the guarantee":    func(s []bucket.Status) { s[0].Degraded = bucket.Replica },
+		"the cap":          func(s []bucket.Status) { s[1].Degraded = bucket.OwnRight },
+		"a cold guarantee": func(s []bucket.Status) { s[0].Cold = true },
+		"a cold cap":       func(s []bucket.Status) { s[1].Cold = true },
 	} {
 		w := newWorld(t, sharedCap)
 		w.Limiter = limiter.New(limiter.Config{
@@ -151,19 +152,16 @@ func TestNothingIsBorrowedWhileDegraded(t *testing.T) {
 	}
 }
 
-func TestNothingIsBorrowedUnderAColdQuota(t *testing.T) {
+func TestAColdQuotaDoesNotStopBorrowing(t *testing.T) {
 	w := newWorld(t, sharedCap)
-	cold := true
 	w.Limiter = limiter.New(limiter.Config{
 		Policies: w.snapshot.Load, Clock: w.local,
 		Decider: scripted{answer: func(ctx context.Context, b *charge.Batch) {
 			w.local.Decide(ctx, b)
-			b.Statuses[2].Cold = cold
+			b.Statuses[2].Cold = true
 		}},
 	})
-	w.wantAnswers(t, "while the quota is cold", ofTenant("a", "user", "u"), "ooT")
-	cold = false
-	w.wantAnswers(t, "when it is warm", ofTenant("a", "user", "u"), "b")
+	w.wantAnswers(t, "while the quota is cold", ofTenant("a", "user", "u"), "oobQ")
 }
 
 func TestBorrowingDoesNotAllocate(t *testing.T) {

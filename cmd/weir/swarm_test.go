@@ -164,6 +164,7 @@ var excused = map[string]string{
 	"Limiter/CheckStream":        "it decides the batches of CheckBatch",
 	"Limiter/ReportSignal":       "it scales a limit, as an edit of its rate does",
 	"Admin/ApplyPoliciesInParts": "it commits what ApplyPolicies commits",
+	"Admin/Warm":                 "it removes assumed hits, which the ledger never has",
 	"Admin/AddCounts":            "it adds hits to quotas on purpose, and says that it leaves the ledger out",
 	"Admin/RotateGossipKeys":     "gossip carries no counts",
 	"Watch/AcceptLosses":         "it changes only what the doctor says",

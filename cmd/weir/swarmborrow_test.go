@@ -4,7 +4,6 @@ package main_test
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -44,21 +43,15 @@ func (s *swarm) askPool(place, customer int) *weirv1.CheckResponse {
 		s.book(a, func(b *booking) { b.unsettled += poolCost })
 		(&reservation{s, a, in, v.GetReservation(), d}).settle(poolCost)
 	}
-	if v.GetBorrowed() && v.GetDegraded() {
+	// The monthly quota may be cold, which does not concern the cap.
+	if v.GetBorrowed() && v.GetDegraded() && v.GetDegradedReason() != weirv1.DegradedReason_DEGRADED_REASON_COLD {
 		s.t.Errorf("a degraded verdict has borrowed: %v", v)
 	}
 	return v
 }
 
-// openPool applies the day's limits. After a loss of all copies it declares their domain warm. Until then a customer whose
-// monthly count was lost gets degraded verdicts, and those never borrow.
+// openPool applies the day's limits.
 func (s *swarm) openPool() {
-	s.mu.Lock()
-	countsLost := slices.ContainsFunc(s.incidents, func(i *incident) bool { return i.total })
-	s.mu.Unlock()
-	if countsLost {
-		s.run("cluster", "warm", "--domain", "other")
-	}
 	s.run("policy", "apply", "--yes", s.file(otherDomain+fmt.Sprintf(borrowPolicies, s.today(), guaranteed, capBurst)))
 	s.settle()
 }

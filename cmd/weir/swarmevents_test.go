@@ -65,7 +65,7 @@ var nodeEvents = []event{
 	{"top-up", calm, nil, (*swarm).topUp},
 	{"change-plan", calm, nil, (*swarm).changePlan},
 	{"extra-day", calm, nil, (*swarm).extraDay},
-	{"borrow", calm, []string{"Admin/Warm"}, (*swarm).borrow},
+	{"borrow", calm, nil, (*swarm).borrow},
 	{"region", calm, []string{"Peering/InviteRegion", "Peering/JoinRegion", "Peering/RemoveRegion"}, (*swarm).region},
 }
 

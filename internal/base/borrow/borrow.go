@@ -111,7 +111,8 @@ func (r Request) outcome() (o outcome) {
 		if r.Charges[i].Shadow {
 			continue
 		}
-		o.degraded = o.degraded || s.Degraded != 0 || s.Cold
+		// Another limit may be cold for a month, and that says nothing of what the cap can spare.
+		o.degraded = o.degraded || s.Degraded != 0 || (s.Cold && role != other)
 		switch {
 		case s.Allowed:
 		case role == guarantee && s.RetryAfter != bucket.Never:
