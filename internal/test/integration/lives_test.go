@@ -65,6 +65,8 @@ type life struct {
 	keys      int
 	// used is what it has to pay for, by the name of the limit.
 	used map[string]int64
+	// calls has the use of its plan under its present key, by the time of the call.
+	calls map[time.Time]int64
 	// credit is the grants of its key less withdrawals and use.
 	credit int64
 	// grants has the amounts that can still be withdrawn as a whole.
@@ -139,7 +141,9 @@ func playCompany(t *testing.T, seed uint64) {
 	c.applyPlan()
 	for i := range livesPerCompany {
 		name := fmt.Sprint("c", i)
-		c.customers = append(c.customers, &life{name: name, key: name + ".0", used: map[string]int64{}, grants: map[string]int64{}})
+		c.customers = append(c.customers, &life{
+			name: name, key: name + ".0", used: map[string]int64{}, calls: map[time.Time]int64{}, grants: map[string]int64{},
+		})
 	}
 	end, nextExport := c.now.Add(lifeDays*oneDay), c.now
 	restart := c.now.Add(time.Duration(c.random.IntN(lifeDays)) * oneDay)
@@ -198,6 +202,11 @@ func (c *company) step(l *life) {
 	c.compareLimits(l)
 }
 
+func (l *life) book(at time.Time, hits int64) {
+	l.used["budget"] += hits
+	l.calls[at] += hits
+}
+
 func (l *life) loseRecord() {
 	l.hasRecord, l.tier, l.month, l.expires, l.tierEnds, l.blocks = false, "", "", time.Time{}, time.Time{}, false
 }
@@ -222,7 +231,7 @@ func (c *company) use(l *life) {
 		c.fail(l, "the call is allowed: %t", allowed)
 	}
 	if allowed {
-		l.used["budget"] += hits
+		l.book(c.now, hits)
 	}
 }
 
@@ -233,7 +242,7 @@ func (c *company) reportLate(l *life) {
 		c.check(l, "call", hits, func(in *weirv1.CheckRequest) { in.Age, in.IdempotencyKey = age.Seconds(), id })
 	}
 	c.log(l.name, "reports %d of %v ago", hits, age)
-	l.used["budget"] += hits
+	l.book(c.now.Add(-age), hits)
 }
 
 func (c *company) runJob(l *life) {
@@ -271,7 +280,7 @@ func (c *company) reserve(l *life) {
 		estimate = 0
 	}
 	c.log(l.name, "reserves %d", estimate)
-	l.used["budget"] += estimate
+	l.book(c.now, estimate)
 	c.open = append(c.open, &openCall{of: l, at: c.now, token: v.GetReservation(), unit: c.plan.unit, cost: estimate, reset: c.resetOf(v)})
 }
 
@@ -287,7 +296,7 @@ func (c *company) settle(i int) {
 		c.visit("/v1/settle", string(text), http.StatusOK)
 	}
 	c.log(call.of.name, "settles the %d of %s for %d", call.cost, call.at.Format(time.DateTime), cost)
-	call.of.used["budget"] += cost - call.cost
+	call.of.book(call.at, cost-call.cost)
 	reset := c.resetOf(c.peek(call.of, "call"))
 	if samePeriod := reset.Equal(call.reset) && call.of.start.Before(call.at.Add(-3*oneDay)); !samePeriod {
 		call.of.unevenUntil = c.now.Add(60 * oneDay)
@@ -382,6 +391,7 @@ func (c *company) rotate(l *life) {
 	month := l.month
 	c.remove(l)
 	l.keys++
+	clear(l.calls)
 	l.key, l.credit, l.grants = fmt.Sprint(l.name, ".", l.keys), 0, map[string]int64{}
 	if month != "" {
 		c.set(l, month)

@@ -118,31 +118,59 @@ func (c *company) compareLimits(l *life) {
 	if c.random.IntN(4) > 0 {
 		return
 	}
-	rows, counted, used := c.current(l), int64(quota.GetLimit()-quota.GetRemaining()), int64(0)
+	rows := c.current(l)
+	counted, used := int64(quota.GetLimit()-quota.GetRemaining()), ownUse(rows)
 	// A window lasts into the first day of the next bill if the subscription ends then.
 	endsWithSubscription := c.resetOf(quota).Equal(l.tierEnds) || c.resetOf(quota).Equal(l.expires)
 	for _, row := range rows {
-		n, _ := row.Used.Int64()
-		adjusted, _ := row.Adjusted.Int64()
-		used += n - adjusted
 		last, _ := time.Parse(time.DateOnly, row.To)
 		if off := c.resetOf(quota).Sub(last.Add(oneDay)); counted > 0 && off.Abs() > 14*time.Hour && !endsWithSubscription {
 			c.fail(l, "the quota ends at %v, and the bill has %+v", c.resetOf(quota), row)
 		}
 	}
-	if c.now.After(l.unevenUntil) && used != counted && !c.mayHaveOverrun(l, rows) {
+	if c.now.After(l.unevenUntil) && used != counted && !slices.Contains(c.overruns(l, rows), used-counted) {
 		c.fail(l, "the quota has counted %d, and the bill has %+v", counted, rows)
 	}
 }
 
-// mayHaveOverrun reports whether a subscription of the customer was to end around the first day of the open period. The
-// hits until then are on this period's bill, and in the quota of the previous one.
-func (c *company) mayHaveOverrun(l *life, rows []billedRow) bool {
-	return slices.ContainsFunc(l.ends, func(end time.Time) bool {
-		if len(rows) == 0 {
-			return end.After(c.now) && end.Sub(c.now) < oneDay
+// overruns returns by how much the bill may exceed the quota if a subscription was to end around the first day of the open
+// period. The hits until then are on this period's bill, and in the quota of the previous one. The books do not know the
+// zone in which that day began, so there is an amount for each.
+func (c *company) overruns(l *life, rows []billedRow) (amounts []int64) {
+	for _, end := range l.ends {
+		if end.After(c.now) && end.Sub(c.now) < oneDay { // the previous window may still be open
+			previous, _ := c.billing("period=closed&policy=" + c.plan.id + "&key=client%3D" + l.key)
+			amounts = append(amounts, -ownUse(previous))
 		}
-		first, _ := time.Parse(time.DateOnly, rows[0].From)
-		return end.After(first.Add(-14*time.Hour)) && end.Before(first.Add(36*time.Hour))
-	})
+		if len(rows) == 0 {
+			continue
+		}
+		for _, name := range lifeZones {
+			zone, _ := time.LoadLocation(name)
+			first, _ := time.ParseInLocation(time.DateOnly, rows[0].From, zone)
+			if end.After(first) && end.Sub(first) <= oneDay {
+				amounts = append(amounts, l.usedBetween(first, end))
+			}
+		}
+	}
+	return amounts
+}
+
+// ownUse returns the hits of some rows without the corrections of earlier periods.
+func ownUse(rows []billedRow) (hits int64) {
+	for _, row := range rows {
+		used, _ := row.Used.Int64()
+		adjusted, _ := row.Adjusted.Int64()
+		hits += used - adjusted
+	}
+	return hits
+}
+
+func (l *life) usedBetween(from, to time.Time) (hits int64) {
+	for at, n := range l.calls {
+		if !at.Before(from) && at.Before(to) {
+			hits += n
+		}
+	}
+	return hits
 }
