@@ -78,6 +78,9 @@ func (h halfFailure) play(t *testing.T) {
 	defer endFault()
 	defer stopBatches()
 
+	var early sync.WaitGroup
+	defer early.Wait()
+	early.Go(func() { s.watchSpentKeys(healthy, adaptTime) })
 	seen := s.observe(faulty, healthy, adaptTime+*halfFailedFor)
 	t.Logf("%+v", seen)
 	if 100*seen.inexact >= seen.checks {
@@ -96,7 +99,7 @@ func (h halfFailure) play(t *testing.T) {
 	if seen.firstOutage > exactAgain {
 		t.Errorf("checks were exact again %v after the fault began, want at most %v", seen.firstOutage, exactAgain)
 	}
-	s.requirePolicyChange(healthy, probeLimit-1)
+	s.requirePolicyChange(healthy, probeLimit-1, h.fault.followTime())
 
 	endFault()
 	time.Sleep(lastDrain)

@@ -55,8 +55,8 @@ func testStopWithAStalledClient(t *testing.T) {
 	if code := s.end(t); code != console.ExitOK {
 		t.Errorf("serve ended with %d: %s", code, s.err)
 	}
-	if took := time.Since(began); took > 30*time.Second {
-		t.Errorf("stopping took %v, want at most 30 s", took)
+	if took := time.Since(began); took > 6*time.Second {
+		t.Errorf("stopping took %v, want at most 6 s", took)
 	}
 	<-ended
 }

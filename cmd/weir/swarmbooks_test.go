@@ -274,20 +274,21 @@ func (s *swarm) wrongQuotas(e export) (wrong []error) {
 		limit, r := int(v.GetLimit()), e.rows[a]
 		used := limit - int(v.GetRemaining())
 		s.mu.Lock()
-		_, most := s.bounds(cmp.Or(s.bookings[a], new(booking)).deals, anyTime)
+		deals := cmp.Or(s.bookings[a], new(booking)).deals
+		_, most := s.bounds(deals, anyTime)
+		faults, givenBack := s.exposure(deals)
 		// A notice of settled use replaces the first one if that has not been sent yet.
 		told := max(s.notices[notice{a.key, fmt.Sprint(limit), month, false}], s.notices[notice{a.key, fmt.Sprint(limit), month, true}])
-		mayRepeat := s.suffered(month, lossy)
 		again, booked := s.resets[a.key], s.describe(a)
 		s.mu.Unlock()
 		// A crash takes the last hits from both, and a settlement of lost hits cannot bring a quota below 0.
-		agrees := used == min(max(r.used, 0), limit) || mayRepeat && used >= r.used && used <= most
+		agrees := used == min(max(r.used, 0), limit) || (used >= r.used && used <= min(most, r.used+givenBack))
 		switch {
 		case !agrees && !s.uneven[month] && !s.uneven[month+a.key]:
 			wrong = append(wrong, fmt.Errorf("%v has used %d of %d, but its row has %+v, and the books %s", a, used, limit, r, booked))
-		case told > 1+again && !mayRepeat:
+		case told > 1+again+faults:
 			wrong = append(wrong, fmt.Errorf("%v has got its notice %d times", a, told))
-		case told == 0 && used == limit && customer != rejectedCustomer && !mayRepeat && !s.uneven[month]:
+		case told == 0 && used == limit && customer != rejectedCustomer && faults == 0 && !s.uneven[month]:
 			wrong = append(wrong, fmt.Errorf("%v has used %d of %d, and has got no notice", a, used, limit))
 		}
 	}

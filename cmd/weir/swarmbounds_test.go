@@ -171,6 +171,23 @@ func (b *books) bounds(deals []*deal, e excuses) (least, most int) {
 	return least, most
 }
 
+// exposure returns how many faults may have lost one of some deals, and how much the settlements and cancels of those deals
+// give back. mu is held.
+func (b *books) exposure(deals []*deal) (faults, givenBack int) {
+	for _, i := range b.incidents {
+		met := slices.ContainsFunc(deals, func(d *deal) bool { return i.total || d.during(i.span) })
+		if i.damage == lossy && met {
+			faults++
+		}
+	}
+	for _, d := range deals {
+		if b.mayBeLost(d, anyTime.losses) {
+			givenBack += max(d.estimate-d.cost, 0)
+		}
+	}
+	return faults, givenBack
+}
+
 // How far the span of a loss may reach beyond its fault. The product adds 5 s at both ends, and rounds to seconds. An owner
 // records once a minute that it runs, and a node every two seconds.
 const (

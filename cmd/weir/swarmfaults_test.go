@@ -78,6 +78,14 @@ var callerFaults = []partialFault{
 // adaptTime is how long a fault between members may last before the healthy ones must work normally.
 const adaptTime = time.Minute
 
+// followTime returns how long followers may take to apply a change. TCP needs seconds over a link that loses packets.
+func (f partialFault) followTime() time.Duration {
+	if f.accepted != nil && f.accepted.Loss > 0 {
+		return 10 * time.Second
+	}
+	return time.Second
+}
+
 func partialFaultEvents() (events []event) {
 	for _, f := range peerFaults {
 		events = append(events,
@@ -109,7 +117,7 @@ func (s *swarm) failPeers(f partialFault, atLeader bool) {
 	if f.onePeer {
 		peers = peers[:1]
 	}
-	s.evaluateFault(healthy, adaptTime, func() func() { return f.begin(hostOf(faulty), peers) })
+	s.evaluateFault(healthy, adaptTime, f.followTime(), func() func() { return f.begin(hostOf(faulty), peers) })
 	for _, place := range spares {
 		s.stop(0, place)
 	}
@@ -120,7 +128,7 @@ func (s *swarm) failCallers(f partialFault) {
 	s.slowTraffic.Store(true)
 	defer s.slowTraffic.Store(false)
 	faulty, healthy := s.chooseFaulty(s.random.IntN(2) == 0)
-	s.evaluateFault(healthy, 0, func() func() { return f.begin(hostOf(faulty), []netip.Addr{memnet.Loopback}) })
+	s.evaluateFault(healthy, 0, f.followTime(), func() func() { return f.begin(hostOf(faulty), []netip.Addr{memnet.Loopback}) })
 }
 
 // chooseFaulty returns the leader or a random follower, and the other members. A follower is the first of those.

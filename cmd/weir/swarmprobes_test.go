@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/weir-io/weir/api/apitest"
@@ -22,12 +23,10 @@ const (
 	probeKeys = 60
 	// measuredProbes are sent while a fault lasts, with probePause between them. That takes longer than callTime.
 	measuredProbes = 500
-	// maxProbes are sent if too many were inexact until then. The promise is for an hour, and the first probes may have met
-	// one of the few tries to give the faulty node partitions again.
-	maxProbes  = 30 * measuredProbes
+	// longProbes are judged instead if 1 % of those were inexact. The promise is for an hour, and the first probes may
+	// have met one of the few tries to give the faulty node partitions again.
+	longProbes = 30 * measuredProbes
 	probePause = 40 * time.Millisecond
-	// followTime is how long followers may take to apply a change. TCP needs seconds over a link that loses many packets.
-	followTime = 10 * time.Second
 )
 
 // probeDomain returns the document of the probes. Its limit is named by the day, since one that is older than a loss of
@@ -80,16 +79,16 @@ func (s *swarm) awaitExact(what string, key func(number int) string, limit int, 
 
 // evaluateFault begins a fault, and requires that the healthy members work normally once they have had some time to adapt.
 // It then ends the fault, after which all members must be exact again.
-func (s *swarm) evaluateFault(healthy []int, adapt time.Duration, begin func() (end func())) {
+func (s *swarm) evaluateFault(healthy []int, adapt, follow time.Duration, begin func() (end func())) {
 	s.spendKeys(healthy)
 	endFault, stopBatches := sync.OnceFunc(begin()), s.sendBatches(healthy[0])
 	defer endFault()
 	defer stopBatches()
-	time.Sleep(adapt)
+	s.watchSpentKeys(healthy, adapt)
 	const lowerLimit = probeLimit - 1
 	s.requireUnusedKeysPass(healthy)
 	s.requireSpentKeysDenied(healthy)
-	s.requirePolicyChange(healthy, lowerLimit)
+	s.requirePolicyChange(healthy, lowerLimit, follow)
 	endFault()
 	s.extendFault()
 	time.Sleep(lastDrain)
@@ -133,7 +132,7 @@ func (s *swarm) requireUnusedKeysPass(places []int) {
 		}
 		return 100 * float64(total) / float64(sent)
 	}
-	for ; sent < measuredProbes || (percent() >= 1 && sent < maxProbes); sent++ {
+	for span := measuredProbes; sent < span; {
 		v, err := s.probe(places[sent%len(places)], unusedKey(), 1)
 		switch {
 		case err != nil:
@@ -144,6 +143,10 @@ func (s *swarm) requireUnusedKeysPass(places []int) {
 		if err == nil && !v.GetAllowed() {
 			denied++
 		}
+		sent++
+		if sent == measuredProbes && percent() >= 1 {
+			span = longProbes
+		}
 		time.Sleep(probePause)
 	}
 	s.t.Logf("during the fault, %.1f %% of %d checks were degraded or failed: %v", percent(), sent, inexact)
@@ -153,6 +156,30 @@ func (s *swarm) requireUnusedKeysPass(places []int) {
 	if denied > 0 {
 		s.t.Errorf("during the fault, %d of %d unused keys were denied, want none", denied, sent)
 	}
+}
+
+// watchSpentKeys asks for the spent keys from the start of a fault on. Until answers must be exact again, a key may get
+// one member's share, as in a split. Later it gets nothing.
+func (s *swarm) watchSpentKeys(healthy []int, lasts time.Duration) {
+	members := len(healthy) + 1
+	share := int32((probeLimit + members - 1) / members)
+	var allowed [probeKeys]atomic.Int32
+	var probes sync.WaitGroup
+	for i := range int(lasts / probePause) {
+		key, place, sent := i%probeKeys, healthy[(i+i/probeKeys)%len(healthy)], time.Duration(i)*probePause
+		probes.Go(func() {
+			v, _ := s.probe(place, spentKey(key), 1) // a failed check allows nothing
+			if !v.GetAllowed() {
+				return
+			}
+			times := allowed[key].Add(1)
+			if times > share || sent > exactAgain {
+				s.t.Errorf("%v after the fault began, %s has passed %d times: %v", sent, spentKey(key), times, v)
+			}
+		})
+		time.Sleep(probePause)
+	}
+	probes.Wait()
 }
 
 func (s *swarm) requireSpentKeysDenied(places []int) {
@@ -171,14 +198,14 @@ func (s *swarm) requireSpentKeysDenied(places []int) {
 	}
 }
 
-// requirePolicyChange requires that one command changes the limit of the probes at all of some members.
-func (s *swarm) requirePolicyChange(places []int, limit int) {
+// requirePolicyChange requires that one command changes the limit of the probes at all of some members, within some time.
+func (s *swarm) requirePolicyChange(places []int, limit int, follow time.Duration) {
 	_, err := weir(s.t, "policy", "apply", "--yes", s.probeDomain(limit), "--addr", s.configs[places[0]].GRPCAddr)
 	if err != nil {
 		s.t.Errorf("during the fault, a policy change failed: %v", err)
 		return
 	}
-	deadline := time.Now().Add(followTime)
+	deadline := time.Now().Add(follow)
 	for _, place := range places {
 		v, err := s.probe(place, unusedKey(), 1)
 		for int(v.GetLimit()) != limit && time.Now().Before(deadline) {
