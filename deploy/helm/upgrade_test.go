@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// lastRelease is the commit of v0.6.0.
-	lastRelease = "8b1ed109"
+	// lastRelease is the commit of v0.7.0.
+	lastRelease = "df887cfa"
 	upgrade     = "helm upgrade --install weir deploy/helm/weir -n $NS --values values.yaml "
 	rolledOut   = " && kubectl -n $NS rollout status statefulset/weir"
 )
