@@ -312,6 +312,17 @@ func markRowsOfReplacedNode(f *fleet, end string) {
 	}
 }
 
+func TestFleetNotesAReplacement(t *testing.T) {
+	inFleet(t, "----", func(f *fleet) {
+		gone := f.running[0]
+		f.vanish(gone)
+		f.add("")
+		time.Sleep(45 * time.Second)
+		said := f.run("doctor") // which must exit with 0
+		must(f.t, wantText(said, gone.NodeID+" does not answer, and a new member takes its place"))
+	})
+}
+
 func TestFleetNamesAWrongAdvertise(t *testing.T) {
 	inFleet(t, "---", func(f *fleet) {
 		m, nowhere := f.newMachine(f.newPlace(), ""), f.newPlace()

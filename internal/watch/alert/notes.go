@@ -86,3 +86,12 @@ func (r *round) replacementNotes() (notes []*weirv1.ClusterProblem) {
 	}
 	return notes
 }
+
+// MissingWithoutSuccessor returns the nodes that a diagnosis could not ask, except those that new members replace.
+func MissingWithoutSuccessor(found *weirv1.DiagnoseResponse) []string {
+	return slices.DeleteFunc(slices.Clone(found.GetMissing()), func(id string) bool {
+		return slices.ContainsFunc(found.GetNotes(), func(note *weirv1.ClusterProblem) bool {
+			return note.GetName() == replacementRule.name && note.GetLabels()[instance] == id
+		})
+	})
+}

@@ -32,7 +32,7 @@ type Doctor struct {
 
 // Help is shown by --help.
 func (Doctor) Help() string {
-	return `Asks all members, and prints only what is wrong, the worst first: its cause, who sees it, its effect on users, and what to do next. It needs no leader. It exits 0 if all is well, and 3 if there is a problem or a node does not answer. A note is about a state that harms no check now, and does not change the exit code. Give the addresses of all nodes, since each may see something else.
+	return `Asks all members, and prints only what is wrong, the worst first: its cause, who sees it, its effect on users, and what to do next. It needs no leader. It exits 0 if all is well, and 3 if there is a problem or a node without a successor does not answer. A note is about a state that harms no check now, and does not change the exit code. Give the addresses of all nodes, since each may see something else.
 
 The bundle has versions, settings, members, alerts, metrics and goroutines. It has no secrets or keys, and numbers stand for the names of domains, policies, lists and callers. It does have the ids and addresses of the nodes.
 
@@ -60,7 +60,7 @@ func (c *Doctor) Run(ctx context.Context, s *console.Streams) error {
 	if err == nil && c.Bundle != "" {
 		err = saveBundle(ctx, s, via, found, c.Bundle)
 	}
-	if err == nil && len(found.GetProblems())+len(found.GetMissing()) > 0 {
+	if err == nil && len(found.GetProblems())+len(alert.MissingWithoutSuccessor(found)) > 0 {
 		return console.Denied
 	}
 	return err
@@ -252,7 +252,7 @@ func printProblems(s *console.Streams, found *weirv1.DiagnoseResponse) {
 	if len(found.GetProblems()) == 0 && len(found.GetNotes()) > 0 {
 		s.Printf("\n")
 	}
-	switch missing := printable.Text(strings.Join(found.GetMissing(), ", ")); {
+	switch missing := printable.Text(strings.Join(alert.MissingWithoutSuccessor(found), ", ")); {
 	case missing != "" && len(found.GetProblems()) > 0:
 		s.Printf("\ncould not ask %s\n", missing)
 	case missing != "":
