@@ -232,3 +232,47 @@ func repeatAfterAChangeOfPlanAndACrash(t *testing.T, mode string) {
 		}
 	})
 }
+
+// More frames wait than an owner may hold, and half of their callers give up meanwhile.
+func TestManyCallsThatWaitForASlowReplicaCountOnce(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		const calls, clients = 400, 20
+		c, _ := startSales(t)
+		report := func(ctx context.Context, i int) error {
+			in := apitest.Request("sales", "client", fmt.Sprint(i%clients))
+			in.Report, in.IdempotencyKey = true, fmt.Sprint(i)
+			_, err := c.Nodes[0].Limiter.Check(ctx, in)
+			return err
+		}
+		second, third, delay := hostOf(c.Nodes[1]), hostOf(c.Nodes[2]), 20*time.Millisecond
+		bubble.Network().Add(memnet.Fault{From: second, To: third, Delay: delay}, memnet.Fault{From: third, To: second, Delay: delay})
+		var callers sync.WaitGroup
+		for i := range calls {
+			callers.Go(func() {
+				if i/clients%2 == 0 {
+					ctx, cancel := context.WithCancel(t.Context())
+					time.AfterFunc(delay, cancel)
+					_ = report(ctx, i) // it is repeated in any case
+				}
+				if err := report(t.Context(), i); err != nil {
+					t.Errorf("report %d: %v", i, err)
+				}
+			})
+			time.Sleep(memnet.Latency)
+		}
+		callers.Wait()
+		if unreplicatedCalls(t, c.Nodes...) == 0 {
+			t.Error("the metric has not counted the calls that could not wait")
+		}
+		time.Sleep(2 * time.Second)
+		page, err := weirv1.NewWatchClient(c.Nodes[0].Conn).GetLedger(t.Context(), &weirv1.GetLedgerRequest{Domain: "sales"})
+		if err != nil || len(page.GetRows()) != clients {
+			t.Fatalf("got %v, %v; want %d rows", page, err, clients)
+		}
+		for _, row := range page.GetRows() {
+			if row.GetUsed() != calls/clients {
+				t.Errorf("got %v, want %d hits", row, calls/clients)
+			}
+		}
+	})
+}
