@@ -1,6 +1,8 @@
 package httpapi_test
 
 import (
+	"errors"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -36,6 +38,8 @@ func TestAPanicIsLoggedAsAnErrorAndCounted(t *testing.T) {
 		if resp, err := http.Get("http://" + l.Addr().String() + path); err == nil {
 			t.Errorf("%s was answered with %s", path, resp.Status)
 			_ = resp.Body.Close()
+		} else if !errors.Is(err, io.EOF) {
+			t.Errorf("%s: got %v, want the connection closed", path, err)
 		}
 	}
 	if err := s.Shutdown(t.Context()); err != nil || <-served != nil {
