@@ -57,7 +57,7 @@ public final class WeirServer implements AutoCloseable {
             ProcessBuilder builder =
                     new ProcessBuilder(command).redirectErrorStream(true).redirectOutput(log.toFile());
             builder.environment().keySet().removeIf(name -> name.startsWith("WEIR_"));
-            server = new WeirServer(builder.start(), log);
+            server = new WeirServer(launch(builder), log);
             Runtime.getRuntime().addShutdownHook(server.exitHook);
             server.awaitReady();
             return server;
@@ -69,6 +69,15 @@ public final class WeirServer implements AutoCloseable {
                 Thread.currentThread().interrupt();
             }
             throw new IllegalStateException(command.get(0) + " serve did not become ready: " + e.getMessage(), e);
+        }
+    }
+
+    private static Process launch(ProcessBuilder builder) throws IOException {
+        try {
+            return builder.start();
+        } catch (IOException e) {
+            String advice = "install weir from a release, or give its path in the system property weir.binary";
+            throw new IOException(e.getMessage() + "; " + advice, e);
         }
     }
 
