@@ -9,6 +9,8 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/weir-io/weir/client/internal/transport"
 )
 
 // Bounds of one report.
@@ -41,8 +43,8 @@ func (a *Async) run(ctx context.Context) {
 func (a *Async) interval() time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if refuses(status.Code(a.down)) {
-		return longestRefusal
+	if transport.Refuses(status.Code(a.down)) {
+		return transport.LongestRefusal
 	}
 	return reportEvery
 }
@@ -158,7 +160,7 @@ func (a *Async) heard(k *asyncKey, v Verdict) {
 	case v.Err == nil:
 		delete(a.refused, k.request.Domain)
 		a.learn(k, v, 1)
-	case refuses(status.Code(v.Err)) && len(a.refused) < maxAsyncKeys:
+	case transport.Refuses(status.Code(v.Err)) && len(a.refused) < maxAsyncKeys:
 		a.refused[k.request.Domain] = v.Err
 	}
 }

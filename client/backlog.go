@@ -11,6 +11,8 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/weir-io/weir/client/internal/transport"
 )
 
 // Bounds and times of a [backlog].
@@ -237,5 +239,5 @@ func mayPassLater(v *Verdict) bool {
 	if status.Code(v.Err) != codes.InvalidArgument {
 		return !v.Allowed && v.Reason != Blocked
 	}
-	return needsUpgrade(v.Err)
+	return transport.NeedsUpgrade(v.Err)
 }

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/status"
 
+	"github.com/weir-io/weir/client/internal/transport"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -26,13 +27,13 @@ func (c *Client) Check(ctx context.Context, r Request) (Verdict, error) {
 	r.fallsBack = (r.fallsBack || c.fallsBack()) && r.intent != report
 	r.remembered = r.remembered || r.fallsBack
 	asked := c.memory.now()
-	resp, err := c.ask(ctx, "check", r.proto(), c.late)
+	resp, err := c.nodes.Ask(ctx, "check", r.proto(), c.late)
 	if r.reservationID != "" && errors.Is(err, ErrUnknownOutcome) {
 		c.cancelSoon(r)
 	}
 	leftToAsync := r.byCounts && errors.Is(err, ErrNoNode)
 	if r.fallsBack && lacksAnswer(err) && !leftToAsync {
-		r.sent = sentCheckOf(err, asked)
+		r.sent = sentCheckOf(transport.UnansweredID(err), asked)
 		return c.decideLocally(&r, err), nil
 	}
 	if err != nil && r.intent == reserve && (errors.Is(err, ErrNoNode) || errors.Is(err, ErrUnknownOutcome)) {
@@ -43,7 +44,7 @@ func (c *Client) Check(ctx context.Context, r Request) (Verdict, error) {
 	if err != nil {
 		v, failure := c.unanswered(err)
 		if r.byCounts {
-			v.sent = sentCheckOf(err, asked)
+			v.sent = sentCheckOf(transport.UnansweredID(err), asked)
 		}
 		return v, failure
 	}
@@ -68,7 +69,7 @@ func lacksAnswer(err error) bool {
 	if err == nil || errors.Is(err, context.Canceled) {
 		return false
 	}
-	return refuses(status.Code(err)) || errors.Is(err, ErrNoNode) || errors.Is(err, ErrUnknownOutcome)
+	return transport.Refuses(status.Code(err)) || errors.Is(err, ErrNoNode) || errors.Is(err, ErrUnknownOutcome)
 }
 
 // fallsBack reports whether the client's own mode is [FailLocal].
@@ -83,7 +84,7 @@ func (c *Client) unanswered(err error) (Verdict, error) {
 	if *c.noAnswer == FailOpen {
 		v.Allowed, v.Reason = true, NoPolicy
 	}
-	if refuses(status.Code(err)) || failedTLS(err) {
+	if transport.Refuses(status.Code(err)) || transport.FailedTLS(err) {
 		v.refusal = err
 		c.hidden.undecided(err)
 	}
@@ -148,13 +149,13 @@ func (c *Client) batch(ctx context.Context, requests []Request, together bool) (
 		return verdicts, nil
 	}
 	asked := c.memory.now()
-	sender := newBatchSender(c, batch)
-	responses, err := sender.send(ctx)
+	sender := c.nodes.NewBatchSender(batch)
+	responses, err := sender.Send(ctx)
 	for i, r := range responses {
 		request, v := &requests[places[i]], &verdicts[places[i]]
 		*v = verdict(r)
 		if c.fallsBack() && r.GetError() != nil {
-			request.sent = sender.sent(i, r.GetError(), asked)
+			request.sent = sentCheckOf(sender.UnansweredID(i, r.GetError()), asked)
 		}
 		if request.remembered {
 			v.charges = c.memory.learn(request, v, r.GetDescription(), asked)
@@ -162,7 +163,7 @@ func (c *Client) batch(ctx context.Context, requests []Request, together bool) (
 	}
 	if err != nil && c.fallsBack() {
 		for i, place := range places {
-			requests[place].sent = sender.sent(i, nil, asked)
+			requests[place].sent = sentCheckOf(sender.UnansweredID(i, nil), asked)
 		}
 	}
 	if err != nil {
@@ -183,10 +184,10 @@ func (c *Client) Release(ctx context.Context, permits ...Permit) (int, error) {
 		req.Permits[i] = p
 	}
 	var released int
-	err := c.do(ctx, "release", unary(func(ctx context.Context, conn *grpc.ClientConn) error {
+	err := c.nodes.Do(ctx, "release", func(ctx context.Context, conn *grpc.ClientConn) error {
 		resp, err := weirv1.NewLimiterClient(conn).Release(ctx, req)
 		released = int(resp.GetReleased())
 		return err
-	}))
+	})
 	return local + released, err
 }

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -12,35 +11,21 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/backoff"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/connectivity"
-	"google.golang.org/grpc/status"
 
-	"github.com/weir-io/weir/bounds"
+	"github.com/weir-io/weir/client/internal/transport"
 )
 
-const (
-	// DefaultTimeout bounds a call whose context has no deadline.
-	DefaultTimeout = 500 * time.Millisecond
-
-	// maxBackoff lies between two attempts to connect to a node that is away. A node
-	// that restarts should be found again within about a second.
-	maxBackoff = time.Second
-
-	// receiveWindow is how many bytes a node may send before the client has read them.
-	receiveWindow = 4 << 20
-)
+// DefaultTimeout bounds a call whose context has no deadline.
+const DefaultTimeout = 500 * time.Millisecond
 
 // A Client talks to the nodes of one cluster.
 type Client struct {
-	pool     pool
+	nodes    *transport.Client
 	life     *life
 	timeout  time.Duration
 	noAnswer *FailMode // nil: an error
-	unary    bool      // each check is a call of its own
 	// late is cancelLate, bound once.
-	late lateHandler
+	late transport.LateHandler
 	// owed counts the settlements that settleSoon has begun and not ended.
 	owed   atomic.Int64
 	hidden warning // of errors that noAnswer turns into verdicts
@@ -79,9 +64,6 @@ func (l *life) end() {
 	l.stop()
 	l.wg.Wait()
 }
-
-// errClosed is the error of a call after Close.
-var errClosed = status.Error(codes.Canceled, "the client is closed")
 
 // An Option changes how a Client works.
 type Option func(*settings)
@@ -180,28 +162,19 @@ func New(addrs []string, opts ...Option) (*Client, error) {
 	if err := s.checkKey(addrs); err != nil {
 		return nil, err
 	}
-	dial := append([]grpc.DialOption{
-		grpc.WithNoProxy(),
-		grpc.WithDisableServiceConfig(),
-		grpc.WithDisableRetry(), // another attempt is another address
-		grpc.WithConnectParams(grpc.ConnectParams{
-			Backoff:           backoff.Config{BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: maxBackoff},
-			MinConnectTimeout: maxBackoff,
-		}),
-		// Fixed windows turn off gRPC's estimate of the bandwidth, which sends a ping after most responses.
-		grpc.WithStaticStreamWindowSize(receiveWindow), grpc.WithStaticConnWindowSize(receiveWindow),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(bounds.MaxAnswer)),
-	}, s.grpc...)
 	ctx, stop := context.WithCancel(context.Background())
-	c := &Client{timeout: s.timeout, noAnswer: s.noAnswer, unary: len(s.grpc) > 0 && !s.frames, life: &life{ctx: ctx, stop: stop}}
+	c := &Client{timeout: s.timeout, noAnswer: s.noAnswer, life: &life{ctx: ctx, stop: stop}}
 	c.late, c.memory, c.backlog.latest = c.cancelLate, newMemory(), map[string]*lateReport{}
 	c.memory.startsClosed = s.atStart == FailClosed
-	c.pool = pool{
-		given: addrs, roundRobin: s.roundRobin, lookUp: s.lookUp,
-		connect: func(at endpoint) (*node, error) { return s.connect(at, dial) },
-	}
-	if err := c.pool.open(c.life); err != nil {
-		return nil, errors.Join(err, c.Close())
+	var err error
+	c.nodes, err = transport.New(transport.Config{
+		Addrs: addrs, LookUp: s.lookUp, Timeout: s.timeout, RoundRobin: s.roundRobin, GRPC: s.grpc, Unary: len(s.grpc) > 0 && !s.frames,
+		TLS: s.tls, Key: s.key, PlaintextKey: s.plaintextKey, Life: transport.Life{Context: ctx, Go: c.life.run},
+		NodeError: func(addr string, err error) error { return &NodeError{addr, err} },
+	})
+	if err != nil {
+		c.life.end()
+		return nil, err
 	}
 	return c, nil
 }
@@ -213,52 +186,10 @@ func DialContext(ctx context.Context, addrs []string, opts ...Option) (*Client, 
 	if err != nil {
 		return nil, err
 	}
-	if err := c.awaitAny(ctx); err != nil {
+	if err := c.nodes.AwaitAny(ctx); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
 	return c, nil
-}
-
-// awaitAny waits until a node is connected and prefers the one that was first.
-func (c *Client) awaitAny(ctx context.Context) error {
-	nodes, err := c.pool.nodes(ctx)
-	if err != nil {
-		return fmt.Errorf("connect: %w: %w", ErrNoNode, err)
-	}
-	wait, stop := context.WithCancel(ctx)
-	defer stop()
-	first := make(chan *node, len(nodes))
-	var wg sync.WaitGroup
-	for _, n := range nodes {
-		wg.Go(func() {
-			for {
-				state := n.conn.GetState()
-				switch state {
-				case connectivity.Ready:
-					first <- n
-					stop()
-					return
-				case connectivity.Idle:
-					n.conn.Connect()
-				}
-				if !n.conn.WaitForStateChange(wait, state) {
-					return
-				}
-			}
-		})
-	}
-	wg.Wait()
-	select {
-	case n := <-first:
-		c.pool.prefer(n)
-		return nil
-	default:
-		var why string
-		for _, n := range nodes {
-			why = cmp.Or(why, n.link.failure())
-		}
-		return fmt.Errorf("connect to any of %d addresses: %w: %w%s", len(nodes), ErrNoNode, context.Cause(ctx), why)
-	}
 }
 
 // Close closes the connections and waits for the client's goroutines. Calls under way fail.
@@ -266,5 +197,5 @@ func (c *Client) awaitAny(ctx context.Context) error {
 func (c *Client) Close() error {
 	c.life.end()
 	c.flushBacklog()
-	return c.pool.close()
+	return c.nodes.Close()
 }

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"fmt"
 
 	"google.golang.org/grpc"
 )
@@ -21,21 +20,12 @@ type stubConn Client
 
 // Invoke makes a unary call.
 func (c *stubConn) Invoke(ctx context.Context, method string, args, reply any, opts ...grpc.CallOption) error {
-	return (*Client)(c).do(ctx, method, unary(func(ctx context.Context, conn *grpc.ClientConn) error {
+	return c.nodes.Do(ctx, method, func(ctx context.Context, conn *grpc.ClientConn) error {
 		return conn.Invoke(ctx, method, args, reply, opts...)
-	}))
+	})
 }
 
 // NewStream begins a stream at the node that answered last. It lives as long as ctx.
 func (c *stubConn) NewStream(ctx context.Context, desc *grpc.StreamDesc, method string, opts ...grpc.CallOption) (grpc.ClientStream, error) {
-	nodes, err := c.pool.nodes(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %s: %w", ErrNoNode, method, err)
-	}
-	n := nodes[c.pool.turn(nodes)]
-	stream, err := n.conn.NewStream(ctx, desc, method, opts...)
-	if err != nil {
-		return nil, &NodeError{n.addr, err}
-	}
-	return stream, nil
+	return c.nodes.NewStream(ctx, desc, method, opts...)
 }

@@ -5,13 +5,15 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/weir-io/weir/client/internal/transport"
 )
 
-// SetCallAge changes callAge for a test that runs alone, before it makes its clients.
+// SetCallAge changes transport.CallAge for a test that runs alone, before it makes its clients.
 func SetCallAge(t *testing.T, age time.Duration) {
-	before := callAge
-	callAge = age
-	t.Cleanup(func() { callAge = before })
+	before := transport.CallAge
+	transport.CallAge = age
+	t.Cleanup(func() { transport.CallAge = before })
 }
 
 // SetAskTimeout changes how long the requests of an Async wait for a node. None may be under way.

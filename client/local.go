@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/grpc/status"
 
+	"github.com/weir-io/weir/client/internal/transport"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -30,7 +31,7 @@ func (c *Client) decideLocally(r *Request, err error) Verdict {
 
 // logRefusal logs why no node has decided, if waiting does not mend that.
 func (c *Client) logRefusal(err error) {
-	if c.noAnswer != nil && (refuses(status.Code(err)) || failedTLS(err)) {
+	if c.noAnswer != nil && (transport.Refuses(status.Code(err)) || transport.FailedTLS(err)) {
 		c.hidden.undecided(err)
 	}
 }

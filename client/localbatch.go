@@ -9,6 +9,8 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/weir-io/weir/client/internal/transport"
 )
 
 // checkAll has a node decide a batch. The client's [FailMode] decides the requests that get no answer.
@@ -51,7 +53,7 @@ func (c *Client) checkAll(ctx context.Context, requests []Request, together bool
 // request. Otherwise it returns nil.
 func unansweredItem(err error) error {
 	switch code := status.Code(err); {
-	case refuses(code):
+	case transport.Refuses(code):
 		return err
 	case code == codes.Unavailable, code == codes.DeadlineExceeded:
 		return fmt.Errorf("%w: %w", ErrNoNode, err)

@@ -94,7 +94,7 @@ func testAFloodOfNewCallersFreesNoKnownOne(t *testing.T) {
 	if got := c.decideLocally(billed, ErrNoNode); got.admission.report == nil {
 		t.Error("the flood has displaced the report of a metered hit")
 	}
-	if err := c.pool.close(); err != nil {
+	if err := c.nodes.Close(); err != nil {
 		t.Error(err)
 	}
 }
@@ -114,7 +114,7 @@ func testBacklogKeepsItsOrderWhileNoNodeAnswers(t *testing.T) {
 		c.decideLocally(&Request{Domain: "d", Attributes: []Attribute{{"user", strconv.Itoa(i)}}}, ErrNoNode)
 	}
 	before := slices.Clone(c.backlog.reports)
-	if err := c.pool.close(); err != nil {
+	if err := c.nodes.Close(); err != nil {
 		t.Error(err)
 	}
 	if c.sendLate(t.Context()) || !slices.Equal(c.backlog.reports, before) {

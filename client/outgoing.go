@@ -37,11 +37,11 @@ func (c *Client) Pause(ctx context.Context, r Request, policy string, d time.Dur
 
 func (c *Client) askPause(ctx context.Context, r Request, policy string, d time.Duration) (paused time.Duration, _ error) {
 	req := &weirv1.PauseRequest{Domain: r.Domain, Attributes: r.proto().GetAttributes(), Policy: policy, Seconds: d.Seconds()}
-	err := c.do(ctx, "pause", unary(func(ctx context.Context, conn *grpc.ClientConn) error {
+	err := c.nodes.Do(ctx, "pause", func(ctx context.Context, conn *grpc.ClientConn) error {
 		resp, err := weirv1.NewLimiterClient(conn).Pause(ctx, req)
 		paused = duration(resp.GetPaused())
 		return err
-	}))
+	})
 	return paused, err
 }
 
@@ -56,10 +56,10 @@ func (c *Client) Transport(base http.RoundTripper, policy string, request func(*
 	if base == nil {
 		base = http.DefaultTransport
 	}
-	return &transport{client: c, base: base, policy: policy, request: request, log: logErrors()}
+	return &limitedTransport{client: c, base: base, policy: policy, request: request, log: logErrors()}
 }
 
-type transport struct {
+type limitedTransport struct {
 	client  *Client
 	base    http.RoundTripper
 	policy  string
@@ -68,7 +68,7 @@ type transport struct {
 }
 
 // RoundTrip implements [http.RoundTripper].
-func (t *transport) RoundTrip(out *http.Request) (*http.Response, error) {
+func (t *limitedTransport) RoundTrip(out *http.Request) (*http.Response, error) {
 	r := t.request(out)
 	hold, err := t.client.WaitAcquire(out.Context(), r)
 	if err != nil {

@@ -40,7 +40,7 @@ func (c *Client) SetClient(ctx context.Context, domain, id string, fields map[st
 	in := &weirv1.ChangeRecordsRequest{Changes: []*weirv1.RecordChange{{What: &weirv1.RecordChange_ClientFields{ClientFields: text}}}}
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
-	err = c.once(ctx, "set client", func(ctx context.Context, conn *grpc.ClientConn) error {
+	err = c.nodes.Once(ctx, "set client", func(ctx context.Context, conn *grpc.ClientConn) error {
 		r, err := weirv1.NewAdminClient(conn).ChangeRecords(ctx, in)
 		change = RecordChange{r.GetCreated(), r.GetChanges(), r.GetWarnings(), r.GetPeriod(), r.GetAvailable()}
 		return err

@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/weir-io/weir/client/internal/transport"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -29,11 +30,11 @@ func (c *Client) Renew(ctx context.Context, permits ...Permit) (ttl time.Duratio
 	for i, p := range permits {
 		req.Permits[i] = p
 	}
-	err := c.do(ctx, "renew", unary(func(ctx context.Context, conn *grpc.ClientConn) error {
+	err := c.nodes.Do(ctx, "renew", func(ctx context.Context, conn *grpc.ClientConn) error {
 		resp, err := weirv1.NewLimiterClient(conn).Renew(ctx, req)
 		ttl = duration(min(resp.GetTtl(), local))
 		return err
-	}))
+	})
 	return ttl, err
 }
 
@@ -71,7 +72,7 @@ func (c *Client) keep(v *Verdict, tell func(error)) *renewal {
 	k.timer = time.AfterFunc(ttl/3, func() {
 		started := c.life.run(func(context.Context) { lose(c.renewUntilLost(ctx, k, permits, expires)) })
 		if !started {
-			lose(errClosed)
+			lose(transport.ErrClosed)
 		}
 	})
 	return k
@@ -105,7 +106,7 @@ func (c *Client) renewUntilLost(ctx context.Context, k *renewal, permits []Permi
 			why, expires = errExpired, asked.Add(ttl)
 		}
 		if pause(ctx, next) != nil {
-			return errClosed
+			return transport.ErrClosed
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/weir-io/weir/client/internal/transport"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -36,13 +37,13 @@ func (c *Client) adjustOnce(ctx context.Context, op string, r *Request) (v Verdi
 		return v, fmt.Errorf("%s: %w", op, err)
 	}
 	err := c.persist(ctx, func(ctx context.Context) error {
-		return c.do(ctx, op, unary(func(ctx context.Context, conn *grpc.ClientConn) error {
+		return c.nodes.Do(ctx, op, func(ctx context.Context, conn *grpc.ClientConn) error {
 			resp, err := weirv1.NewLimiterClient(conn).Check(ctx, r.proto())
 			if err == nil {
 				v = verdict(resp)
 			}
 			return err
-		}))
+		})
 	})
 	return v, err
 }
@@ -55,16 +56,13 @@ func (c *Client) settle(ctx context.Context, first *weirv1.SettleRequest, sent *
 		again.Repeat = &weirv1.SettleCosts{Reservation: first.GetReservation(), Hits: map[string]uint32{"": first.GetHits()}}
 	}
 	err := c.persist(ctx, func(ctx context.Context) error {
-		return c.do(ctx, "settle", func(ctx context.Context, n *node, _ bool) (err error) {
-			if err := n.ready(ctx); err != nil {
-				return err
-			}
+		return c.nodes.DoConnected(ctx, "settle", func(ctx context.Context, conn *grpc.ClientConn) (err error) {
 			in := first
 			if *sent {
 				in = again
 			}
-			left, err = weirv1.NewLimiterClient(n.conn).Settle(ctx, in)
-			*sent = *sent || errors.Is(unrepeated(err), ErrUnknownOutcome)
+			left, err = weirv1.NewLimiterClient(conn).Settle(ctx, in)
+			*sent = *sent || transport.BrokeOff(err)
 			return err
 		})
 	})

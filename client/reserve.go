@@ -42,7 +42,7 @@ func (c *Client) Refund(ctx context.Context, r Request) (Verdict, error) {
 		return Verdict{}, fmt.Errorf("refund: %w", err)
 	}
 	var resp *weirv1.CheckResponse
-	err := c.once(ctx, "refund", func(ctx context.Context, conn *grpc.ClientConn) (err error) {
+	err := c.nodes.Once(ctx, "refund", func(ctx context.Context, conn *grpc.ClientConn) (err error) {
 		resp, err = weirv1.NewLimiterClient(conn).Check(ctx, r.proto())
 		return err
 	})

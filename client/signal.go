@@ -22,7 +22,7 @@ type Measurements struct {
 // the signal. A report is never sent twice: if the node breaks off, the error wraps
 // [ErrUnknownOutcome].
 func (c *Client) ReportSignal(ctx context.Context, domain, signal string, m Measurements) (factor float64, err error) {
-	err = c.once(ctx, "report signal", func(ctx context.Context, conn *grpc.ClientConn) error {
+	err = c.nodes.Once(ctx, "report signal", func(ctx context.Context, conn *grpc.ClientConn) error {
 		r, err := weirv1.NewLimiterClient(conn).ReportSignal(ctx, &weirv1.ReportSignalRequest{
 			Domain: domain, Signal: signal, Count: m.Count, Errors: m.Errors, LatencySum: m.LatencySum.Seconds(), InFlight: m.InFlight,
 		})

@@ -14,9 +14,6 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-// A lateHandler gets the answer to a check whose caller has stopped waiting, or nil. It must not block.
-type lateHandler func(*weirv1.CheckResponse)
-
 // An unreserved is the error of a reservation without an answer. It names the client that can settle the real cost.
 type unreserved struct {
 	error
@@ -83,10 +80,10 @@ func (c *Client) settleUnreserved(ctx context.Context, r Request, in *weirv1.Set
 	r.Peek, r.intent = true, reserve
 	var resp *weirv1.CheckResponse
 	err := c.persist(ctx, func(ctx context.Context) error {
-		return c.do(ctx, "settle", unary(func(ctx context.Context, conn *grpc.ClientConn) (err error) {
+		return c.nodes.Do(ctx, "settle", func(ctx context.Context, conn *grpc.ClientConn) (err error) {
 			resp, err = weirv1.NewLimiterClient(conn).Check(ctx, r.proto())
 			return err
-		}))
+		})
 	})
 	if err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/bounds"
+	"github.com/weir-io/weir/client/internal/transport"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -255,27 +256,8 @@ func (v *Verdict) Permits() []Permit {
 	return held
 }
 
-// itemError returns the error of one item as the status that a call of its own would have, nil
-// for none.
-func itemError(e *weirv1.ItemError) error {
-	if e == nil {
-		return nil
-	}
-	message := e.GetMessage()
-	if e.GetField() != "" {
-		message = e.GetField() + ": " + message
-	}
-	s := status.New(codes.Code(uint32(e.GetCode())), message)
-	if e.GetReason() != "" {
-		if detailed, err := s.WithDetails(e); err == nil {
-			s = detailed
-		}
-	}
-	return s.Err()
-}
-
 func verdict(r *weirv1.CheckResponse) Verdict {
-	if err := itemError(r.GetError()); err != nil {
+	if err := transport.ItemError(r.GetError()); err != nil {
 		return Verdict{Err: err}
 	}
 	v := Verdict{

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/weir-io/weir/client/internal/transport"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -158,10 +159,10 @@ func (c *Client) book(ctx context.Context, r Request) (Verdict, error) {
 	}
 	r.remembered = c.fallsBack()
 	asked := c.memory.now()
-	resp, err := c.ask(call, "wait", r.proto(), late)
-	if needsUpgrade(err) {
+	resp, err := c.nodes.Ask(call, "wait", r.proto(), late)
+	if transport.NeedsUpgrade(err) {
 		r.maxWait = 0
-		resp, err = c.ask(call, "wait", r.proto(), late)
+		resp, err = c.nodes.Ask(call, "wait", r.proto(), late)
 	}
 	if r.reservationID != "" && errors.Is(err, ErrUnknownOutcome) {
 		c.cancelBooking(r, ctx.Err() != nil, &answered)
@@ -236,7 +237,7 @@ func (c *Client) awaitTurn(ctx context.Context, r Request, v *Verdict) (usable b
 		paused, err = c.askPause(call, r, "", 0)
 		return waitError(ctx, err)
 	})
-	if needsUpgrade(err) {
+	if transport.NeedsUpgrade(err) {
 		return true, nil
 	}
 	missed := repeated && time.Since(turn) > latestStart
@@ -298,7 +299,7 @@ func (v *Verdict) tookHits() bool {
 }
 
 // giveBackLate returns a handler that gives back what a request was allowed after its caller had stopped waiting.
-func (c *Client) giveBackLate(r Request) lateHandler {
+func (c *Client) giveBackLate(r Request) transport.LateHandler {
 	r.Attributes = slices.Clone(r.Attributes)
 	if r.Limit != nil {
 		r.Limit = new(*r.Limit)

@@ -23,6 +23,7 @@ import (
 	"github.com/weir-io/weir/internal/attribute/httpsource"
 	"github.com/weir-io/weir/internal/attribute/urlpath"
 	"github.com/weir-io/weir/internal/base/cors"
+	"github.com/weir-io/weir/internal/base/socket"
 	"github.com/weir-io/weir/internal/file/jsonlog"
 )
 
@@ -113,6 +114,7 @@ func New(cfg Config) (*Proxy, error) {
 	transport.Proxy = nil               // the service is named, whatever the environment says
 	transport.DisableCompression = true // answers pass as they are
 	transport.MaxIdleConnsPerHost = 256
+	transport.DialContext = socket.Dialer(transport.DialContext)
 	forward := &httputil.ReverseProxy{
 		Rewrite: p.rewrite, Transport: transport, FlushInterval: flushAfter, BufferPool: buffers{}, ErrorHandler: p.failed,
 		ModifyResponse: recordAnswer, ErrorLog: slog.NewLogLogger(p.log.Handler(), slog.LevelWarn),

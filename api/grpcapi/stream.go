@@ -23,6 +23,16 @@ import (
 // next one is read only after that, so a client that does not read its answers cannot send more.
 const maxInFlight = 16
 
+// keptWorkers is how many goroutines a stream keeps to answer its batches, because a new one has to grow its stack.
+// The Go client usually has at most two batches in flight.
+const keptWorkers = 2
+
+// A job is a batch that has been read and admitted.
+type job struct {
+	ctx   context.Context
+	frame *codec.Frame
+}
+
 // A checkStream is one CheckStream call.
 type checkStream struct {
 	server   *Server
@@ -87,10 +97,12 @@ func handleStream(srv any, stream grpc.ServerStream) error {
 	return err
 }
 
-// read reads batches. Each is answered by a goroutine of its own.
+// read reads batches. Each is answered by an idle worker or a new goroutine, so none waits for another.
 func (s *checkStream) read() error {
 	recv := s.stream.RecvMsg
-	for {
+	jobs := make(chan job) // closing it ends the workers
+	defer close(jobs)
+	for workers := 0; ; {
 		select {
 		case s.slots <- struct{}{}:
 		case <-s.ctx.Done():
@@ -115,7 +127,24 @@ func (s *checkStream) read() error {
 			f.Release()
 			return err
 		}
-		go s.answer(ctx, f)
+		select {
+		case jobs <- job{ctx, f}:
+		default:
+			if workers < keptWorkers {
+				workers++
+				s.server.wg.Go(func() { s.work(job{ctx, f}, jobs) })
+			} else {
+				go s.answer(ctx, f)
+			}
+		}
+	}
+}
+
+// work answers one batch, and then those of a channel until that is closed.
+func (s *checkStream) work(first job, further <-chan job) {
+	s.answer(first.ctx, first.frame)
+	for j := range further {
+		s.answer(j.ctx, j.frame)
 	}
 }
 

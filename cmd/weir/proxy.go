@@ -18,6 +18,7 @@ import (
 	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/attribute/httpsource"
 	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/base/socket"
 	"github.com/weir-io/weir/listen"
 	"github.com/weir-io/weir/proxy"
 )
@@ -182,7 +183,7 @@ func (c *proxyCmd) serve(ctx context.Context, cfg proxy.Config, status *proxySta
 		started = append(started, "status", listen.Addr(l))
 	}
 	cfg.Logger.Info("proxy started", started...)
-	limited := listen.LimitFunc(listener, c.MaxConnections, status.refused.Inc)
+	limited := listen.LimitFunc(socket.Listener(listener), c.MaxConnections, status.refused.Inc)
 	return p.Serve(ctx, netstack.Layered{Listener: limited, Secure: secure}, proxyGrace)
 }
 

@@ -8,7 +8,10 @@
 // systems than Linux. Under the race detector the same code runs, except for the system call itself.
 package socket
 
-import "net"
+import (
+	"context"
+	"net"
+)
 
 // A Waiter is a connection that can wait for its peer without a system call. [Direct] returns one on Linux.
 type Waiter interface {
@@ -16,6 +19,20 @@ type Waiter interface {
 	// until something arrives or the read deadline passes. It may miss bytes that arrived before the call, and the peer's
 	// close too, so the deadline must be near. It must not run beside a Read or another WaitAfter.
 	WaitAfter(send func() error) (timedOut bool, _ error)
+}
+
+// A Dial opens a connection, as [net.Dialer.DialContext] does.
+type Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+
+// Dialer returns dial with [Direct] applied to its connections, or nil if dial is nil.
+func Dialer(dial Dial) Dial {
+	if dial == nil {
+		return nil
+	}
+	return func(ctx context.Context, network, addr string) (net.Conn, error) {
+		c, err := dial(ctx, network, addr)
+		return Direct(c), err
+	}
 }
 
 // Listener returns l with [Direct] applied to its connections.

@@ -1,4 +1,4 @@
-package client
+package transport
 
 import (
 	"context"
@@ -14,13 +14,16 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
+// A LateHandler gets the answer to a check whose caller has stopped waiting, or nil. It must not block.
+type LateHandler func(*weirv1.CheckResponse)
+
 // A failover is the attempts of one check. The check moves on to another node if its node fails, or answers nothing at all
 // for most of the time. In the second case the attempt stays open, so at most two are. The first allow decides, and a
 // denial of the later attempt waits for the earlier one.
 type failover struct {
 	client  *Client
 	request *weirv1.CheckRequest
-	late    lateHandler
+	late    LateHandler
 	began   time.Time
 	// unanswered is set once an attempt has ended without a verdict although its node may have counted it.
 	unanswered bool
@@ -66,8 +69,8 @@ func (f *failover) suspect(a *attempt) {
 	}
 }
 
-// ask has a node decide one request. late gets an allow that comes after the caller has stopped waiting.
-func (c *Client) ask(ctx context.Context, op string, r *weirv1.CheckRequest, late lateHandler) (*weirv1.CheckResponse, error) {
+// Ask has a node decide one request. late gets an allow that comes after the caller has stopped waiting.
+func (c *Client) Ask(ctx context.Context, op string, r *weirv1.CheckRequest, late LateHandler) (*weirv1.CheckResponse, error) {
 	if _, ok := ctx.Deadline(); !ok {
 		bounded, cancel := context.WithTimeout(ctx, c.timeout)
 		defer cancel()
@@ -123,7 +126,7 @@ func (f *failover) try(ctx context.Context, n *node, last bool) error {
 
 // ended records whether an attempt that has ended with err may have been counted.
 func (f *failover) ended(a *attempt, err error) {
-	if a.sent.Load() && (brokeOff(err) || a.outdated.Load()) {
+	if a.sent.Load() && (BrokeOff(err) || a.outdated.Load()) {
 		f.unanswered = true
 	}
 }
@@ -158,7 +161,7 @@ func (f *failover) begin(ctx context.Context, n *node, last bool) (*attempt, err
 // await returns the answer to an attempt, or an error if the check moves on or its time is over. decided is set instead
 // if the earlier attempt has brought a verdict meanwhile.
 func (f *failover) await(ctx context.Context, a *attempt, last bool) (_ answer, decided bool) {
-	deadline, _ := ctx.Deadline() // ask has set one
+	deadline, _ := ctx.Deadline() // Ask has set one
 	left := time.Until(deadline)
 	// The timer rings first when the check has waited long enough for a frame, and then when it may move on.
 	inFrame, patience := left/10, left*3/5
@@ -217,7 +220,7 @@ func (f *failover) moveOn(a *attempt) bool {
 // accept makes a response the verdict of the failover, unless it has an error.
 func (f *failover) accept(a *attempt, resp *weirv1.CheckResponse) error {
 	f.client.heard(a.node, a.request, resp)
-	if err := itemError(resp.GetError()); err != nil {
+	if err := ItemError(resp.GetError()); err != nil {
 		f.unanswered = f.unanswered || status.Code(err) == codes.DeadlineExceeded
 		return err
 	}
@@ -239,7 +242,7 @@ func (f *failover) hearEarlier(got answer) (decided bool) {
 	switch {
 	case err == nil:
 		f.slowWinner = a.node
-	case overloaded(err):
+	case Overloaded(err):
 		a.node.backOff()
 	case status.Code(err) == codes.DeadlineExceeded:
 		f.suspect(a)
@@ -270,7 +273,7 @@ func (f *failover) awaitEarlier(ctx context.Context) {
 	}
 }
 
-// giveBack is the lateHandler of the attempts. It passes an allow on only if nobody has got one before.
+// giveBack is the LateHandler of the attempts. It passes an allow on only if nobody has got one before.
 func (f *failover) giveBack(resp *weirv1.CheckResponse) {
 	if !resp.GetAllowed() {
 		return

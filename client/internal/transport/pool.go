@@ -1,4 +1,4 @@
-package client
+package transport
 
 import (
 	"context"
@@ -45,7 +45,7 @@ type pool struct {
 type endpoint struct{ addr, name string }
 
 // open connects to the addresses that need no look-up, and begins to look names up.
-func (p *pool) open(life *life) error {
+func (p *pool) open(life *Life) error {
 	p.found, p.demand = make(chan struct{}), make(chan struct{}, 1)
 	if !slices.ContainsFunc(p.given, func(a string) bool { return strings.HasPrefix(a, dnsScheme) }) {
 		all := make([]endpoint, len(p.given))
@@ -61,7 +61,7 @@ func (p *pool) open(life *life) error {
 			}
 		}
 	}
-	life.run(p.watch)
+	life.Go(p.watch)
 	return nil
 }
 

@@ -1,4 +1,4 @@
-package client
+package transport
 
 import (
 	"context"
@@ -54,12 +54,12 @@ func newNode(addr string, conn *grpc.ClientConn) *node {
 }
 
 // pass opens the breaker: no call begins at the node until a probe is answered.
-func (n *node) pass(life *life) {
+func (n *node) pass(life *Life) {
 	if !n.silent.CompareAndSwap(false, true) {
 		return
 	}
 	n.stream.giveUp(status.Error(codes.Unavailable, "the node does not respond"))
-	life.run(func(ctx context.Context) {
+	life.Go(func(ctx context.Context) {
 		pause := time.NewTimer(0)
 		defer pause.Stop()
 		for {

@@ -1,4 +1,4 @@
-package client
+package transport
 
 import (
 	"context"
@@ -29,7 +29,7 @@ func (c *Client) askUnary(ctx context.Context, a *attempt) {
 		a.cancel = cancel
 	}
 	a.sent.Store(true)
-	running := c.life.run(func(life context.Context) {
+	running := c.life.Go(func(life context.Context) {
 		defer cancel()
 		defer context.AfterFunc(life, cancel)()
 		if detached {
@@ -48,7 +48,7 @@ func (c *Client) askUnary(ctx context.Context, a *attempt) {
 	if !running {
 		cancel()
 		a.sent.Store(false)
-		a.deliver(answer{err: errClosed})
+		a.deliver(answer{err: ErrClosed})
 	}
 }
 

@@ -1,14 +1,14 @@
-package client
+package transport
 
 import (
 	"context"
 	"math/rand/v2"
-	"slices"
 	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/base/errreason"
 )
 
@@ -18,15 +18,9 @@ const overloadPause = 100 * time.Millisecond
 // errPaused is the error of a call that has too little time to wait for the end of that pause.
 var errPaused = status.Error(codes.Unavailable, "overloaded: the node has just refused a call; retry in 100 ms")
 
-// overloaded reports whether a node has refused a call for overload. Such a call has taken no hits.
-func overloaded(err error) bool {
+// Overloaded reports whether a node has refused a call for overload. Such a call has taken no hits.
+func Overloaded(err error) bool {
 	return status.Code(err) == codes.Unavailable && reasonOf(err) == errreason.Overloaded
-}
-
-// onlyOverloaded reports whether every node that a failed call tried has refused it for overload.
-func onlyOverloaded(err error) bool {
-	attempts := NodeErrors(err)
-	return len(attempts) > 0 && !slices.ContainsFunc(attempts, func(e *NodeError) bool { return !overloaded(e.Err) })
 }
 
 // backOff starts a pause of the node, and reports false if one is running already.
@@ -68,6 +62,6 @@ func (n *node) awaitPause(ctx context.Context) bool {
 	if left > time.Until(deadline)/2 {
 		return false
 	}
-	_ = pause(ctx, left) // the call reports the end of ctx
+	_ = await.Sleep(ctx, left) // the call reports the end of ctx
 	return true
 }

@@ -1,4 +1,4 @@
-package client
+package transport
 
 import (
 	"context"
@@ -71,7 +71,7 @@ type question struct {
 	// closed is set once the caller has its answer or has stopped waiting.
 	closed atomic.Bool
 	// late gets an answer that comes after that. It must not block.
-	late lateHandler
+	late LateHandler
 }
 
 // deliver hands an answer to the caller, or to late.
@@ -97,7 +97,7 @@ type answer struct {
 }
 
 // ask adds a check to the next frame.
-func (s *stream) ask(life *life, q *question) {
+func (s *stream) ask(life *Life, q *question) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.refusal != nil && time.Now().Before(s.retryAt) {
@@ -107,12 +107,12 @@ func (s *stream) ask(life *life, q *question) {
 	firstOfKind := len(s.waiting) == 0 || s.waiting[len(s.waiting)-1].reserves() != q.reserves()
 	s.waiting, s.refusal = append(s.waiting, q), nil
 	if s.stop == nil {
-		ctx, stop := context.WithCancelCause(life.ctx)
+		ctx, stop := context.WithCancelCause(life.Context)
 		s.stop, s.frames, s.passed = stop, map[uint64][]*question{}, s.last
-		if !life.run(func(context.Context) { s.run(ctx, stop) }) {
+		if !life.Go(func(context.Context) { s.run(ctx, stop) }) {
 			stop(nil)
 			s.stop, s.waiting = nil, nil
-			q.deliver(answer{err: errClosed})
+			q.deliver(answer{err: ErrClosed})
 		}
 	} else if firstOfKind && s.free(q.reserves()) {
 		s.notify()
@@ -244,12 +244,12 @@ func (s *stream) run(ctx context.Context, stop context.CancelCauseFunc) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	refused := refuses(status.Code(err))
+	refused := Refuses(status.Code(err))
 	outdated := refused && s.passed > before
 	if s.passed > before {
 		s.held = 0
 	} else if refused {
-		s.held = min(max(2*s.held, refusedFor), longestRefusal)
+		s.held = min(max(2*s.held, refusedFor), LongestRefusal)
 		s.refusal, s.retryAt = err, time.Now().Add(s.held)
 	}
 	for _, questions := range s.frames {
@@ -280,9 +280,9 @@ func (s *stream) send(ctx context.Context, stop context.CancelCauseFunc) error {
 	}
 }
 
-// callAge is after how long a stream goes on in a new call. A node asks its clients to leave old connections, and only a
-// new call does that.
-var callAge = time.Minute
+// CallAge is after how long a stream goes on in a new call. A node asks its clients to leave old connections, and only a
+// new call does that. Only tests change it.
+var CallAge = time.Minute
 
 var errCallIsOld = errors.New("the call of the stream is old")
 
@@ -311,7 +311,7 @@ func (s *stream) sendOnOneCall(ctx context.Context, stop context.CancelCauseFunc
 	})
 	defer receiver.Wait()
 	for began, used := time.Now(), false; ; {
-		if used && time.Since(began) > callAge && s.betweenFrames() {
+		if used && time.Since(began) > CallAge && s.betweenFrames() {
 			end(errCallIsOld)
 			return errCallIsOld
 		}
@@ -417,7 +417,7 @@ func (s *stream) receive(calls grpc.BidiStreamingClient[weirv1.CheckStreamReques
 		if !known {
 			return status.Errorf(codes.Internal, "an answer to frame %d, which was not sent", r.GetId())
 		}
-		refused := itemError(r.GetError())
+		refused := ItemError(r.GetError())
 		if refused == nil && len(r.GetResponses()) != len(questions) {
 			refused = status.Errorf(codes.Internal, "%d verdicts for %d requests", len(r.GetResponses()), len(questions))
 		}

@@ -1,4 +1,4 @@
-package client
+package transport
 
 import (
 	"errors"
@@ -36,7 +36,26 @@ func reasonOf(err error) string {
 	return ""
 }
 
-// needsUpgrade reports whether a call was refused because a node does not know it yet.
-func needsUpgrade(err error) bool {
+// NeedsUpgrade reports whether a call was refused because a node does not know it yet.
+func NeedsUpgrade(err error) bool {
 	return status.Code(err) == codes.Unimplemented || reasonOf(err) == errreason.UpgradePending
+}
+
+// ItemError returns the error of one item as the status that a call of its own would have, nil
+// for none.
+func ItemError(e *weirv1.ItemError) error {
+	if e == nil {
+		return nil
+	}
+	message := e.GetMessage()
+	if e.GetField() != "" {
+		message = e.GetField() + ": " + message
+	}
+	s := status.New(codes.Code(uint32(e.GetCode())), message)
+	if e.GetReason() != "" {
+		if detailed, err := s.WithDetails(e); err == nil {
+			s = detailed
+		}
+	}
+	return s.Err()
 }

@@ -1,4 +1,4 @@
-package client
+package transport
 
 import (
 	"context"
@@ -31,7 +31,7 @@ func (c *Client) heard(n *node, request *weirv1.CheckRequest, verdict *weirv1.Ch
 		return
 	}
 	if n.degraded.Swap(request) == nil {
-		c.life.run(func(ctx context.Context) { c.compare(ctx, n) })
+		c.life.Go(func(ctx context.Context) { c.compare(ctx, n) })
 	}
 }
 

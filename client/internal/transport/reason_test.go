@@ -1,4 +1,4 @@
-package client
+package transport
 
 import (
 	"fmt"
@@ -20,7 +20,7 @@ func TestReasonOfAnError(t *testing.T) {
 		{limiter.Error{Code: limiter.InvalidArgument, Message: "v0.6.0 says: finish the upgrade first"}, "upgrade_pending"},
 		{limiter.Error{Code: limiter.Shed, Message: "the node is starting"}, ""},
 	} {
-		item := itemError(&weirv1.ItemError{Code: int32(tt.sent.Code), Message: tt.sent.Message, Reason: tt.sent.Reason})
+		item := ItemError(&weirv1.ItemError{Code: int32(tt.sent.Code), Message: tt.sent.Message, Reason: tt.sent.Reason})
 		for _, err := range []error{problem.Status(&tt.sent), item} {
 			if got := reasonOf(fmt.Errorf("check: %w", err)); got != tt.want {
 				t.Errorf("%v: got the reason %q, want %q", err, got, tt.want)

@@ -1,4 +1,4 @@
-package client
+package transport
 
 import (
 	"context"
@@ -11,32 +11,19 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// ErrNoNode is wrapped by the error of a call that no node answered by its deadline:
-// none could be reached, those reached were starting or overloaded, or one kept
-// silent. Whether the request was counted is not known; it is safe to ask again.
-var ErrNoNode = errors.New("client: no node answered")
+// Package client exports and explains these errors.
+var (
+	ErrNoNode         = errors.New("client: no node answered")
+	ErrUnknownOutcome = errors.New("client: the node broke off, and the call is not repeated")
+)
 
-// ErrUnknownOutcome is wrapped by the error of a call that must not be made twice, as
-// [Client.Refund], if the node broke off before it answered: the call may have had its
-// effect. Hits that it took may then stay taken.
-var ErrUnknownOutcome = errors.New("client: the node broke off, and the call is not repeated")
-
-// A NodeError is the error of a call at one address.
-type NodeError struct {
-	Addr string // as it was given to [Dial]
-	Err  error  // carries a gRPC status, unless the caller cancelled the call
-}
-
-// Error returns the address and what happened there.
-func (e *NodeError) Error() string { return e.Addr + ": " + e.Err.Error() }
-
-// Unwrap returns Err.
-func (e *NodeError) Unwrap() error { return e.Err }
+// ErrClosed is the error of a call after the client's life has ended.
+var ErrClosed = status.Error(codes.Canceled, "the client is closed")
 
 // noAnswer is an ErrNoNode that says what happened at each address.
 type noAnswer struct {
 	op       string
-	attempts []*NodeError
+	attempts []error
 }
 
 func (e *noAnswer) Error() string {
@@ -53,22 +40,12 @@ func (e *noAnswer) Error() string {
 
 func (e *noAnswer) Is(target error) bool { return target == ErrNoNode }
 
-func (e *noAnswer) Unwrap() []error {
-	errs := make([]error, len(e.attempts))
-	for i, err := range e.attempts {
-		errs[i] = err
-	}
-	return errs
-}
+func (e *noAnswer) Unwrap() []error { return e.attempts }
 
-// NodeErrors returns what happened at each address that a failed call tried, in the order
-// of the attempts. It is empty for an error that no node had a part in.
-func NodeErrors(err error) []*NodeError {
+// Attempts returns the error at each address of a call that no node answered. It returns nil for other errors.
+func Attempts(err error) []error {
 	if none, ok := errors.AsType[*noAnswer](err); ok {
 		return none.attempts
-	}
-	if one, ok := errors.AsType[*NodeError](err); ok {
-		return []*NodeError{one}
 	}
 	return nil
 }
@@ -91,11 +68,11 @@ func (c *Client) do(ctx context.Context, op string, call func(ctx context.Contex
 	for i := range nodes {
 		n := nodes[(first+i)%len(nodes)]
 		if n.silent.Load() {
-			failed.attempts = append(failed.attempts, &NodeError{n.addr, errSilent})
+			failed.attempts = append(failed.attempts, c.nodeError(n.addr, errSilent))
 			continue
 		}
 		if !n.awaitPause(ctx) {
-			failed.attempts = append(failed.attempts, &NodeError{n.addr, errPaused})
+			failed.attempts = append(failed.attempts, c.nodeError(n.addr, errPaused))
 			continue
 		}
 		err := call(ctx, n, i == len(nodes)-1)
@@ -111,16 +88,16 @@ func (c *Client) do(ctx context.Context, op string, call func(ctx context.Contex
 			} else {
 				c.pool.prefer(nodes[(first+i+1)%len(nodes)]) // the next call must not fail here too
 			}
-			return fmt.Errorf("%s: %w", op, &NodeError{n.addr, err})
+			return fmt.Errorf("%s: %w", op, c.nodeError(n.addr, err))
 		case errors.Is(ctx.Err(), context.Canceled):
-			return fmt.Errorf("%s: %w", op, &NodeError{n.addr, ctx.Err()})
-		case overloaded(err):
-			failed.attempts = append(failed.attempts, &NodeError{n.addr, err})
+			return fmt.Errorf("%s: %w", op, c.nodeError(n.addr, ctx.Err()))
+		case Overloaded(err):
+			failed.attempts = append(failed.attempts, c.nodeError(n.addr, err))
 			if !n.backOff() {
 				return failed
 			}
 		case code == codes.Unavailable || code == codes.DeadlineExceeded:
-			failed.attempts = append(failed.attempts, &NodeError{n.addr, err})
+			failed.attempts = append(failed.attempts, c.nodeError(n.addr, err))
 			if code == codes.DeadlineExceeded {
 				// The time is over. A node that is slow must not cost the next call its time
 				// too.
@@ -128,14 +105,14 @@ func (c *Client) do(ctx context.Context, op string, call func(ctx context.Contex
 				return failed
 			}
 		default:
-			if refuses(code) {
+			if Refuses(code) {
 				n.refused(ctx)
 			}
-			nodeIsWell := refuses(code) || code == codes.InvalidArgument
+			nodeIsWell := Refuses(code) || code == codes.InvalidArgument
 			if nodeIsWell && i > 0 {
 				c.pool.prefer(n)
 			}
-			return fmt.Errorf("%s: %w", op, &NodeError{n.addr, err})
+			return fmt.Errorf("%s: %w", op, c.nodeError(n.addr, err))
 		}
 	}
 	c.pool.refresh() // the names may have other addresses by now
@@ -145,40 +122,47 @@ func (c *Client) do(ctx context.Context, op string, call func(ctx context.Contex
 // errSilent is the error at a node that was passed over.
 var errSilent = status.Error(codes.Unavailable, "passed over: it did not answer before, and does not answer probes")
 
-// unary makes a call of do of one that uses a connection.
-func unary(call func(context.Context, *grpc.ClientConn) error) func(context.Context, *node, bool) error {
-	return func(ctx context.Context, n *node, last bool) error {
+// A Call is a unary call on the connection to one node.
+type Call func(context.Context, *grpc.ClientConn) error
+
+// Do has one node answer a call that may be repeated at the next. op names the call in errors.
+func (c *Client) Do(ctx context.Context, op string, call Call) error {
+	return c.do(ctx, op, func(ctx context.Context, n *node, last bool) error {
 		if !last {
 			if err := n.connect(ctx); err != nil {
 				return err
 			}
 		}
 		return call(ctx, n.conn)
-	}
+	})
 }
 
-// once has one node answer call, which is never repeated: for what must not happen twice. It
-// goes to the first node that is connected.
-func (c *Client) once(ctx context.Context, op string, call func(context.Context, *grpc.ClientConn) error) error {
+// DoConnected is Do that makes the call only at nodes that are connected.
+func (c *Client) DoConnected(ctx context.Context, op string, call Call) error {
 	return c.do(ctx, op, func(ctx context.Context, n *node, _ bool) error {
 		if err := n.ready(ctx); err != nil {
 			return err
 		}
-		return unrepeated(call(ctx, n.conn))
+		return call(ctx, n.conn)
 	})
+}
+
+// Once is DoConnected for a call that must not have its effect twice.
+func (c *Client) Once(ctx context.Context, op string, call Call) error {
+	return c.DoConnected(ctx, op, func(ctx context.Context, conn *grpc.ClientConn) error { return unrepeated(call(ctx, conn)) })
 }
 
 // unrepeated adds ErrUnknownOutcome to the error of a call that was sent, unless the error says
 // that the call had no effect. do asks no other node then.
 func unrepeated(err error) error {
-	if brokeOff(err) {
+	if BrokeOff(err) {
 		return fmt.Errorf("%w: %w", ErrUnknownOutcome, err)
 	}
 	return err
 }
 
-// brokeOff reports whether a call that was sent may have had its effect although it ended with err.
-func brokeOff(err error) bool {
+// BrokeOff reports whether a call that was sent may have had its effect although it ended with err.
+func BrokeOff(err error) bool {
 	code := status.Code(err)
-	return (code == codes.Unavailable && !overloaded(err)) || code == codes.DeadlineExceeded || code == codes.Canceled
+	return (code == codes.Unavailable && !Overloaded(err)) || code == codes.DeadlineExceeded || code == codes.Canceled
 }

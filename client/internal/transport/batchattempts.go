@@ -1,4 +1,4 @@
-package client
+package transport
 
 import (
 	"context"
@@ -16,8 +16,8 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-// A batchSender makes the attempts of one batch, by the rules that a [failover] has for one check.
-type batchSender struct {
+// A BatchSender makes the attempts of one batch, by the rules that a [failover] has for one check.
+type BatchSender struct {
 	client *Client
 	batch  *weirv1.CheckBatchRequest
 	began  time.Time
@@ -39,15 +39,16 @@ type batchAnswer struct {
 	mayHaveCounted bool
 }
 
-func newBatchSender(c *Client, batch *weirv1.CheckBatchRequest) *batchSender {
+// NewBatchSender gives the checks of a batch their ids.
+func (c *Client) NewBatchSender(batch *weirv1.CheckBatchRequest) *BatchSender {
 	for _, r := range batch.GetRequests() {
 		identify(r)
 	}
-	return &batchSender{client: c, batch: batch, began: time.Now()}
+	return &BatchSender{client: c, batch: batch, began: time.Now()}
 }
 
-// send returns a response for each request of the batch.
-func (s *batchSender) send(ctx context.Context) ([]*weirv1.CheckResponse, error) {
+// Send returns a response for each request of the batch.
+func (s *BatchSender) Send(ctx context.Context) ([]*weirv1.CheckResponse, error) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		deadline = time.Now().Add(s.client.timeout)
@@ -67,14 +68,14 @@ func (s *batchSender) send(ctx context.Context) ([]*weirv1.CheckResponse, error)
 }
 
 // try makes an attempt at a node. It returns nil once this attempt or the earlier one has brought verdicts.
-func (s *batchSender) try(ctx context.Context, n *node, last bool) error {
+func (s *BatchSender) try(ctx context.Context, n *node, last bool) error {
 	if !last {
 		if err := n.connect(ctx); err != nil {
 			return err
 		}
 	}
 	asked := time.Now()
-	deadline, _ := ctx.Deadline() // send has set one
+	deadline, _ := ctx.Deadline() // Send has set one
 	patience := time.NewTimer(time.Until(deadline) * 3 / 5)
 	defer patience.Stop()
 	answer := s.begin(ctx, n)
@@ -98,12 +99,12 @@ func (s *batchSender) try(ctx context.Context, n *node, last bool) error {
 }
 
 // countsOnce reports whether the batch may be open at two nodes.
-func (s *batchSender) countsOnce() bool {
+func (s *BatchSender) countsOnce() bool {
 	return !slices.ContainsFunc(s.batch.GetRequests(), func(r *weirv1.CheckRequest) bool { return r.GetCheckId() == 0 && !r.GetPeek() })
 }
 
 // begin sends the batch to a node. The answer comes at the latest when ctx ends.
-func (s *batchSender) begin(ctx context.Context, n *node) <-chan batchAnswer {
+func (s *BatchSender) begin(ctx context.Context, n *node) <-chan batchAnswer {
 	batch := s.batch
 	if s.unanswered {
 		batch = proto.CloneOf(batch)
@@ -121,13 +122,13 @@ func (s *batchSender) begin(ctx context.Context, n *node) <-chan batchAnswer {
 		if err == nil {
 			n.stream.hear()
 		}
-		answer <- batchAnswer{n, resp.GetResponses(), err, reached.Addr != nil && brokeOff(err) && !undecided(err, trailer)}
+		answer <- batchAnswer{n, resp.GetResponses(), err, reached.Addr != nil && BrokeOff(err) && !undecided(err, trailer)}
 	})
 	return answer
 }
 
 // accept takes the verdicts of an answer, or returns its error. The allows of a repeat that was answered first stay.
-func (s *batchSender) accept(ctx context.Context, got batchAnswer) error {
+func (s *BatchSender) accept(ctx context.Context, got batchAnswer) error {
 	s.unanswered = s.unanswered || got.mayHaveCounted
 	if got.err != nil {
 		return got.err
@@ -150,10 +151,11 @@ func (s *batchSender) accept(ctx context.Context, got batchAnswer) error {
 	return nil
 }
 
-// sent returns the i-th check of the batch, which began at a time and has got no verdict. failure is its own error, or nil.
-func (s *batchSender) sent(i int, failure *weirv1.ItemError, at float64) sentCheck {
+// UnansweredID returns the id of the i-th check, which has got no verdict, if a node may have counted it. Otherwise it
+// returns 0. failure is the check's own error, or nil.
+func (s *BatchSender) UnansweredID(i int, failure *weirv1.ItemError) uint64 {
 	if s.unanswered || failure.GetCode() == int32(codes.DeadlineExceeded) {
-		return sentCheck{s.batch.GetRequests()[i].GetCheckId(), at}
+		return s.batch.GetRequests()[i].GetCheckId()
 	}
-	return sentCheck{}
+	return 0
 }
