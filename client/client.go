@@ -73,6 +73,7 @@ type settings struct {
 	grpc       []grpc.DialOption
 	frames     bool // checks share frames even with grpc
 	roundRobin bool
+	askOwner   bool
 	noAnswer   *FailMode
 	atStart    FailMode // of WithBeforeFirstVerdict
 	lookUp     func(ctx context.Context, host string) ([]string, error)
@@ -110,6 +111,16 @@ func WithSharedFrames() Option {
 // last, which puts more of them into each frame.
 func WithRoundRobin() Option {
 	return func(s *settings) { s.roundRobin = true }
+}
+
+// WithAskOwner sends a check to the node that owns its key, which saves the trip between two nodes. The client learns the
+// owners from earlier verdicts, and keeps them in 1 MiB. It chooses only among its own addresses, so give it those of all
+// nodes. While it knows only one, the option has no effect, which is logged once to [log/slog.Default].
+//
+// Batches, reservations, reports and refunds go where they would without it. So do the checks of a key that is being
+// denied, and those whose owner has failed or was late. With [WithGRPC], the option needs [WithSharedFrames].
+func WithAskOwner() Option {
+	return func(s *settings) { s.askOwner = true }
 }
 
 // WithNoAnswer has Check, Allow, the batches and what builds on them return a verdict in place of an
@@ -153,7 +164,10 @@ func New(addrs []string, opts ...Option) (*Client, error) {
 	for _, opt := range opts {
 		opt(&s)
 	}
+	unary := len(s.grpc) > 0 && !s.frames
 	switch {
+	case s.askOwner && unary:
+		return nil, errors.New("client: WithAskOwner needs the streams that WithGRPC turns off: add WithSharedFrames")
 	case len(addrs) == 0:
 		return nil, errors.New("client: no address: give the gRPC address of at least one node")
 	case s.timeout <= 0:
@@ -168,7 +182,7 @@ func New(addrs []string, opts ...Option) (*Client, error) {
 	c.memory.startsClosed = s.atStart == FailClosed
 	var err error
 	c.nodes, err = transport.New(transport.Config{
-		Addrs: addrs, LookUp: s.lookUp, Timeout: s.timeout, RoundRobin: s.roundRobin, GRPC: s.grpc, Unary: len(s.grpc) > 0 && !s.frames,
+		Addrs: addrs, LookUp: s.lookUp, Timeout: s.timeout, RoundRobin: s.roundRobin, GRPC: s.grpc, Unary: unary, AskOwner: s.askOwner,
 		TLS: s.tls, Key: s.key, PlaintextKey: s.plaintextKey, Life: transport.Life{Context: ctx, Go: c.life.run},
 		NodeError: func(addr string, err error) error { return &NodeError{addr, err} },
 	})

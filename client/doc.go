@@ -5,7 +5,8 @@
 // last and, if that one cannot be reached, says UNAVAILABLE or says nothing, to the next, each
 // once, all within the caller's deadline. A node that was silent is passed over until it
 // answers a probe. If a node's verdicts say that it is cut off from the cluster, its calls go
-// to a node that answers exactly, until it has healed.
+// to a node that answers exactly, until it has healed. [WithAskOwner] sends each check to the node
+// that decides it.
 //
 // [Client.Check] returns the [Verdict] on one request, [Client.Allow] only its yes or no,
 // [Client.CheckBatch] many verdicts for one round trip, [Client.CheckTogether] all or none. A

@@ -18,6 +18,7 @@ import (
 	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/frontend/authapi"
 	"github.com/weir-io/weir/internal/frontend/gubernator"
+	"github.com/weir-io/weir/internal/frontend/ownerhint"
 	"github.com/weir-io/weir/internal/frontend/settle"
 	"github.com/weir-io/weir/internal/frontend/ui"
 	"github.com/weir-io/weir/internal/security/certs"
@@ -50,6 +51,7 @@ func (n *Node) makeServers(bound *listeners) error {
 	gate, budget := admission.New(n.answers), n.makeBudget()
 	grpc := grpcapi.New(grpcapi.Config{
 		Limiter: n.limiter, Gate: gate, Budget: budget, Guard: guard, Tracer: tracer, Ready: n.Ready,
+		AppendHints: ownerhint.Source{Node: n.ID(), Table: m.Cluster.Table, Policies: m.Store.Policies}.Append,
 	})
 	http := httpapi.New(httpapi.Config{
 		Limiter: n.limiter, Gate: gate, Budget: budget, Guard: guard, Tracer: tracer, Ready: n.Ready,

@@ -74,6 +74,23 @@ func (p *CompiledPolicy) describe(client string, attributes []Attribute) applied
 	return out
 }
 
+// KeySources returns the attributes of a request from which the key of a policy comes. Bit i stands for attributes[i].
+func (s *Snapshot) KeySources(domain string, p *CompiledPolicy, attributes []Attribute) (sources uint32) {
+	if p.spec == nil {
+		return 0
+	}
+	for i := range p.spec.Key {
+		name := p.spec.Key[i].Attribute
+		if valueOf(attributes, name) == "" {
+			name = sourceOf(name, s.domains[domain].clientAttribute())
+		}
+		if place := slices.IndexFunc(attributes, func(a Attribute) bool { return a.Key == name }); place >= 0 {
+			sources |= 1 << place
+		}
+	}
+	return sources
+}
+
 // describeSpec describes the key and the conditions of a policy. Derived attributes keep their names.
 func describeSpec(spec *document.Policy) applied.Policy {
 	p := applied.Policy{Name: spec.Name, Match: map[string]string{}, Steps: map[string]string{}}

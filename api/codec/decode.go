@@ -106,6 +106,12 @@ func (f *Frame) decodeBatch(b []byte) *limiter.Error {
 				return errMalformed
 			}
 			f.id, b = v, rest[n:]
+		case t == varint4 && f.kind == Stream:
+			v, n := protowire.ConsumeVarint(rest)
+			if n < 0 {
+				return errMalformed
+			}
+			f.wantsHints, b = protowire.DecodeBool(v), rest[n:]
 		case t == together:
 			v, n := protowire.ConsumeVarint(rest)
 			if n < 0 {

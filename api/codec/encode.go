@@ -52,6 +52,9 @@ func (f *Frame) appendAnswer(b []byte) []byte {
 		b = f.appendVerdict(b, i)
 		b = closed(b, at)
 	}
+	if f.wantsHints && f.AppendHints != nil {
+		b = f.AppendHints(b, &f.Batch)
+	}
 	return b
 }
 

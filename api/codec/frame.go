@@ -41,6 +41,8 @@ const (
 type Frame struct {
 	Batch limiter.Batch
 	Err   *limiter.Error // why the message as a whole is refused
+	// AppendHints completes the answer to a batch of a stream that asks for hints; nil = it gets none.
+	AppendHints func([]byte, *limiter.Batch) []byte
 
 	kind       Kind
 	header     [headerBytes]byte
@@ -49,7 +51,8 @@ type Frame struct {
 	out        []byte             // the answer while it is encoded
 	attributes []policy.Attribute // of all requests
 	limits     limitFields
-	id         uint64            // of a stream's batch
+	id         uint64 // of a stream's batch
+	wantsHints bool
 	client     *admission.Client // takes the memory
 	hold       admission.Hold
 	turn       fairqueue.Turn
@@ -168,6 +171,7 @@ func (f *Frame) Release() {
 		f.attributes = nil
 	}
 	f.cost, f.id, f.Err, f.client = 0, 0, nil, nil
+	f.AppendHints, f.wantsHints = nil, false
 	if pool := poolOf(cost); pool != nil {
 		pool.Put(f)
 	} else if !refused {

@@ -46,6 +46,8 @@ type Config struct {
 	// Ready returns nil while the node is ready, else what is missing. Health follows it.
 	// nil = always ready.
 	Ready func() error
+	// AppendHints appends the fields node and hints to the answer of a stream; nil = there are none.
+	AppendHints func([]byte, *limiter.Batch) []byte
 }
 
 // Server is the gRPC server of a node.
@@ -55,6 +57,7 @@ type Server struct {
 	budget  *admission.Budget
 	guard   *access.Guard
 	tracer  *tracing.Tracer
+	hints   func([]byte, *limiter.Batch) []byte
 	lanes   lanes
 	ready   func() error // nil = always
 	server  *grpc.Server
@@ -92,7 +95,7 @@ const streamWorkers = 128
 // Call Shutdown even if Serve was never called.
 func New(cfg Config) *Server {
 	s := &Server{limiter: cfg.Limiter, gate: cfg.Gate, budget: cfg.Budget, lanes: newLanes(), ready: cfg.Ready, health: health.NewServer(), services: []string{"", weirv1.Limiter_ServiceDesc.ServiceName}, draining: make(chan struct{})}
-	s.guard, s.tracer = cfg.Guard, cfg.Tracer
+	s.guard, s.tracer, s.hints = cfg.Guard, cfg.Tracer, cfg.AppendHints
 	s.services = append(s.services, "ratelimit") // the name that probes of envoyproxy/ratelimit ask for
 	s.server = grpc.NewServer(
 		grpc.ForceServerCodecV2(grpccodec.New()),

@@ -189,6 +189,7 @@ func (s *checkStream) answer(ctx context.Context, f *codec.Frame) {
 	if f.Err != nil {
 		recordError(ctx, f.Err)
 	}
+	f.AppendHints = s.server.hints
 	a, _ := f.Answer() // an error is the answer of a stream
 	s.patience.Reset(admission.AnswerTimeout)
 	defer s.patience.Stop()

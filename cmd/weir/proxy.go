@@ -31,6 +31,7 @@ type proxyCmd struct {
 	Upstream       string           `required:"" placeholder:"URL" help:"URL of the service, such as http://127.0.0.1:8080."`
 	Domain         string           `required:"" placeholder:"NAME" help:"Domain of the policies."`
 	Addr           []string         `env:"WEIR_ADDR" default:"127.0.0.1:7070" placeholder:"HOST:PORT" help:"gRPC addresses of nodes; if one is unavailable, the others are used (default ${default}, ${env})."`
+	AskOwner       bool             `help:"Send each check to the node that owns its key, which saves a trip between nodes. Give all nodes in --addr."`
 	Timeout        time.Duration    `default:"500ms" placeholder:"TIME" help:"How long to wait for a verdict (default ${default})."`
 	Attribute      []string         `sep:"none" placeholder:"NAME=VALUE" help:"An extra attribute: NAME=header:FIELD, NAME=query:PARAMETER, NAME=cookie:COOKIE, NAME=jwt:CLAIM, NAME=form:FIELD or NAME=json:POINTER from the request, or NAME=VALUE for all requests. With client_ip=header:FIELD, trusted proxies name the client in that field. Repeatable."`
 	ReadBody       []string         `sep:"none" placeholder:"ROUTE" help:"Read attributes of form: and json: from the bodies of this route, such as 'POST /login'. They may have 64 KiB. Repeatable."`
@@ -126,6 +127,9 @@ func (c *proxyCmd) Run(ctx context.Context, s *console.Streams) (err error) {
 		return err
 	}
 	secure = append(secure, client.WithTimeout(c.Timeout), client.WithBeforeFirstVerdict(modes[c.BeforeFirstVerdict]))
+	if c.AskOwner {
+		secure = append(secure, client.WithAskOwner())
+	}
 	weir, err := client.New(nodes.Addresses(c.Addr), secure...)
 	if errors.Is(err, client.ErrPlaintextKey) {
 		return nodes.ErrPlaintextKey

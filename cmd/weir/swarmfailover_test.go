@@ -4,9 +4,12 @@ package main_test
 
 import (
 	"context"
+	"flag"
 
 	"github.com/weir-io/weir/client"
 )
+
+var swarmHints = flag.Bool("hints", false, "the Go client of TestSwarm asks the owners of keys")
 
 // newFailoverClient returns a Go client that asks the usual members in turn, with the default timeout.
 func (s *swarm) newFailoverClient() *client.Client {
@@ -14,7 +17,11 @@ func (s *swarm) newFailoverClient() *client.Client {
 	for _, place := range usualNodes {
 		addrs = append(addrs, s.configs[place].GRPCAddr)
 	}
-	c, err := client.New(addrs, client.WithRoundRobin())
+	options := []client.Option{client.WithRoundRobin()}
+	if *swarmHints {
+		options = append(options, client.WithAskOwner())
+	}
+	c, err := client.New(addrs, options...)
 	must(s.t, err)
 	s.t.Cleanup(func() { must(s.t, c.Close()) })
 	return c

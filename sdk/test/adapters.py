@@ -26,7 +26,8 @@ COMMANDS = {
 }
 LIBRARIES = list(COMMANDS)
 FRONTS = [*LIBRARIES, "proxy"]
-USES_GRPC = ("go", "proxy")
+WITH_HINTS = {"go": "go+hints", "proxy": "proxy+hints"}
+USES_GRPC = ("go", "proxy", *WITH_HINTS.values())
 PATIENCE = 90  # seconds after which a call counts as hung
 
 
@@ -55,7 +56,8 @@ class Adapter:
         self.ids, self.lock = itertools.count(1), threading.Lock()
         self.pending: dict[int, Pending] = {}
         pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
-        env = {**os.environ, "HOSTS": hosts}
+        front, _, hints = front.partition("+")
+        env = {**os.environ, "HOSTS": hosts, "ASK_OWNER": hints}
         self.process = stack.enter_context(running(COMMANDS[front], text=True, env=env, **pipes))
         threading.Thread(target=self.read, daemon=True).start()
 
@@ -79,8 +81,8 @@ class Adapter:
 class Proxies:
     """Stands in for an adapter: each client is a weir proxy, and each check is a request to it."""
 
-    def __init__(self, stack: contextlib.ExitStack) -> None:
-        self.stack, self.upstream = stack, free_address()
+    def __init__(self, stack: contextlib.ExitStack, hints: bool = False) -> None:
+        self.stack, self.upstream, self.hints = stack, free_address(), hints
         self.proxies: dict[str, tuple[str, subprocess.Popen[bytes]]] = {}
         stack.enter_context(running(["goapp", self.upstream], env={**os.environ, "NODES": ""}))
         eventually(lambda: get(self.upstream, "/").status > 0, True)
@@ -104,6 +106,8 @@ class Proxies:
                    "--attribute client=header:X-Client --trusted-proxies 127.0.0.1/32")
         if call["mode"] == "local":
             command += " --before-first-verdict closed"
+        if self.hints:
+            command += " --ask-owner"
         if call["reserves"]:
             command += " --attribute tokens=header:X-Estimate --cost-field tokens=X-Tokens"
         self.proxies[call["client"]] = listen, self.stack.enter_context(running(command.split()))
@@ -153,7 +157,7 @@ class Caller:
 
 
 def adapter_of(front: str, stack: contextlib.ExitStack) -> Adapter | Proxies:
-    return Proxies(stack) if front == "proxy" else Adapter(front, stack)
+    return Proxies(stack, front != "proxy") if front.startswith("proxy") else Adapter(front, stack)
 
 
 @contextlib.contextmanager

@@ -16,7 +16,19 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
-from adapters import FRONTS, LIBRARIES, USES_GRPC, Adapter, Caller, Json, Pending, Proxies, adapter_of, side_by_side
+from adapters import (
+    FRONTS,
+    LIBRARIES,
+    USES_GRPC,
+    WITH_HINTS,
+    Adapter,
+    Caller,
+    Json,
+    Pending,
+    Proxies,
+    adapter_of,
+    side_by_side,
+)
 from cable import Cable
 from stage import eventually, free_address
 from weir_client import Client
@@ -305,6 +317,10 @@ CASES: list[tuple[Callable[..., None], list[str], list[dict[str, Any]]]] = [
 ]
 
 
+def also_with_hints(fronts: list[str]) -> list[str]:
+    return fronts + [WITH_HINTS[front] for front in fronts if front in WITH_HINTS]
+
+
 def name_of(case: Callable[..., None], options: Json, front: str) -> str:
     words = [f"{name}={getattr(value, '__name__', value)}" for name, value in options.items()]
     return "-".join([case.__name__, *words, front])
@@ -322,7 +338,7 @@ def conformance_runs(request: pytest.FixtureRequest) -> Iterator[dict[str, Futur
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, min(hard, 8192)), hard))  # for the cables
     with a_node() as node, a_node("--auth=on") as locked, contextlib.ExitStack() as processes:
-        adapters = {front: adapter_of(front, processes) for front in FRONTS}
+        adapters = {front: adapter_of(front, processes) for front in also_with_hints(FRONTS)}
         time.sleep(3)  # until then, the node cannot rule out that another one has counted a first attempt
 
         def play(case: Callable[[Scene], None], front: str) -> None:
@@ -335,7 +351,7 @@ def conformance_runs(request: pytest.FixtureRequest) -> Iterator[dict[str, Futur
 
 @pytest.mark.parametrize("case, front", [
     pytest.param(partial(case, **options), front, id=name_of(case, options, front))
-    for case, fronts, variants in CASES for options in variants for front in fronts])
+    for case, fronts, variants in CASES for options in variants for front in also_with_hints(fronts)])
 def test_conformance(conformance_runs: dict[str, Future[None]], request: pytest.FixtureRequest,
                      case: Callable[[Scene], None], front: str) -> None:
     conformance_runs[request.node.name].result()

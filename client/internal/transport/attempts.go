@@ -25,6 +25,9 @@ type failover struct {
 	request *weirv1.CheckRequest
 	late    LateHandler
 	began   time.Time
+	// usesHints is set if the check asks for a hint. owner is the node that an earlier hint names for it, or nil.
+	usesHints bool
+	owner     *node
 	// unanswered is set once an attempt has ended without a verdict although its node may have counted it.
 	unanswered bool
 	// earlier is the attempt that is still open although the check has moved on, or nil.
@@ -77,12 +80,15 @@ func (c *Client) Ask(ctx context.Context, op string, r *weirv1.CheckRequest, lat
 		ctx = bounded
 	}
 	identify(r)
-	f := &failover{client: c, request: r, late: late, began: time.Now()}
-	err := c.do(ctx, op, f.try)
+	f := &failover{client: c, request: r, late: late, began: time.Now(), usesHints: c.usesHints(r)}
+	if f.usesHints {
+		f.owner = c.ownerOf(r)
+	}
+	err := c.doAt(ctx, op, f.owner, f.try)
 	if f.earlier != nil {
 		f.awaitEarlier(ctx)
 	}
-	if f.slowWinner != nil {
+	if f.slowWinner != nil && f.slowWinner != f.owner {
 		c.pool.prefer(f.slowWinner)
 	}
 	if f.response != nil {
@@ -112,7 +118,7 @@ func (f *failover) try(ctx context.Context, n *node, last bool) error {
 		case decided:
 			return nil
 		case got.err == nil:
-			return f.accept(a, got.response) // an error may say that another node can do better
+			return f.accept(a, got) // an error may say that another node can do better
 		case a.outdated.Load() && a.unrepeatable():
 			return fmt.Errorf("%w: %w", ErrUnknownOutcome, got.err)
 		case a.outdated.Load() && !renewed: // a new stream has the key as it is now
@@ -134,7 +140,7 @@ func (f *failover) ended(a *attempt, err error) {
 // begin sends the check to a node.
 func (f *failover) begin(ctx context.Context, n *node, last bool) (*attempt, error) {
 	a := &attempt{node: n, asked: time.Now()}
-	a.question = &question{request: f.request, answer: make(chan answer, 1), late: f.giveBack}
+	a.question = &question{request: f.request, answer: make(chan answer, 1), late: f.giveBack, wantsHint: f.usesHints}
 	isRepeat := f.unanswered || f.earlier != nil
 	if isRepeat && f.request.GetCheckId() != 0 {
 		a.request = proto.CloneOf(f.request)
@@ -165,6 +171,9 @@ func (f *failover) await(ctx context.Context, a *attempt, last bool) (_ answer, 
 	left := time.Until(deadline)
 	// The timer rings first when the check has waited long enough for a frame, and then when it may move on.
 	inFrame, patience := left/10, left*3/5
+	if a.node == f.owner { // if it has failed, the next node needs time to find that out too
+		patience = left / 4
+	}
 	timer := time.NewTimer(inFrame)
 	defer timer.Stop()
 	for rings := 0; ; {
@@ -184,6 +193,8 @@ func (f *failover) await(ctx context.Context, a *attempt, last bool) (_ answer, 
 			if rings == 1 {
 				a.node.stream.hurry(a.question)
 				timer.Reset(patience - inFrame)
+			} else {
+				a.node.suspendHints()
 			}
 		case <-ctx.Done():
 			a.leave()
@@ -218,13 +229,17 @@ func (f *failover) moveOn(a *attempt) bool {
 }
 
 // accept makes a response the verdict of the failover, unless it has an error.
-func (f *failover) accept(a *attempt, resp *weirv1.CheckResponse) error {
+func (f *failover) accept(a *attempt, got answer) error {
+	resp := got.response
 	f.client.heard(a.node, a.request, resp)
 	if err := ItemError(resp.GetError()); err != nil {
 		f.unanswered = f.unanswered || status.Code(err) == codes.DeadlineExceeded
 		return err
 	}
 	f.response = resp
+	if f.usesHints {
+		f.client.learn(f.request, got)
+	}
 	if resp.GetAllowed() {
 		f.claimed.Store(true)
 	}
@@ -237,7 +252,7 @@ func (f *failover) hearEarlier(got answer) (decided bool) {
 	f.earlier = nil
 	f.ended(a, err)
 	if err == nil {
-		err = f.accept(a, got.response)
+		err = f.accept(a, got)
 	}
 	switch {
 	case err == nil:

@@ -53,7 +53,15 @@ func Attempts(err error) []error {
 // do has one node answer call. Nodes are tried in their order, beginning with the one whose
 // turn it is or its detour, each once; those that keep silent are passed over. Of the calls that a node refuses for
 // overload, only the one that starts its pause goes on to another node.
-func (c *Client) do(ctx context.Context, op string, call func(ctx context.Context, n *node, last bool) error) error {
+func (c *Client) do(ctx context.Context, op string, call nodeCall) error {
+	return c.doAt(ctx, op, nil, call)
+}
+
+// A nodeCall is one attempt of a call. last is set if no other node is left.
+type nodeCall func(ctx context.Context, n *node, last bool) error
+
+// doAt is do that tries the owner of a key before all others, unless that is nil.
+func (c *Client) doAt(ctx context.Context, op string, owner *node, call nodeCall) error {
 	if _, ok := ctx.Deadline(); !ok {
 		bounded, cancel := context.WithTimeout(ctx, c.timeout)
 		defer cancel()
@@ -64,6 +72,15 @@ func (c *Client) do(ctx context.Context, op string, call func(ctx context.Contex
 		return fmt.Errorf("%w: %s: %w", ErrNoNode, op, err)
 	}
 	first := unpaused(nodes, around(nodes, c.pool.turn(nodes)))
+	if owner == nil || owner == nodes[first] {
+		return c.tryInOrder(ctx, op, nodes, first, nil, call)
+	}
+	var room [16]*node
+	return c.tryInOrder(ctx, op, ownerFirst(room[:0], owner, nodes, first), 0, owner, call)
+}
+
+// tryInOrder tries nodes from the place first on. hinted is the node that only a hint has put first, or nil.
+func (c *Client) tryInOrder(ctx context.Context, op string, nodes []*node, first int, hinted *node, call nodeCall) error {
 	failed := &noAnswer{op: op}
 	for i := range nodes {
 		n := nodes[(first+i)%len(nodes)]
@@ -76,7 +93,11 @@ func (c *Client) do(ctx context.Context, op string, call func(ctx context.Contex
 			continue
 		}
 		err := call(ctx, n, i == len(nodes)-1)
-		switch code := status.Code(err); {
+		code := status.Code(err)
+		if blamesNode(code) {
+			n.suspendHints()
+		}
+		switch {
 		case err == nil:
 			if i > 0 {
 				c.pool.prefer(n)
@@ -93,7 +114,7 @@ func (c *Client) do(ctx context.Context, op string, call func(ctx context.Contex
 			return fmt.Errorf("%s: %w", op, c.nodeError(n.addr, ctx.Err()))
 		case Overloaded(err):
 			failed.attempts = append(failed.attempts, c.nodeError(n.addr, err))
-			if !n.backOff() {
+			if startedPause := n.backOff(); !startedPause && n != hinted {
 				return failed
 			}
 		case code == codes.Unavailable || code == codes.DeadlineExceeded:
@@ -117,6 +138,11 @@ func (c *Client) do(ctx context.Context, op string, call func(ctx context.Contex
 	}
 	c.pool.refresh() // the names may have other addresses by now
 	return failed
+}
+
+// blamesNode reports whether another node might have answered a call that has ended with a code.
+func blamesNode(code codes.Code) bool {
+	return code == codes.Unavailable || code == codes.DeadlineExceeded || code == codes.Internal || code == codes.Unauthenticated
 }
 
 // errSilent is the error at a node that was passed over.

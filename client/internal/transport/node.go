@@ -45,6 +45,12 @@ type node struct {
 	// takes its calls, if one does. See compare.
 	degraded atomic.Pointer[weirv1.CheckRequest]
 	detour   atomic.Pointer[node]
+
+	// identity is nil while no hint may choose the node.
+	identity atomic.Pointer[identity]
+	// identifying is set while keepIdentity runs, which alone uses suspension.
+	identifying atomic.Bool
+	suspension  time.Duration
 }
 
 func newNode(addr string, conn *grpc.ClientConn) *node {

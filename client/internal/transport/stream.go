@@ -64,6 +64,8 @@ type stream struct {
 type question struct {
 	request *weirv1.CheckRequest
 	answer  chan answer // holds one
+	// wantsHint has the frame of the check ask for hints.
+	wantsHint bool
 	// sent is set when the check is put into a frame, and cleared if the node refuses that frame.
 	sent atomic.Bool
 	// outdated is set if the stream's credential was good at first and is refused now. The client may have a newer one.
@@ -93,7 +95,8 @@ func (q *question) reserves() bool { return q.request.GetReserve() }
 
 type answer struct {
 	response *weirv1.CheckResponse
-	err      error // a status
+	err      error             // a status
+	hint     *weirv1.OwnerHint // may be nil
 }
 
 // ask adds a check to the next frame.
@@ -315,8 +318,8 @@ func (s *stream) sendOnOneCall(ctx context.Context, stop context.CancelCauseFunc
 			end(errCallIsOld)
 			return errCallIsOld
 		}
-		id, requests := s.next()
-		if requests == nil {
+		frame := s.next()
+		if frame == nil {
 			select {
 			case <-s.wake:
 				continue
@@ -326,7 +329,7 @@ func (s *stream) sendOnOneCall(ctx context.Context, stop context.CancelCauseFunc
 			}
 		}
 		used = true
-		if err := calls.Send(&weirv1.CheckStreamRequest{Id: id, Requests: requests}); err != nil {
+		if err := calls.Send(frame); err != nil {
 			receiver.Wait() // it knows why
 			return broken
 		}
@@ -335,25 +338,25 @@ func (s *stream) sendOnOneCall(ctx context.Context, stop context.CancelCauseFunc
 
 // next makes the next frame of what waits; there is none if nothing waits or too much is
 // under way.
-func (s *stream) next() (id uint64, requests []*weirv1.CheckRequest) {
+func (s *stream) next() *weirv1.CheckStreamRequest {
 	runtime.Gosched() // callers that are ready to ask come into this frame
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	frame := s.takeFrame()
 	if len(frame) == 0 {
-		return 0, nil
+		return nil
 	}
 	if len(s.waiting) == 0 {
 		s.waiting, s.urgent = nil, false
 	}
-	requests = make([]*weirv1.CheckRequest, len(frame))
+	s.last++
+	message := &weirv1.CheckStreamRequest{Id: s.last, Requests: make([]*weirv1.CheckRequest, len(frame))}
 	for i, q := range frame {
-		requests[i] = q.request
+		message.Requests[i], message.Hints = q.request, message.Hints || q.wantsHint
 		q.sent.Store(true)
 	}
-	s.last++
 	s.frames[s.last] = frame
-	return s.last, requests
+	return message
 }
 
 // takeFrame removes the checks of the next frame from those that wait. The caller holds mu.
@@ -421,13 +424,18 @@ func (s *stream) receive(calls grpc.BidiStreamingClient[weirv1.CheckStreamReques
 		if refused == nil && len(r.GetResponses()) != len(questions) {
 			refused = status.Errorf(codes.Internal, "%d verdicts for %d requests", len(r.GetResponses()), len(questions))
 		}
+		hints := r.GetHints() // in the order of their places
 		for i, q := range questions {
 			if refused != nil {
 				q.sent.Store(r.GetError() == nil)
 				q.deliver(answer{err: refused})
-			} else {
-				q.deliver(answer{response: r.GetResponses()[i]})
+				continue
 			}
+			a := answer{response: r.GetResponses()[i]}
+			if len(hints) > 0 && hints[0].GetPlace() == uint32(i) {
+				a.hint, hints = hints[0], hints[1:]
+			}
+			q.deliver(a)
 		}
 	}
 }

@@ -15,6 +15,8 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/connectivity"
+
+	"github.com/weir-io/weir/client/internal/hints"
 )
 
 // A Life owns the goroutines of a Client.
@@ -34,6 +36,8 @@ type Config struct {
 	GRPC       []grpc.DialOption
 	// Unary makes each check a call of its own.
 	Unary bool
+	// AskOwner sends checks to the owners of their keys. It excludes Unary.
+	AskOwner bool
 
 	TLS          func() *tls.Config                    // nil: plaintext
 	Key          func(context.Context) (string, error) // nil: none
@@ -51,11 +55,17 @@ type Client struct {
 	timeout   time.Duration
 	unary     bool
 	nodeError func(addr string, err error) error
+
+	hints           *hints.Table // nil without AskOwner
+	warnedOfOneNode sync.Once
 }
 
 // New returns a Client. It waits for no node. After an error, nothing is left to close.
 func New(cfg Config) (*Client, error) {
 	c := &Client{life: &cfg.Life, timeout: cfg.Timeout, unary: cfg.Unary, nodeError: cfg.NodeError}
+	if cfg.AskOwner {
+		c.hints = hints.New()
+	}
 	c.pool = pool{given: cfg.Addrs, roundRobin: cfg.RoundRobin, lookUp: cfg.LookUp, connect: cfg.connect}
 	if err := c.pool.open(c.life); err != nil {
 		return nil, err

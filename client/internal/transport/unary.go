@@ -43,7 +43,7 @@ func (c *Client) askUnary(ctx context.Context, a *attempt) {
 		} else if undecided(err, trailer) || (reached.Addr == nil && !a.countsEachTime()) {
 			a.sent.Store(false)
 		}
-		a.deliver(answer{resp, err})
+		a.deliver(answer{response: resp, err: err})
 	})
 	if !running {
 		cancel()

@@ -1627,7 +1627,10 @@ type CheckStreamRequest struct {
 	// At most 10,000 and 1 MiB in all.
 	Requests []*CheckRequest `protobuf:"bytes,2,rep,name=requests,proto3" json:"requests,omitempty"`
 	// As in CheckBatchRequest.
-	Together      bool `protobuf:"varint,3,opt,name=together,proto3" json:"together,omitempty"`
+	Together bool `protobuf:"varint,3,opt,name=together,proto3" json:"together,omitempty"`
+	// Have the answer carry node and hints. A batch without requests asks only for node. Nodes of v0.7.0 and earlier
+	// ignore this field.
+	Hints         bool `protobuf:"varint,4,opt,name=hints,proto3" json:"hints,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1683,6 +1686,13 @@ func (x *CheckStreamRequest) GetTogether() bool {
 	return false
 }
 
+func (x *CheckStreamRequest) GetHints() bool {
+	if x != nil {
+		return x.Hints
+	}
+	return false
+}
+
 // The answer to one batch of a stream.
 type CheckStreamResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1691,7 +1701,11 @@ type CheckStreamResponse struct {
 	// As many as requests were sent, in their order.
 	Responses []*CheckResponse `protobuf:"bytes,2,rep,name=responses,proto3" json:"responses,omitempty"`
 	// Set instead of responses when the batch as a whole was refused.
-	Error         *ItemError `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
+	Error *ItemError `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
+	// If the request has hints: a number that stands for the id of the node that answers. It is never 0.
+	Node uint32 `protobuf:"fixed32,4,opt,name=node,proto3" json:"node,omitempty"`
+	// If the request has hints: one for each exact allow of which another node decided more limits than this one.
+	Hints         []*OwnerHint `protobuf:"bytes,5,rep,name=hints,proto3" json:"hints,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1747,6 +1761,85 @@ func (x *CheckStreamResponse) GetError() *ItemError {
 	return nil
 }
 
+func (x *CheckStreamResponse) GetNode() uint32 {
+	if x != nil {
+		return x.Node
+	}
+	return 0
+}
+
+func (x *CheckStreamResponse) GetHints() []*OwnerHint {
+	if x != nil {
+		return x.Hints
+	}
+	return nil
+}
+
+// Where further checks of a key take the fewest trips between nodes. Any node still answers them.
+type OwnerHint struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The place of the verdict in responses, from 0.
+	Place uint32 `protobuf:"varint,1,opt,name=place,proto3" json:"place,omitempty"`
+	// The node that decided most of its limits, as in CheckStreamResponse.
+	Node uint32 `protobuf:"fixed32,2,opt,name=node,proto3" json:"node,omitempty"`
+	// The attributes from which the key of those limits came: bit i stands for the request's attribute i. It is 0 for an
+	// inline limit, and for a key without attributes.
+	Attributes    uint32 `protobuf:"varint,3,opt,name=attributes,proto3" json:"attributes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OwnerHint) Reset() {
+	*x = OwnerHint{}
+	mi := &file_weir_v1_limiter_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OwnerHint) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OwnerHint) ProtoMessage() {}
+
+func (x *OwnerHint) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_limiter_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OwnerHint.ProtoReflect.Descriptor instead.
+func (*OwnerHint) Descriptor() ([]byte, []int) {
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *OwnerHint) GetPlace() uint32 {
+	if x != nil {
+		return x.Place
+	}
+	return 0
+}
+
+func (x *OwnerHint) GetNode() uint32 {
+	if x != nil {
+		return x.Node
+	}
+	return 0
+}
+
+func (x *OwnerHint) GetAttributes() uint32 {
+	if x != nil {
+		return x.Attributes
+	}
+	return 0
+}
+
 // Which buckets to reset: those that a request would charge.
 type ResetRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1765,7 +1858,7 @@ type ResetRequest struct {
 
 func (x *ResetRequest) Reset() {
 	*x = ResetRequest{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[14]
+	mi := &file_weir_v1_limiter_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1777,7 +1870,7 @@ func (x *ResetRequest) String() string {
 func (*ResetRequest) ProtoMessage() {}
 
 func (x *ResetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[14]
+	mi := &file_weir_v1_limiter_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1790,7 +1883,7 @@ func (x *ResetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRequest.ProtoReflect.Descriptor instead.
 func (*ResetRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{14}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ResetRequest) GetDomain() string {
@@ -1834,7 +1927,7 @@ type ResetResponse struct {
 
 func (x *ResetResponse) Reset() {
 	*x = ResetResponse{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[15]
+	mi := &file_weir_v1_limiter_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1846,7 +1939,7 @@ func (x *ResetResponse) String() string {
 func (*ResetResponse) ProtoMessage() {}
 
 func (x *ResetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[15]
+	mi := &file_weir_v1_limiter_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1859,7 +1952,7 @@ func (x *ResetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetResponse.ProtoReflect.Descriptor instead.
 func (*ResetResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{15}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ResetResponse) GetLimits() []*LimitName {
@@ -1889,7 +1982,7 @@ type LimitName struct {
 
 func (x *LimitName) Reset() {
 	*x = LimitName{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[16]
+	mi := &file_weir_v1_limiter_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1901,7 +1994,7 @@ func (x *LimitName) String() string {
 func (*LimitName) ProtoMessage() {}
 
 func (x *LimitName) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[16]
+	mi := &file_weir_v1_limiter_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1914,7 +2007,7 @@ func (x *LimitName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitName.ProtoReflect.Descriptor instead.
 func (*LimitName) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{16}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *LimitName) GetPolicy() string {
@@ -1942,7 +2035,7 @@ type ReleaseRequest struct {
 
 func (x *ReleaseRequest) Reset() {
 	*x = ReleaseRequest{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[17]
+	mi := &file_weir_v1_limiter_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1954,7 +2047,7 @@ func (x *ReleaseRequest) String() string {
 func (*ReleaseRequest) ProtoMessage() {}
 
 func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[17]
+	mi := &file_weir_v1_limiter_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1967,7 +2060,7 @@ func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{17}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ReleaseRequest) GetPermits() [][]byte {
@@ -1989,7 +2082,7 @@ type ReleaseResponse struct {
 
 func (x *ReleaseResponse) Reset() {
 	*x = ReleaseResponse{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[18]
+	mi := &file_weir_v1_limiter_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2001,7 +2094,7 @@ func (x *ReleaseResponse) String() string {
 func (*ReleaseResponse) ProtoMessage() {}
 
 func (x *ReleaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[18]
+	mi := &file_weir_v1_limiter_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2014,7 +2107,7 @@ func (x *ReleaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{18}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ReleaseResponse) GetReleased() uint32 {
@@ -2035,7 +2128,7 @@ type RenewRequest struct {
 
 func (x *RenewRequest) Reset() {
 	*x = RenewRequest{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[19]
+	mi := &file_weir_v1_limiter_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2047,7 +2140,7 @@ func (x *RenewRequest) String() string {
 func (*RenewRequest) ProtoMessage() {}
 
 func (x *RenewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[19]
+	mi := &file_weir_v1_limiter_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2060,7 +2153,7 @@ func (x *RenewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRequest.ProtoReflect.Descriptor instead.
 func (*RenewRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{19}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RenewRequest) GetPermits() [][]byte {
@@ -2081,7 +2174,7 @@ type RenewResponse struct {
 
 func (x *RenewResponse) Reset() {
 	*x = RenewResponse{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[20]
+	mi := &file_weir_v1_limiter_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2093,7 +2186,7 @@ func (x *RenewResponse) String() string {
 func (*RenewResponse) ProtoMessage() {}
 
 func (x *RenewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[20]
+	mi := &file_weir_v1_limiter_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2106,7 +2199,7 @@ func (x *RenewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewResponse.ProtoReflect.Descriptor instead.
 func (*RenewResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{20}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RenewResponse) GetTtl() float64 {
@@ -2133,7 +2226,7 @@ type PauseRequest struct {
 
 func (x *PauseRequest) Reset() {
 	*x = PauseRequest{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[21]
+	mi := &file_weir_v1_limiter_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2145,7 +2238,7 @@ func (x *PauseRequest) String() string {
 func (*PauseRequest) ProtoMessage() {}
 
 func (x *PauseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[21]
+	mi := &file_weir_v1_limiter_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2158,7 +2251,7 @@ func (x *PauseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseRequest.ProtoReflect.Descriptor instead.
 func (*PauseRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{21}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *PauseRequest) GetDomain() string {
@@ -2200,7 +2293,7 @@ type PauseResponse struct {
 
 func (x *PauseResponse) Reset() {
 	*x = PauseResponse{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[22]
+	mi := &file_weir_v1_limiter_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2212,7 +2305,7 @@ func (x *PauseResponse) String() string {
 func (*PauseResponse) ProtoMessage() {}
 
 func (x *PauseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[22]
+	mi := &file_weir_v1_limiter_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2225,7 +2318,7 @@ func (x *PauseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseResponse.ProtoReflect.Descriptor instead.
 func (*PauseResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{22}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *PauseResponse) GetPaused() float64 {
@@ -2255,7 +2348,7 @@ type SettleRequest struct {
 
 func (x *SettleRequest) Reset() {
 	*x = SettleRequest{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[23]
+	mi := &file_weir_v1_limiter_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2267,7 +2360,7 @@ func (x *SettleRequest) String() string {
 func (*SettleRequest) ProtoMessage() {}
 
 func (x *SettleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[23]
+	mi := &file_weir_v1_limiter_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2280,7 +2373,7 @@ func (x *SettleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleRequest.ProtoReflect.Descriptor instead.
 func (*SettleRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{23}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *SettleRequest) GetReservation() []byte {
@@ -2330,7 +2423,7 @@ type SettleCosts struct {
 
 func (x *SettleCosts) Reset() {
 	*x = SettleCosts{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[24]
+	mi := &file_weir_v1_limiter_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2342,7 +2435,7 @@ func (x *SettleCosts) String() string {
 func (*SettleCosts) ProtoMessage() {}
 
 func (x *SettleCosts) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[24]
+	mi := &file_weir_v1_limiter_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2355,7 +2448,7 @@ func (x *SettleCosts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleCosts.ProtoReflect.Descriptor instead.
 func (*SettleCosts) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{24}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *SettleCosts) GetReservation() []byte {
@@ -2390,7 +2483,7 @@ type SettleResponse struct {
 
 func (x *SettleResponse) Reset() {
 	*x = SettleResponse{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[25]
+	mi := &file_weir_v1_limiter_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2402,7 +2495,7 @@ func (x *SettleResponse) String() string {
 func (*SettleResponse) ProtoMessage() {}
 
 func (x *SettleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[25]
+	mi := &file_weir_v1_limiter_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2415,7 +2508,7 @@ func (x *SettleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleResponse.ProtoReflect.Descriptor instead.
 func (*SettleResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{25}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *SettleResponse) GetLimits() []*SettledLimit {
@@ -2446,7 +2539,7 @@ type SettledLimit struct {
 
 func (x *SettledLimit) Reset() {
 	*x = SettledLimit{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[26]
+	mi := &file_weir_v1_limiter_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2458,7 +2551,7 @@ func (x *SettledLimit) String() string {
 func (*SettledLimit) ProtoMessage() {}
 
 func (x *SettledLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[26]
+	mi := &file_weir_v1_limiter_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2471,7 +2564,7 @@ func (x *SettledLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettledLimit.ProtoReflect.Descriptor instead.
 func (*SettledLimit) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{26}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *SettledLimit) GetPolicy() string {
@@ -2537,7 +2630,7 @@ type ReportSignalRequest struct {
 
 func (x *ReportSignalRequest) Reset() {
 	*x = ReportSignalRequest{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[27]
+	mi := &file_weir_v1_limiter_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2549,7 +2642,7 @@ func (x *ReportSignalRequest) String() string {
 func (*ReportSignalRequest) ProtoMessage() {}
 
 func (x *ReportSignalRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[27]
+	mi := &file_weir_v1_limiter_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2562,7 +2655,7 @@ func (x *ReportSignalRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSignalRequest.ProtoReflect.Descriptor instead.
 func (*ReportSignalRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{27}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ReportSignalRequest) GetDomain() string {
@@ -2618,7 +2711,7 @@ type ReportSignalResponse struct {
 
 func (x *ReportSignalResponse) Reset() {
 	*x = ReportSignalResponse{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[28]
+	mi := &file_weir_v1_limiter_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2630,7 +2723,7 @@ func (x *ReportSignalResponse) String() string {
 func (*ReportSignalResponse) ProtoMessage() {}
 
 func (x *ReportSignalResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[28]
+	mi := &file_weir_v1_limiter_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2643,7 +2736,7 @@ func (x *ReportSignalResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSignalResponse.ProtoReflect.Descriptor instead.
 func (*ReportSignalResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{28}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ReportSignalResponse) GetFactor() float64 {
@@ -2793,15 +2886,24 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\brequests\x18\x01 \x03(\v2\x15.weir.v1.CheckRequestR\brequests\x12\x1a\n" +
 	"\btogether\x18\x02 \x01(\bR\btogether\"J\n" +
 	"\x12CheckBatchResponse\x124\n" +
-	"\tresponses\x18\x01 \x03(\v2\x16.weir.v1.CheckResponseR\tresponses\"s\n" +
+	"\tresponses\x18\x01 \x03(\v2\x16.weir.v1.CheckResponseR\tresponses\"\x89\x01\n" +
 	"\x12CheckStreamRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x121\n" +
 	"\brequests\x18\x02 \x03(\v2\x15.weir.v1.CheckRequestR\brequests\x12\x1a\n" +
-	"\btogether\x18\x03 \x01(\bR\btogether\"\x85\x01\n" +
+	"\btogether\x18\x03 \x01(\bR\btogether\x12\x14\n" +
+	"\x05hints\x18\x04 \x01(\bR\x05hints\"\xc3\x01\n" +
 	"\x13CheckStreamResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x124\n" +
 	"\tresponses\x18\x02 \x03(\v2\x16.weir.v1.CheckResponseR\tresponses\x12(\n" +
-	"\x05error\x18\x03 \x01(\v2\x12.weir.v1.ItemErrorR\x05error\"\x88\x01\n" +
+	"\x05error\x18\x03 \x01(\v2\x12.weir.v1.ItemErrorR\x05error\x12\x12\n" +
+	"\x04node\x18\x04 \x01(\aR\x04node\x12(\n" +
+	"\x05hints\x18\x05 \x03(\v2\x12.weir.v1.OwnerHintR\x05hints\"U\n" +
+	"\tOwnerHint\x12\x14\n" +
+	"\x05place\x18\x01 \x01(\rR\x05place\x12\x12\n" +
+	"\x04node\x18\x02 \x01(\aR\x04node\x12\x1e\n" +
+	"\n" +
+	"attributes\x18\x03 \x01(\rR\n" +
+	"attributes\"\x88\x01\n" +
 	"\fResetRequest\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x122\n" +
 	"\n" +
@@ -2924,7 +3026,7 @@ func file_weir_v1_limiter_proto_rawDescGZIP() []byte {
 }
 
 var file_weir_v1_limiter_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_weir_v1_limiter_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
+var file_weir_v1_limiter_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
 var file_weir_v1_limiter_proto_goTypes = []any{
 	(Reason)(0),                  // 0: weir.v1.Reason
 	(Algorithm)(0),               // 1: weir.v1.Algorithm
@@ -2944,27 +3046,28 @@ var file_weir_v1_limiter_proto_goTypes = []any{
 	(*CheckBatchResponse)(nil),   // 15: weir.v1.CheckBatchResponse
 	(*CheckStreamRequest)(nil),   // 16: weir.v1.CheckStreamRequest
 	(*CheckStreamResponse)(nil),  // 17: weir.v1.CheckStreamResponse
-	(*ResetRequest)(nil),         // 18: weir.v1.ResetRequest
-	(*ResetResponse)(nil),        // 19: weir.v1.ResetResponse
-	(*LimitName)(nil),            // 20: weir.v1.LimitName
-	(*ReleaseRequest)(nil),       // 21: weir.v1.ReleaseRequest
-	(*ReleaseResponse)(nil),      // 22: weir.v1.ReleaseResponse
-	(*RenewRequest)(nil),         // 23: weir.v1.RenewRequest
-	(*RenewResponse)(nil),        // 24: weir.v1.RenewResponse
-	(*PauseRequest)(nil),         // 25: weir.v1.PauseRequest
-	(*PauseResponse)(nil),        // 26: weir.v1.PauseResponse
-	(*SettleRequest)(nil),        // 27: weir.v1.SettleRequest
-	(*SettleCosts)(nil),          // 28: weir.v1.SettleCosts
-	(*SettleResponse)(nil),       // 29: weir.v1.SettleResponse
-	(*SettledLimit)(nil),         // 30: weir.v1.SettledLimit
-	(*ReportSignalRequest)(nil),  // 31: weir.v1.ReportSignalRequest
-	(*ReportSignalResponse)(nil), // 32: weir.v1.ReportSignalResponse
-	nil,                          // 33: weir.v1.AppliedPolicy.MatchEntry
-	nil,                          // 34: weir.v1.AppliedPolicy.StepsEntry
-	nil,                          // 35: weir.v1.AppliedLimit.WeightsEntry
-	nil,                          // 36: weir.v1.Response.HeadersEntry
-	nil,                          // 37: weir.v1.SettleCosts.HitsEntry
-	nil,                          // 38: weir.v1.SettleCosts.DecimalsEntry
+	(*OwnerHint)(nil),            // 18: weir.v1.OwnerHint
+	(*ResetRequest)(nil),         // 19: weir.v1.ResetRequest
+	(*ResetResponse)(nil),        // 20: weir.v1.ResetResponse
+	(*LimitName)(nil),            // 21: weir.v1.LimitName
+	(*ReleaseRequest)(nil),       // 22: weir.v1.ReleaseRequest
+	(*ReleaseResponse)(nil),      // 23: weir.v1.ReleaseResponse
+	(*RenewRequest)(nil),         // 24: weir.v1.RenewRequest
+	(*RenewResponse)(nil),        // 25: weir.v1.RenewResponse
+	(*PauseRequest)(nil),         // 26: weir.v1.PauseRequest
+	(*PauseResponse)(nil),        // 27: weir.v1.PauseResponse
+	(*SettleRequest)(nil),        // 28: weir.v1.SettleRequest
+	(*SettleCosts)(nil),          // 29: weir.v1.SettleCosts
+	(*SettleResponse)(nil),       // 30: weir.v1.SettleResponse
+	(*SettledLimit)(nil),         // 31: weir.v1.SettledLimit
+	(*ReportSignalRequest)(nil),  // 32: weir.v1.ReportSignalRequest
+	(*ReportSignalResponse)(nil), // 33: weir.v1.ReportSignalResponse
+	nil,                          // 34: weir.v1.AppliedPolicy.MatchEntry
+	nil,                          // 35: weir.v1.AppliedPolicy.StepsEntry
+	nil,                          // 36: weir.v1.AppliedLimit.WeightsEntry
+	nil,                          // 37: weir.v1.Response.HeadersEntry
+	nil,                          // 38: weir.v1.SettleCosts.HitsEntry
+	nil,                          // 39: weir.v1.SettleCosts.DecimalsEntry
 }
 var file_weir_v1_limiter_proto_depIdxs = []int32{
 	4,  // 0: weir.v1.CheckRequest.attributes:type_name -> weir.v1.Attribute
@@ -2978,11 +3081,11 @@ var file_weir_v1_limiter_proto_depIdxs = []int32{
 	11, // 8: weir.v1.CheckResponse.response:type_name -> weir.v1.Response
 	8,  // 9: weir.v1.CheckResponse.description:type_name -> weir.v1.Description
 	9,  // 10: weir.v1.Description.policies:type_name -> weir.v1.AppliedPolicy
-	33, // 11: weir.v1.AppliedPolicy.match:type_name -> weir.v1.AppliedPolicy.MatchEntry
+	34, // 11: weir.v1.AppliedPolicy.match:type_name -> weir.v1.AppliedPolicy.MatchEntry
 	10, // 12: weir.v1.AppliedPolicy.limits:type_name -> weir.v1.AppliedLimit
-	34, // 13: weir.v1.AppliedPolicy.steps:type_name -> weir.v1.AppliedPolicy.StepsEntry
-	35, // 14: weir.v1.AppliedLimit.weights:type_name -> weir.v1.AppliedLimit.WeightsEntry
-	36, // 15: weir.v1.Response.headers:type_name -> weir.v1.Response.HeadersEntry
+	35, // 13: weir.v1.AppliedPolicy.steps:type_name -> weir.v1.AppliedPolicy.StepsEntry
+	36, // 14: weir.v1.AppliedLimit.weights:type_name -> weir.v1.AppliedLimit.WeightsEntry
+	37, // 15: weir.v1.Response.headers:type_name -> weir.v1.Response.HeadersEntry
 	1,  // 16: weir.v1.LimitStatus.algorithm:type_name -> weir.v1.Algorithm
 	2,  // 17: weir.v1.LimitStatus.degraded_reason:type_name -> weir.v1.DegradedReason
 	3,  // 18: weir.v1.LimitStatus.mode:type_name -> weir.v1.Mode
@@ -2991,37 +3094,38 @@ var file_weir_v1_limiter_proto_depIdxs = []int32{
 	5,  // 21: weir.v1.CheckStreamRequest.requests:type_name -> weir.v1.CheckRequest
 	7,  // 22: weir.v1.CheckStreamResponse.responses:type_name -> weir.v1.CheckResponse
 	13, // 23: weir.v1.CheckStreamResponse.error:type_name -> weir.v1.ItemError
-	4,  // 24: weir.v1.ResetRequest.attributes:type_name -> weir.v1.Attribute
-	20, // 25: weir.v1.ResetResponse.limits:type_name -> weir.v1.LimitName
-	4,  // 26: weir.v1.PauseRequest.attributes:type_name -> weir.v1.Attribute
-	28, // 27: weir.v1.SettleRequest.costs:type_name -> weir.v1.SettleCosts
-	28, // 28: weir.v1.SettleRequest.repeat:type_name -> weir.v1.SettleCosts
-	37, // 29: weir.v1.SettleCosts.hits:type_name -> weir.v1.SettleCosts.HitsEntry
-	38, // 30: weir.v1.SettleCosts.decimals:type_name -> weir.v1.SettleCosts.DecimalsEntry
-	30, // 31: weir.v1.SettleResponse.limits:type_name -> weir.v1.SettledLimit
-	5,  // 32: weir.v1.Limiter.Check:input_type -> weir.v1.CheckRequest
-	14, // 33: weir.v1.Limiter.CheckBatch:input_type -> weir.v1.CheckBatchRequest
-	16, // 34: weir.v1.Limiter.CheckStream:input_type -> weir.v1.CheckStreamRequest
-	18, // 35: weir.v1.Limiter.Reset:input_type -> weir.v1.ResetRequest
-	21, // 36: weir.v1.Limiter.Release:input_type -> weir.v1.ReleaseRequest
-	23, // 37: weir.v1.Limiter.Renew:input_type -> weir.v1.RenewRequest
-	25, // 38: weir.v1.Limiter.Pause:input_type -> weir.v1.PauseRequest
-	27, // 39: weir.v1.Limiter.Settle:input_type -> weir.v1.SettleRequest
-	31, // 40: weir.v1.Limiter.ReportSignal:input_type -> weir.v1.ReportSignalRequest
-	7,  // 41: weir.v1.Limiter.Check:output_type -> weir.v1.CheckResponse
-	15, // 42: weir.v1.Limiter.CheckBatch:output_type -> weir.v1.CheckBatchResponse
-	17, // 43: weir.v1.Limiter.CheckStream:output_type -> weir.v1.CheckStreamResponse
-	19, // 44: weir.v1.Limiter.Reset:output_type -> weir.v1.ResetResponse
-	22, // 45: weir.v1.Limiter.Release:output_type -> weir.v1.ReleaseResponse
-	24, // 46: weir.v1.Limiter.Renew:output_type -> weir.v1.RenewResponse
-	26, // 47: weir.v1.Limiter.Pause:output_type -> weir.v1.PauseResponse
-	29, // 48: weir.v1.Limiter.Settle:output_type -> weir.v1.SettleResponse
-	32, // 49: weir.v1.Limiter.ReportSignal:output_type -> weir.v1.ReportSignalResponse
-	41, // [41:50] is the sub-list for method output_type
-	32, // [32:41] is the sub-list for method input_type
-	32, // [32:32] is the sub-list for extension type_name
-	32, // [32:32] is the sub-list for extension extendee
-	0,  // [0:32] is the sub-list for field type_name
+	18, // 24: weir.v1.CheckStreamResponse.hints:type_name -> weir.v1.OwnerHint
+	4,  // 25: weir.v1.ResetRequest.attributes:type_name -> weir.v1.Attribute
+	21, // 26: weir.v1.ResetResponse.limits:type_name -> weir.v1.LimitName
+	4,  // 27: weir.v1.PauseRequest.attributes:type_name -> weir.v1.Attribute
+	29, // 28: weir.v1.SettleRequest.costs:type_name -> weir.v1.SettleCosts
+	29, // 29: weir.v1.SettleRequest.repeat:type_name -> weir.v1.SettleCosts
+	38, // 30: weir.v1.SettleCosts.hits:type_name -> weir.v1.SettleCosts.HitsEntry
+	39, // 31: weir.v1.SettleCosts.decimals:type_name -> weir.v1.SettleCosts.DecimalsEntry
+	31, // 32: weir.v1.SettleResponse.limits:type_name -> weir.v1.SettledLimit
+	5,  // 33: weir.v1.Limiter.Check:input_type -> weir.v1.CheckRequest
+	14, // 34: weir.v1.Limiter.CheckBatch:input_type -> weir.v1.CheckBatchRequest
+	16, // 35: weir.v1.Limiter.CheckStream:input_type -> weir.v1.CheckStreamRequest
+	19, // 36: weir.v1.Limiter.Reset:input_type -> weir.v1.ResetRequest
+	22, // 37: weir.v1.Limiter.Release:input_type -> weir.v1.ReleaseRequest
+	24, // 38: weir.v1.Limiter.Renew:input_type -> weir.v1.RenewRequest
+	26, // 39: weir.v1.Limiter.Pause:input_type -> weir.v1.PauseRequest
+	28, // 40: weir.v1.Limiter.Settle:input_type -> weir.v1.SettleRequest
+	32, // 41: weir.v1.Limiter.ReportSignal:input_type -> weir.v1.ReportSignalRequest
+	7,  // 42: weir.v1.Limiter.Check:output_type -> weir.v1.CheckResponse
+	15, // 43: weir.v1.Limiter.CheckBatch:output_type -> weir.v1.CheckBatchResponse
+	17, // 44: weir.v1.Limiter.CheckStream:output_type -> weir.v1.CheckStreamResponse
+	20, // 45: weir.v1.Limiter.Reset:output_type -> weir.v1.ResetResponse
+	23, // 46: weir.v1.Limiter.Release:output_type -> weir.v1.ReleaseResponse
+	25, // 47: weir.v1.Limiter.Renew:output_type -> weir.v1.RenewResponse
+	27, // 48: weir.v1.Limiter.Pause:output_type -> weir.v1.PauseResponse
+	30, // 49: weir.v1.Limiter.Settle:output_type -> weir.v1.SettleResponse
+	33, // 50: weir.v1.Limiter.ReportSignal:output_type -> weir.v1.ReportSignalResponse
+	42, // [42:51] is the sub-list for method output_type
+	33, // [33:42] is the sub-list for method input_type
+	33, // [33:33] is the sub-list for extension type_name
+	33, // [33:33] is the sub-list for extension extendee
+	0,  // [0:33] is the sub-list for field type_name
 }
 
 func init() { file_weir_v1_limiter_proto_init() }
@@ -3036,7 +3140,7 @@ func file_weir_v1_limiter_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_weir_v1_limiter_proto_rawDesc), len(file_weir_v1_limiter_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   35,
+			NumMessages:   36,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

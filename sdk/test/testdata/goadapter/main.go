@@ -78,6 +78,9 @@ func (c *call) open() error {
 	if c.Mode == "local" {
 		options = append(options, client.WithNoAnswer(client.FailLocal), client.WithBeforeFirstVerdict(client.FailClosed))
 	}
+	if os.Getenv("ASK_OWNER") != "" {
+		options = append(options, client.WithAskOwner())
+	}
 	if c.CA != "" {
 		options = append(options, client.WithTLSFunc(func() *tls.Config { return load[*tls.Config](&trusted, c.Client) }))
 		if err := c.trust(); err != nil {
