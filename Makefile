@@ -124,6 +124,7 @@ root-test: ## Tests: the tests of go test ./... that skip or do less without roo
 long: export RAPID_SEED ?= 0
 long: ## Tests: the long runs of which CI has only a short one; run it after a change of the cluster, the ledger or a format
 	$(MAKE) -j1 race stalled fuzz sim mistakes lives crashes swarm-tours swarm fleets compat
+	$(MAKE) swarm SWARM=21-25 HINTS=1
 
 # In the order in which the steps of .ci/run need them. Those steps report the errors. The tools go to a
 # folder of their own, so that no step runs a file that is being written.
@@ -168,9 +169,9 @@ drills: ## Faults: total stops, frozen and full disks (as root), failing compile
 SWARMS_AT_ONCE ?= $(shell getconf _NPROCESSORS_ONLN)
 
 .PHONY: swarm
-swarm: ## Faults: random events against the books of the clients; SWARM=1-20 for the seeds, EVENTS=crash,unit to choose, OLD=path for the last release's binary
+swarm: ## Faults: random events against the books of the clients; SWARM=1-20 for the seeds, EVENTS=crash,unit to choose, OLD=path for the last release's binary, HINTS=1 to ask owners
 	$(GO) test $(FLAGS) -tags slow ./cmd/weir -count=1 -v -run=TestSwarm -parallel=$(SWARMS_AT_ONCE) -timeout=0 -args \
-		-swarm=$(or $(SWARM),1-20) -events='$(EVENTS)' -old='$(abspath $(OLD))'
+		-swarm=$(or $(SWARM),1-20) -events='$(EVENTS)' -old='$(abspath $(OLD))' $(if $(HINTS),-hints)
 
 # A clone without the last release's commit gets no binary, and then plays no upgrade.
 .PHONY: swarm-tours
@@ -299,8 +300,13 @@ bench-proxies: build ## Measurements: nginx, HAProxy and weir proxy before a ser
 	$(GO) test -tags slow ./deploy/examples -run='^$$' -bench=Proxies -benchtime=25x -v
 
 .PHONY: bench-client
-bench-client: build ## Measurements: the Go client and a node, beside go-redis and a script in redis-server
-	$(GO) test -tags slow ./client -run='^$$' -bench=BesideRedis -benchtime=25x -v
+bench-client: build ## Measurements: the Go client at one node and three, beside the last release and go-redis; ROUNDS=25, OLD=path for that release's binary
+	GO='$(GO)' deploy/bench/client.sh '$(abspath $(OLD))'
+	$(GO) test -tags slow ./client -run='^$$' -bench=BesideRedis -benchtime=$(or $(ROUNDS),25)x -v
+
+.PHONY: bench-cores
+bench-cores: build ## Measurements: one node with 1, 2, 4 and more cores, as far as the machine has them (needs wrk)
+	deploy/bench/run.sh cores bin/weir
 
 .PHONY: bench-cluster
 bench-cluster: build ## Measurements: one node beside three, as processes; OTHER=path/to/weir measures that binary in turns

@@ -7,20 +7,25 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
 	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/internal/test/process"
 	"github.com/weir-io/weir/internal/test/turns"
 	"github.com/weir-io/weir/snapshot/snapshottest"
 )
 
-var weirBinary = flag.String("weir", "../bin/weir", "the binary that BenchmarkBesideRedis runs as a node")
+var programs = flag.String("programs", "../dist/bench-client", "the folder that deploy/bench/client.sh has filled")
 
-// BenchmarkBesideRedis compares the client and a node with go-redis and a script in redis-server. Both servers are
-// processes that share the machine with the callers. An iteration is a round, in which each client takes a turn.
+// BenchmarkBesideRedis compares the client and its nodes with those of the last release, and with go-redis and a script in
+// redis-server. All are processes that share the machine. An iteration is a round, in which each client takes a turn.
 //
 //	make bench-client
 func BenchmarkBesideRedis(b *testing.B) {
@@ -28,18 +33,42 @@ func BenchmarkBesideRedis(b *testing.B) {
 	for i := range keys {
 		keys[i] = fmt.Sprint("key-", i)
 	}
-	systems := append(redisClients(b, keys), weirClient(b, keys))
-	for _, callers := range []int{64, 1} {
+	systems := redisClients(b, keys)
+	one, three := startNodes(b, "weir", 1), startNodes(b, "weir", 3)
+	oldOne, oldThree := startNodes(b, "released-weir", 1), startNodes(b, "released-weir", 3)
+	released := map[string]string{} // the name of the system that each one is compared with
+	for _, group := range [][]turns.System{
+		{startCaller(b, "release, one node", "released-caller", oldOne), startCaller(b, "one node", "caller", one)},
+		{
+			startCaller(b, "release, three nodes", "released-caller", oldThree), startCaller(b, "three nodes", "caller", three),
+			startCaller(b, "three nodes, hints", "caller", three, "-ask-owner"),
+		},
+		{
+			startCaller(b, "release, three nodes, new keys", "released-caller", oldThree, "-new-keys"),
+			startCaller(b, "three nodes, hints, new keys", "caller", three, "-ask-owner", "-new-keys"),
+		},
+	} {
+		systems = append(systems, group...)
+		for _, s := range group[1:] {
+			released[s.Name] = group[0].Name
+		}
+	}
+	for _, callers := range []int{64, 4, 1} {
 		b.Run(fmt.Sprint("callers=", callers), func(b *testing.B) {
 			rates := turns.Run(b, callers, systems...)
 			for _, s := range systems {
-				b.Logf("%-24s %7.0f checks/s, %.2f of go-redis", s.Name, rates.Median(s.Name), rates.Ratio(s.Name, "go-redis"))
+				line := fmt.Sprintf("%-30s %7.0f checks/s, %.2f of go-redis", s.Name, rates.Median(s.Name), rates.Ratio(s.Name, "go-redis"))
+				if base := released[s.Name]; base != "" {
+					line += fmt.Sprintf(", %.2f of the release", rates.Ratio(s.Name, base))
+				}
+				b.Log(line)
 			}
 		})
 	}
 }
 
 // redisClients starts redis-server, and returns go-redis with a connection for each caller and with shared pipelines.
+// The third system has a server with a replica.
 func redisClients(b *testing.B, keys []string) []turns.System {
 	source, err := os.ReadFile("../deploy/bench/single/gcra.lua")
 	if err != nil {
@@ -63,23 +92,67 @@ func redisClients(b *testing.B, keys []string) []turns.System {
 			return err
 		}
 	}
-	return []turns.System{{Name: "go-redis", Call: through(plain)}, {Name: "go-redis, AutoPipeline", Call: through(pipelined)}}
+	return []turns.System{
+		{Name: "go-redis", Call: through(plain)}, {Name: "go-redis, AutoPipeline", Call: through(pipelined)},
+		{Name: "go-redis, with a replica", Call: through(replicatedRedis(b))},
+	}
 }
 
-// weirClient starts a node, and returns a client with the default options.
-func weirClient(b *testing.B, keys []string) turns.System {
-	n := process.Cluster(b, b.TempDir(), 1, "--policies", "../deploy/bench/policies.yaml")[0]
-	n.Launch(*weirBinary)
-	c := dialWith(b, []string{n.GRPC})
-	check := func(_, i int) error {
-		v, err := c.Check(b.Context(), client.Request{
-			Domain: "bench", Attributes: []client.Attribute{client.Attr("key", keys[i%len(keys)])},
-		})
-		if err == nil && (v.Reason != client.OK || v.Degraded) {
-			return fmt.Errorf("got %+v, want an exact verdict that allows", v)
-		}
-		return err
+// replicatedRedis starts redis-server and its replica, and returns a client of the first.
+func replicatedRedis(b *testing.B) *redis.Client {
+	primary := snapshottest.StartRedis(b)
+	primary.Do(b, "CONFIG", "SET", "repl-diskless-sync-delay", "0")
+	host, port, _ := strings.Cut(primary.Addr, ":")
+	snapshottest.StartRedis(b).Do(b, "REPLICAOF", host, port)
+	c := redis.NewClient(&redis.Options{Addr: primary.Addr, PoolSize: 64})
+	b.Cleanup(func() { _ = c.Close() })
+	poll.Eventually(b, "the replica of Redis", poll.True(func() bool {
+		return strings.Contains(c.Info(b.Context(), "replication").Val(), "state=online")
+	}))
+	return c
+}
+
+// startNodes starts a cluster, and returns its addresses once each node gives exact verdicts.
+func startNodes(b *testing.B, program string, size int) (addrs []string) {
+	nodes := process.Cluster(b, b.TempDir(), size, "--policies", "../deploy/bench/policies.yaml")
+	for _, n := range nodes {
+		n.Launch(filepath.Join(*programs, program))
+		addrs = append(addrs, n.GRPC)
 	}
-	n.Await(b, "the first verdict", func() error { return check(0, 0) })
-	return turns.System{Name: "weir", Call: check}
+	for _, n := range nodes {
+		c := dial(b, n.GRPC)
+		n.Await(b, "exact verdicts", func() error {
+			for key := range 30 {
+				v, err := c.Check(b.Context(), client.Request{Domain: "bench", Attributes: []client.Attribute{client.Attr("key", fmt.Sprint(key))}})
+				if v.Reason != client.OK || v.Degraded {
+					return errors.Join(err, fmt.Errorf("got %+v", v))
+				}
+			}
+			return nil
+		})
+	}
+	return addrs
+}
+
+// startCaller starts a build of testdata/caller, and waits until it has used each key.
+func startCaller(b *testing.B, name, program string, addrs []string, flags ...string) turns.System {
+	cmd := exec.CommandContext(b.Context(), filepath.Join(*programs, program), append(flags, addrs...)...)
+	cmd.Stderr = os.Stderr
+	in, inErr := cmd.StdinPipe()
+	out, outErr := cmd.StdoutPipe()
+	if err := errors.Join(inErr, outErr, cmd.Start()); err != nil {
+		b.Fatal(err)
+	}
+	b.Cleanup(func() { _ = cmd.Wait() }) // the end of the context has killed it
+	turn := func(callers int, length time.Duration) (rate float64, err error) {
+		if _, err := fmt.Fprintln(in, callers, int64(length)); err != nil {
+			return 0, err
+		}
+		_, err = fmt.Fscanln(out, &rate)
+		return rate, err
+	}
+	if _, err := turn(1, time.Millisecond); err != nil {
+		b.Fatalf("%s: %v", name, err)
+	}
+	return turns.System{Name: name, Turn: turn}
 }

@@ -2,6 +2,7 @@
 # Measures nodes that run as processes of their own, on addresses of 127.77.0.0/22 (Linux).
 #
 #   run.sh cluster WEIR...   checks/s of one node and of three, for each binary in turn
+#   run.sh cores WEIR        checks/s of one node with 1, 2, 4 and more cores
 #   run.sh envoy WEIR CONSTANT ENVOY
 #                            requests through Envoy with its own limiter, a constant answer, one node and three
 #   run.sh redis WEIR        CL.THROTTLE beside INCR of redis-server
@@ -11,7 +12,7 @@
 #   run.sh security WEIR     checks/s with and without credentials and TLS
 #   run.sh watch WEIR        checks/s with watching on, three pages and five streams open, and with it off
 #
-# The first binary generates the load. ROUNDS (3) and DURATION (1s; for envoy, watch and single 2s) say how long.
+# The first binary generates the load. ROUNDS (3) and DURATION (1s; for cores, envoy, watch and single 2s) say how long.
 set -euo pipefail
 policies=$(dirname "${BASH_SOURCE[0]}")/policies.yaml
 net=127.77.0
@@ -71,6 +72,32 @@ cluster() {
 					"$("${bench[@]}" --mode batch --batch 1000 | figure checks_per_second)"
 				stop
 			done
+		done
+	done
+}
+
+# The node gets the first cores, and the generator the others. If none is left, they share all.
+cores() {
+	local all n node others threads generator bench http row='%5s %18s %10s %10s %12s\n'
+	if ! command -v wrk >/dev/null; then echo "wrk is missing: install it" >&2 && exit 1; fi
+	mapfile -t all < <(taskset -pc $$ | sed 's/.* //' | tr , '\n' | awk -F- '{ for (i = $1; i <= $NF; i++) print i }')
+	printf "$row" cores "generator's cores" /v1/check unary 'batch 100'
+	for _ in $(seq "${ROUNDS:-3}"); do
+		for ((n = 1; n <= ${#all[@]}; n *= 2)); do
+			node=${all[*]:0:n} others=${all[*]:n} threads=$((${#all[@]} - n))
+			generator=$threads
+			if ((threads == 0)); then others=$node threads=$n generator='the same'; fi
+			taskset -pc "${node// /,}" $$ >/dev/null # what starts next inherits it
+			start "$1" 1
+			taskset -pc "${others// /,}" $$ >/dev/null
+			http=$(wrk -t$((threads < n ? threads : n)) -c$((64 * n)) -d"${DURATION:-2s}" -s "$files/wrk.lua" \
+				"http://$net.1:7072/v1/check" -- "$keys")
+			if [[ $(tail -1 <<<"$http") == 0 ]]; then echo "calls of /v1/check have failed" >&2 && exit 1; fi
+			bench=("$1" bench -o json --addr "$addrs" --connections $((4 * n)) --turns 1 --duration "${DURATION:-2s}")
+			printf "$row" "$n" "$generator" "$(awk '/^Requests.sec/ { printf "%d", $2 }' <<<"$http")" \
+				"$("${bench[@]}" --concurrency $((64 * n)) | figure checks_per_second)" \
+				"$("${bench[@]}" --concurrency $((8 * n)) --mode batch --batch 100 | figure checks_per_second)"
+			stop
 		done
 	done
 }
@@ -189,8 +216,8 @@ source "$(dirname "${BASH_SOURCE[0]}")/single/single.sh"
 # shellcheck source=deploy/bench/envoy/envoy.sh
 source "$(dirname "${BASH_SOURCE[0]}")/envoy/envoy.sh"
 
-if (($# < 2)) || [[ ! $1 =~ ^(cluster|envoy|redis|single|security|watch)$ ]]; then
-	echo "usage: $0 cluster|envoy|redis|single|security|watch WEIR..." >&2
+if (($# < 2)) || [[ ! $1 =~ ^(cluster|cores|envoy|redis|single|security|watch)$ ]]; then
+	echo "usage: $0 cluster|cores|envoy|redis|single|security|watch WEIR..." >&2
 	exit 2
 fi
 "$@"

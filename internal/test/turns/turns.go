@@ -19,6 +19,8 @@ type System struct {
 	Name string
 	// Call makes one call. caller numbers the calling goroutine from 0, and n numbers the calls of the turn.
 	Call func(caller, n int) error
+	// Turn replaces Call if the callers are in another process. It runs a whole turn, and returns its calls a second.
+	Turn func(callers int, length time.Duration) (float64, error)
 }
 
 // Rates holds the calls a second of each round, by the name of the system.
@@ -40,6 +42,13 @@ func Run(b *testing.B, callers int, systems ...System) Rates {
 
 // rate runs one turn, and returns its calls a second. An error ends the benchmark.
 func (s System) rate(b *testing.B, callers int) float64 {
+	if s.Turn != nil {
+		rate, err := s.Turn(callers, turn)
+		if err != nil {
+			b.Fatalf("%s: %v", s.Name, err)
+		}
+		return rate
+	}
 	var calls atomic.Int64
 	var over atomic.Bool
 	var wg sync.WaitGroup
