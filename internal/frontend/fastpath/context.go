@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net/http"
 	"os"
 	"sync"
 	"time"
@@ -20,6 +21,8 @@ type connContext struct {
 	conn   *conn
 	// watched gets a token when watch ends.
 	watched chan struct{}
+	// kept belongs to the handlers. See [Kept].
+	kept any
 
 	// mu guards the remaining fields.
 	mu sync.Mutex
@@ -32,6 +35,16 @@ type connContext struct {
 func newConnContext(base context.Context, c *conn) *connContext {
 	ctx, cancel := context.WithCancel(base)
 	return &connContext{Context: ctx, cancel: cancel, conn: c, watched: make(chan struct{}, 1)}
+}
+
+// Kept returns a place in which a handler can keep something for the next request of the same connection. It returns nil
+// unless the request has the context that the fast path gave it. Such requests come one at a time, share that context, and
+// may be changed by their handlers.
+func Kept(r *http.Request) *any {
+	if x, ok := r.Context().(*connContext); ok {
+		return &x.kept
+	}
+	return nil
 }
 
 // Done returns the channel that is closed when the context ends.
