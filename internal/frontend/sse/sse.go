@@ -5,7 +5,6 @@ package sse
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"net/http"
 	"sync"
 	"time"
@@ -52,13 +51,20 @@ func (s *Writer) allow(d time.Duration, last bool) {
 // Add adds an event to those that Flush sends. id may be empty; it and name have no line ends.
 func (s *Writer) Add(id, name string, data []byte) {
 	if id != "" {
-		s.pending = fmt.Appendf(s.pending, "id: %s\n", id)
+		s.pending = appendField(s.pending, "id: ", id)
 	}
-	s.pending = fmt.Appendf(s.pending, "event: %s\n", name)
-	for line := range bytes.SplitSeq(bytes.ReplaceAll(data, []byte("\r"), nil), []byte("\n")) {
-		s.pending = fmt.Appendf(s.pending, "data: %s\n", line)
+	s.pending = appendField(s.pending, "event: ", name)
+	if bytes.ContainsRune(data, '\r') {
+		data = bytes.ReplaceAll(data, []byte("\r"), nil)
+	}
+	for line := range bytes.SplitSeq(data, []byte("\n")) {
+		s.pending = appendField(s.pending, "data: ", line)
 	}
 	s.pending = append(s.pending, '\n')
+}
+
+func appendField[T string | []byte](b []byte, start string, value T) []byte {
+	return append(append(append(b, start...), value...), '\n')
 }
 
 // Pending returns the bytes that Flush would send.

@@ -11,6 +11,7 @@ import (
 	"github.com/weir-io/weir/internal/frontend/render"
 	"github.com/weir-io/weir/internal/frontend/sse"
 	"github.com/weir-io/weir/internal/security/access"
+	"github.com/weir-io/weir/internal/watch/violations"
 	"github.com/weir-io/weir/limiter"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -33,15 +34,32 @@ func (s *Service) Lasting(ctx context.Context) (context.Context, context.CancelF
 // follow passes the events of violations to send until it fails, ctx ends, or the caller's rights change. It
 // calls send without events once the stream is open, and after each silence of a heartbeat.
 func (s *Service) follow(ctx context.Context, in *weirv1.StreamViolationsRequest, send func([]*weirv1.ViolationEvent) error) error {
-	if err := validNames(in.GetDomain(), in.GetPolicy()); err != nil {
-		return err
-	}
-	stream, err := answer(ctx, s, in, s.cfg.Violations.Follow)
+	stream, err := s.openViolations(ctx, in)
 	if err != nil {
 		return err
 	}
 	defer stream.Close()
 	return relay(ctx, s, stream.Next, send)
+}
+
+// followJSON is follow with the violations in JSON.
+func (s *Service) followJSON(ctx context.Context, in *weirv1.StreamViolationsRequest, send func([]violations.Encoded) error) error {
+	stream, err := s.openViolations(ctx, in)
+	if err != nil {
+		return err
+	}
+	defer stream.Close()
+	next := func(ctx context.Context) ([]violations.Encoded, error) {
+		return stream.NextEncoded(ctx, func(v *weirv1.Violation) []byte { return render.JSON(v) })
+	}
+	return relay(ctx, s, next, send)
+}
+
+func (s *Service) openViolations(ctx context.Context, in *weirv1.StreamViolationsRequest) (*violations.Stream, error) {
+	if err := validNames(in.GetDomain(), in.GetPolicy()); err != nil {
+		return nil, err
+	}
+	return answer(ctx, s, in, s.cfg.Violations.Follow)
 }
 
 // relay passes what next returns to send, as [Service.follow] describes.
@@ -76,7 +94,7 @@ func (s *Service) streamHTTP(w http.ResponseWriter, r *http.Request) {
 	if id := r.Header.Get("Last-Event-ID"); id != "" { // a browser that connects again has a newer one than its address
 		in.LastEventId = id
 	}
-	serveStream(s, w, r, in, s.follow, sendEvents)
+	serveStream(s, w, r, in, s.followJSON, sendEvents)
 }
 
 // serveStream answers with the events of follow, or with its error if the stream does not open.
@@ -104,17 +122,17 @@ func serveStream[Q, E any](
 }
 
 // sendEvents writes events. The data of one is its violation, or how many events were dropped.
-func sendEvents(out *sse.Writer, events []*weirv1.ViolationEvent) error {
+func sendEvents(out *sse.Writer, events []violations.Encoded) error {
 	for _, e := range events {
 		if out.Pending() > maxUnsent {
 			if err := out.Flush(); err != nil {
 				return err
 			}
 		}
-		if v := e.GetViolation(); v != nil {
-			out.Add(e.GetId(), e.GetEvent(), render.JSON(v))
+		if e.Violation != nil {
+			out.Add(e.ID, e.Event, e.Violation)
 		} else {
-			out.Add(e.GetId(), e.GetEvent(), fmt.Appendf(nil, `{"dropped":%d}`, e.GetDropped()))
+			out.Add(e.ID, e.Event, fmt.Appendf(nil, `{"dropped":%d}`, e.Dropped))
 		}
 	}
 	return out.Flush()

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 	"unsafe"
+	"weak"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -72,7 +73,7 @@ type episode struct {
 	held    int64
 }
 
-// An event is an episode at one moment, or a count of events that a domain has lost. It is immutable.
+// An event is an episode at one moment, or a count of events that a domain has lost. Only encoded changes.
 type event struct {
 	sum
 	episode uint64 // its number
@@ -80,6 +81,10 @@ type event struct {
 	ended   bool
 	erased  bool // the end of an episode that was forgotten
 	dropped uint64
+
+	// encoding guards encoded, which lasts until the next garbage collection and so takes none of the feed's room.
+	encoding sync.Mutex
+	encoded  weak.Pointer[[]byte]
 }
 
 // bytes returns the memory of a sum within an episode or event, with its place in a map or slice.

@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
+	"weak"
 
 	"github.com/weir-io/weir/internal/base/shed"
 	"github.com/weir-io/weir/internal/watch"
@@ -40,7 +42,11 @@ type position struct {
 const positionFormat = "%x-%x-%x-%x-%x"
 
 func (p position) String() string {
-	return fmt.Sprintf(positionFormat, p.epoch, p.next, p.start, p.known, p.told)
+	id := make([]byte, 0, maxEventID)
+	for _, n := range [...]uint64{p.epoch, p.next, p.start, p.known, p.told} {
+		id = strconv.AppendUint(append(id, '-'), n, 16)
+	}
+	return string(id[1:])
 }
 
 // A Stream is one reader's place among the events. The first event that it gives of an episode is a violation,
@@ -108,21 +114,63 @@ type delivery struct {
 // Next waits for events. If ctx ends first it returns its error, and may be called again.
 // Any other error says that the stream is over.
 func (s *Stream) Next(ctx context.Context) ([]*weirv1.ViolationEvent, error) {
+	taken, err := s.await(ctx)
+	if err != nil {
+		return nil, err
+	}
+	out := make([]*weirv1.ViolationEvent, len(taken))
+	for i, d := range taken {
+		out[i] = &weirv1.ViolationEvent{Id: d.after.String(), Event: d.kind, Dropped: d.dropped}
+		if d.kind != kindDropped {
+			out[i].Violation = s.tracker.violation(&d.sum, d.ended)
+		}
+	}
+	return out, nil
+}
+
+// An Encoded is a ViolationEvent whose violation is encoded.
+type Encoded struct {
+	ID, Event string
+	// Violation is shared with other readers. It is nil if events were dropped.
+	Violation []byte
+	Dropped   uint64
+}
+
+// NextEncoded is Next for readers that all pass the same encode. They share its result for each event.
+func (s *Stream) NextEncoded(ctx context.Context, encode func(*weirv1.Violation) []byte) ([]Encoded, error) {
+	taken, err := s.await(ctx)
+	if err != nil {
+		return nil, err
+	}
+	out := make([]Encoded, len(taken))
+	for i, d := range taken {
+		out[i] = Encoded{ID: d.after.String(), Event: d.kind, Dropped: d.dropped}
+		if d.kind != kindDropped {
+			out[i].Violation = s.tracker.encoded(d.event, encode)
+		}
+	}
+	return out, nil
+}
+
+// encoded returns the encoded violation of an event.
+func (t *Tracker) encoded(ev *event, encode func(*weirv1.Violation) []byte) []byte {
+	ev.encoding.Lock()
+	defer ev.encoding.Unlock()
+	data := ev.encoded.Value()
+	if data == nil {
+		data = new(encode(t.violation(&ev.sum, ev.ended)))
+		ev.encoded = weak.Make(data)
+	}
+	return *data
+}
+
+// await is take that waits for at least one event.
+func (s *Stream) await(ctx context.Context) ([]delivery, error) {
 	for {
 		news := s.tracker.feed.news.Next()
 		taken, err := s.take()
-		if err != nil {
-			return nil, err
-		}
-		if len(taken) > 0 {
-			out := make([]*weirv1.ViolationEvent, len(taken))
-			for i, d := range taken {
-				out[i] = &weirv1.ViolationEvent{Id: d.after.String(), Event: d.kind, Dropped: d.dropped}
-				if d.kind != kindDropped {
-					out[i].Violation = s.tracker.violation(&d.sum, d.ended)
-				}
-			}
-			return out, nil
+		if err != nil || len(taken) > 0 {
+			return taken, err
 		}
 		select {
 		case <-ctx.Done():
