@@ -51,13 +51,15 @@ var keyEndDesc = prometheus.NewDesc("weir_key_not_after_seconds",
 type callers struct {
 	cfg      *Config
 	refusals *prometheus.CounterVec
+	// recorded has the use of each credential that was put into ending since the last call of ends. Calls read it without mu.
+	recorded sync.Map
 
 	mu     sync.Mutex // guards the rest
 	named  map[string]bool
 	ending map[string]use // by auth.Caller.Credential
 }
 
-// A use is the latest call with a credential that ends soon.
+// A use is the latest call with a credential that ends soon, to within a second.
 type use struct {
 	principal string
 	at        int64
@@ -103,10 +105,15 @@ func (c *callers) used(method string, caller *auth.Caller) {
 		return
 	}
 	now := c.cfg.Now()
+	found, _ := c.recorded.Load(caller.Credential)
+	if last, ok := found.(use); ok && now-last.at < int64(time.Second) && (last.checks || !checkMethods[method]) {
+		return
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if last, known := c.ending[caller.Credential]; known || len(c.ending) < maxEnding {
 		c.ending[caller.Credential] = use{caller.Name, now, last.checks || checkMethods[method]}
+		c.recorded.Store(caller.Credential, c.ending[caller.Credential])
 	}
 }
 
@@ -120,6 +127,7 @@ func (c *callers) ends() map[string]int64 {
 	now, ends := c.cfg.Now(), map[string]int64{}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.recorded.Clear()
 	maps.DeleteFunc(c.ending, func(credential string, u use) bool {
 		end := u.end(principals.Principal(u.principal), credential, now)
 		if !auth.EndsSoon(end, now) {

@@ -9,6 +9,7 @@ import (
 	"runtime/metrics"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -55,8 +56,11 @@ type Meter struct {
 	most    int // domains with names of their own
 	seconds *prometheus.CounterVec
 
-	mu   sync.Mutex
-	open map[string]*tally // guarded by mu: since the last settling
+	// open has the *counter of each domain, and named is their number without unknown and other. They change under mu.
+	mu             sync.Mutex
+	open           sync.Map
+	named          atomic.Int64
+	unknown, other counter
 
 	settling sync.Mutex
 	at       int64            // guarded by settling: when it last settled
@@ -71,15 +75,21 @@ type tally struct {
 	work        float64
 }
 
+// A counter is the tally of one domain since the last settling. Its work is in parts of a unit.
+type counter struct{ evaluations, work atomic.Uint64 }
+
+const partsOfUnit = 1 << 20
+
 // New returns a Meter. The CPU time from before goes to _node.
 func New(cfg Config) *Meter {
 	m := &Meter{
 		cfg: cfg, most: max(int(cfg.Memory/(historySteps*rowBytes))-3, 1), at: cfg.Clock.Now(), history: newHistory(),
-		open: map[string]*tally{unknown: {}, other: {}},
 		seconds: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "weir_cost_cpu_seconds_total", Help: "The process's CPU time, divided among domains; _node has the rest.",
 		}, []string{"domain"}),
 	}
+	m.open.Store(unknown, &m.unknown)
+	m.open.Store(other, &m.other)
 	m.asker = ask.NewAsker(cfg.Members, cfg.Logger)
 	topic.Handle(cfg.Members, m.answer)
 	cfg.Metrics.MustRegister(m)
@@ -95,27 +105,36 @@ func (m *Meter) Watch(v *tap.View) {
 		for ; to < len(b.Verdicts) && b.Requests[to].Domain == domain; to++ {
 			limits += len(b.Verdicts[to].Limits)
 		}
-		m.mu.Lock()
-		t := m.tallyLocked(v.Policies, domain)
-		t.evaluations, t.work = t.evaluations+uint64(to-from), t.work+each*float64(to-from)+float64(limits)
-		m.mu.Unlock()
+		c := m.counterOf(v.Policies, domain)
+		c.work.Add(uint64((each*float64(to-from) + float64(limits)) * partsOfUnit))
+		c.evaluations.Add(uint64(to - from))
 		from = to
 	}
 }
 
-func (m *Meter) tallyLocked(policies *policy.Snapshot, domain string) *tally {
-	switch t := m.open[domain]; {
-	case t != nil:
-		return t
+// counterOf takes the lock only for a domain's first request.
+func (m *Meter) counterOf(policies *policy.Snapshot, domain string) *counter {
+	switch c, known := m.open.Load(domain); {
+	case known:
+		return c.(*counter)
 	case !policies.Has(domain):
-		return m.open[unknown]
-	case len(m.open)-2 >= m.most:
-		return m.open[other]
+		return &m.unknown
+	case m.full():
+		return &m.other
 	}
-	t := &tally{}
-	m.open[strings.Clone(domain)] = t
-	return t
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.full() {
+		return &m.other
+	}
+	c, known := m.open.LoadOrStore(strings.Clone(domain), new(counter))
+	if !known {
+		m.named.Add(1)
+	}
+	return c.(*counter)
 }
+
+func (m *Meter) full() bool { return m.named.Load() >= int64(m.most) }
 
 // Run settles until ctx ends.
 func (m *Meter) Run(ctx context.Context) {
@@ -149,11 +168,14 @@ func (m *Meter) take(policies *policy.Snapshot) (tallies map[string]tally, work 
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	tallies = map[string]tally{}
-	for domain, t := range m.open {
-		if t.evaluations > 0 {
-			tallies[domain], work, *t = *t, work+t.work, tally{}
+	for key, value := range m.open.Range {
+		domain, c := key.(string), value.(*counter)
+		if c.evaluations.Load() > 0 {
+			t := tally{c.evaluations.Swap(0), float64(c.work.Swap(0)) / partsOfUnit}
+			tallies[domain], work = t, work+t.work
 		} else if domain != unknown && domain != other && !policies.Has(domain) {
-			delete(m.open, domain)
+			m.open.Delete(domain)
+			m.named.Add(-1)
 			m.seconds.DeleteLabelValues(domain)
 		}
 	}

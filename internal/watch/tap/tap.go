@@ -39,7 +39,8 @@ var _ limiter.Observer = (*Tap)(nil)
 // New returns a Tap whose samples have all checks up to rate a second.
 func New(rate int, names *label.Namer, watchers ...Watcher) *Tap {
 	t := &Tap{rate: int64(max(rate, 1)), watchers: watchers}
-	t.views.New = func() any { return &View{check: Check{names: names}} }
+	var made atomic.Uint32
+	t.views.New = func() any { return &View{Stripe: made.Add(1), check: Check{names: names}} }
 	return t
 }
 
@@ -91,6 +92,8 @@ type View struct {
 	limiter.Call
 	// Weight is for how many checks each one of the sample stands: 1 within the budget.
 	Weight int
+	// Stripe is a number that mostly stays the same on one processor, and differs between processors.
+	Stripe uint32
 
 	drawn []int32 // the places of the sample, if Weight is above 1
 	check Check
@@ -117,6 +120,9 @@ func (v *View) Sample() iter.Seq[*Check] {
 		}
 	}
 }
+
+// Skipped reports whether the budget has left the whole batch out of the sample.
+func (v *View) Skipped() bool { return v.Weight > 1 && len(v.drawn) == 0 }
 
 // draw chooses the sample. A fixed stride would take all or none of a key that a client sends at every
 // second place, so the gaps are geometric, which is as if each place were drawn by itself.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/weir-io/weir/internal/watch/sketch"
 	"github.com/weir-io/weir/internal/watch/tap"
+	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 )
 
@@ -53,19 +54,27 @@ type group struct {
 	stranger bool
 }
 
+// A moment is the time of a batch, and the policies in force then.
+type moment struct {
+	at       int64
+	policies *policy.Snapshot
+}
+
+func momentOf(v *tap.View) moment { return moment{v.Batch.At, v.Policies} }
+
 // groupOf returns a group whose open sketch is that of the batch's time, or nil if there are too many groups.
 // It tries *recent before the map, and sets it.
-func (c *Counter) groupOf(v *tap.View, id groupID, recent **group) *group {
+func (c *Counter) groupOf(m moment, id groupID, recent **group) *group {
 	g := *recent
 	if g == nil || g.groupID != id {
 		if g = c.groups[id]; g == nil {
-			if g = c.newGroup(v, id); g == nil {
+			if g = c.newGroup(m, id); g == nil {
 				return nil
 			}
 		}
 		*recent = g
 	}
-	if at := v.Batch.At; at >= g.end {
+	if at := m.at; at >= g.end {
 		g.close()
 		g.end = at - at%finest + finest
 		c.measure(g)
@@ -74,9 +83,9 @@ func (c *Counter) groupOf(v *tap.View, id groupID, recent **group) *group {
 	return g
 }
 
-func (c *Counter) newGroup(v *tap.View, id groupID) *group {
+func (c *Counter) newGroup(m moment, id groupID) *group {
 	most := c.limit / bytesPerGroup
-	stranger := id.domain != document.Global && !v.Policies.Has(id.domain)
+	stranger := id.domain != document.Global && !m.policies.Has(id.domain)
 	if stranger && c.strangers[id.domain] == 0 && len(c.strangers) >= maxStrangers {
 		id.domain, stranger = otherDomains, false
 		if g := c.groups[id]; g != nil {

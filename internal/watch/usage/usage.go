@@ -8,8 +8,10 @@ package usage
 
 import (
 	"encoding/binary"
+	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/zeebo/xxh3"
 
@@ -35,6 +37,10 @@ type Counter struct {
 	// turn is held by the one question, Forget or tidying that runs, which bounds their memory.
 	turn chan struct{}
 
+	stripes []stripe
+	// span numbers the span of time of which the stripes have checks.
+	span atomic.Int64
+
 	mu        sync.Mutex // guards all below, and the groups
 	groups    map[groupID]*group
 	recent    []*group // used last: for each attribute, and then for a policy
@@ -50,7 +56,7 @@ func New(cfg watch.Config) *Counter {
 	c := &Counter{
 		cfg: cfg, attributes: cfg.Namer.Attributes(), turn: make(chan struct{}, 1),
 		limit:  int(cfg.Memory - cfg.Memory/8), // the rest is for the work of a question
-		groups: map[groupID]*group{}, strangers: map[string]int{},
+		groups: map[groupID]*group{}, strangers: map[string]int{}, stripes: make([]stripe, runtime.GOMAXPROCS(0)),
 	}
 	c.asker = ask.NewAsker(cfg.Members, cfg.Logger)
 	c.recent = make([]*group, len(c.attributes)+1)
@@ -70,7 +76,12 @@ func (c *Counter) Bytes() int64 {
 
 // Watch implements [tap.Watcher].
 func (c *Counter) Watch(v *tap.View) {
+	c.flushBeforeSpan(v.Batch.At)
 	seed := seedOf(v)
+	if v.Skipped() {
+		c.gatherSkipped(v, seed)
+		return
+	}
 	checks := 0
 	if v.Weight > 1 {
 		checks = c.noteDistinct(v, seed)
@@ -116,7 +127,7 @@ func (c *Counter) countKeys(v *tap.View, check *tap.Check) (all bool) {
 		for len(rest) > 0 && rest[0].Policy == first.Policy {
 			denied, rest = denied || !rest[0].Allowed, rest[1:]
 		}
-		g := c.groupOf(v, groupID{domain: first.Policy.Domain, name: first.Policy.Name}, &c.recent[len(c.attributes)])
+		g := c.groupOf(momentOf(v), groupID{domain: first.Policy.Domain, name: first.Policy.Name}, &c.recent[len(c.attributes)])
 		if g == nil {
 			all = false
 		} else if n := countsOf(v, denied); !g.open.Bump(first.Hash.Hi, n, first.Shadow) {
@@ -135,7 +146,7 @@ func (c *Counter) countValues(v *tap.View, check *tap.Check, seed uint64) (all b
 		if raw == "" {
 			continue
 		}
-		g := c.groupOf(v, groupID{domain: check.Request.Domain, name: name, values: true}, &c.recent[place])
+		g := c.groupOf(momentOf(v), groupID{domain: check.Request.Domain, name: name, values: true}, &c.recent[place])
 		if g == nil {
 			all = false
 		} else if hash := xxh3.HashStringSeed(raw, seed); !g.open.Bump(hash, n, false) {
@@ -194,7 +205,7 @@ func (c *Counter) noteValues(v *tap.View, domain string, values []value) {
 				continue
 			}
 			if g == nil {
-				if g = c.groupOf(v, groupID{domain: domain, name: name, values: true}, &c.recent[place]); g == nil {
+				if g = c.groupOf(momentOf(v), groupID{domain: domain, name: name, values: true}, &c.recent[place]); g == nil {
 					break
 				}
 				c.reserve(g)

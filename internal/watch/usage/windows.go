@@ -80,8 +80,9 @@ func (c *Counter) Run(ctx context.Context) {
 	await.Loop(ctx, clock.Beat, time.Duration(finest), c.tidy)
 }
 
-// all returns the groups. They stay in the Counter while the caller has the turn.
+// all returns the groups, with all checks so far. They stay in the Counter while the caller has the turn.
 func (c *Counter) all() []*group {
+	c.flushAll()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Clone(c.largest)
