@@ -201,33 +201,26 @@ func TestAnOwnerThatOnlyTheClientCannotReach(t *testing.T) {
 	}
 }
 
-// Other nodes need some time to notice a frozen owner, so checks with short deadlines also fail without hints.
-func TestAFrozenOwnerCostsNoMoreVerdictsWithHints(t *testing.T) {
-	for _, timeout := range []time.Duration{50 * time.Millisecond, client.DefaultTimeout} {
+// The other nodes need up to 750 ms to notice a frozen owner. Until then, checks with short deadlines fail at any node.
+func TestHintsDoNotProlongTheLossOfAFrozenOwner(t *testing.T) {
+	const short, noticed = 50 * time.Millisecond, 750 * time.Millisecond
+	for timeout, mayFailFor := range map[time.Duration]time.Duration{short: noticed, client.DefaultTimeout: 0} {
 		bubble.Subtest(t, timeout.String(), func(t *testing.T) {
 			s, request := startOwners(t), under("wide")
 			s.client = dialWith(t, s.addrs, client.WithAskOwner(), client.WithTimeout(timeout))
 			s.learn(request)
-			clients := []*client.Client{s.client, dialWith(t, s.addrs, client.WithTimeout(timeout))}
 			frozen, drop := s.Nodes[2].Addresses(), memnet.Fault{Drop: true}
 			defer bubble.Network().Add(faultAt(frozen.GRPC, drop), faultAt(frozen.Peer, drop), faultAt(frozen.Gossip, drop))()
-			var failed [2]atomic.Int64
 			var checks sync.WaitGroup
-			for n := range 400 {
-				for i, c := range clients {
-					checks.Go(func() {
-						if _, err := c.Check(t.Context(), request(n%ownerUsers)); err != nil {
-							failed[i].Add(1)
-						}
-					})
-				}
+			defer checks.Wait()
+			for n, began := 0, time.Now(); n < 500; n++ {
+				after := time.Since(began)
+				checks.Go(func() {
+					if _, err := s.client.Check(t.Context(), request(n%ownerUsers)); err != nil && after >= mayFailFor {
+						t.Errorf("a check %v after the freeze: %v", after, err)
+					}
+				})
 				time.Sleep(5 * time.Millisecond)
-			}
-			checks.Wait()
-			with, without := failed[0].Load(), failed[1].Load()
-			t.Logf("of 400 checks, %d failed with hints and %d without", with, without)
-			if with > without {
-				t.Error("hints have cost verdicts")
 			}
 		})
 	}
