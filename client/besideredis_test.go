@@ -116,6 +116,9 @@ func replicatedRedis(b *testing.B) *redis.Client {
 func startNodes(b *testing.B, program string, size int) (addrs []string) {
 	nodes := process.Cluster(b, b.TempDir(), size, "--policies", "../deploy/bench/policies.yaml")
 	for _, n := range nodes {
+		if size > 1 {
+			n.Args = append(n.Args, "--bootstrap-expect", fmt.Sprint(size))
+		}
 		n.Launch(filepath.Join(*programs, program))
 		addrs = append(addrs, n.GRPC)
 	}

@@ -174,3 +174,11 @@ func ExampleClient_Transport() {
 	}
 	log.Print(resp.Status, resp.Body.Close())
 }
+
+func ExampleWithAskOwner() {
+	weir, err := client.New([]string{"dns:///weir.internal:7070"}, client.WithAskOwner())
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer func() { _ = weir.Close() }()
+}

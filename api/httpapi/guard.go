@@ -90,7 +90,9 @@ func Credentials(r *http.Request) access.Request {
 	case len(fields) > 0:
 		out.Bearer = access.Bearer(fields[len(fields)-1]) // a proxy adds its own behind its client's
 	default:
-		out.Bearer = access.Bearer(r.Header.Get("Authorization"))
+		if usual := r.Header["Authorization"]; len(usual) > 0 { // Get would normalise the name each time
+			out.Bearer = access.Bearer(usual[0])
+		}
 	}
 	return out
 }
