@@ -39,8 +39,7 @@ var _ limiter.Observer = (*Tap)(nil)
 // New returns a Tap whose samples have all checks up to rate a second.
 func New(rate int, names *label.Namer, watchers ...Watcher) *Tap {
 	t := &Tap{rate: int64(max(rate, 1)), watchers: watchers}
-	var made atomic.Uint32
-	t.views.New = func() any { return &View{Stripe: made.Add(1), check: Check{names: names}} }
+	t.views.New = func() any { return &View{check: Check{names: names}} }
 	return t
 }
 
@@ -92,7 +91,7 @@ type View struct {
 	limiter.Call
 	// Weight is for how many checks each one of the sample stands: 1 within the budget.
 	Weight int
-	// Stripe is a number that mostly stays the same on one processor, and differs between processors.
+	// Stripe is a number that watchers keep from batch to batch. A View mostly stays on one processor.
 	Stripe uint32
 
 	drawn []int32 // the places of the sample, if Weight is above 1

@@ -32,8 +32,7 @@ type domainValue struct {
 
 // gatherSkipped puts the checks of a batch without a sample into a stripe.
 func (c *Counter) gatherSkipped(v *tap.View, seed uint64) {
-	s := &c.stripes[v.Stripe%uint32(len(c.stripes))]
-	s.mu.Lock()
+	s := c.lockStripe(v)
 	defer s.mu.Unlock()
 	var room [bounds.MaxAttributes]value
 	for i := range v.Batch.Verdicts {
@@ -53,6 +52,18 @@ func (c *Counter) gatherSkipped(v *tap.View, seed uint64) {
 			s.used++
 		}
 	}
+}
+
+// lockStripe locks the stripe of a view. If another view has it, this one moves to the next stripe for good.
+func (c *Counter) lockStripe(v *tap.View) *stripe {
+	s := &c.stripes[v.Stripe%uint32(len(c.stripes))]
+	if locked := s.mu.TryLock(); locked {
+		return s
+	}
+	v.Stripe++
+	s = &c.stripes[v.Stripe%uint32(len(c.stripes))]
+	s.mu.Lock()
+	return s
 }
 
 // flush moves the checks of a stripe to the Counter. The caller holds the stripe's lock.
