@@ -35,6 +35,9 @@ type Request struct {
 	Session     bool              // see [auth.Credentials]
 	// Connection, unless it is nil, is told of the caller once it is admitted.
 	Connection interface{ SetCaller(*auth.Caller) }
+
+	// keyHash is set in a Pass, which hashes its key once for all renewals.
+	keyHash auth.Hash
 }
 
 // Bearer returns the key or token of an authorization field. A field of another scheme is returned whole,
@@ -57,6 +60,7 @@ type Pass struct {
 // refusal is delayed.
 func (c *Call) Admit(ctx context.Context, r Request) (Pass, *limiter.Error) {
 	p := Pass{call: c, request: r}
+	p.request.keyHash = auth.HashOfKey(r.Bearer)
 	refused := p.Renew(ctx)
 	return p, refused
 }
@@ -138,7 +142,7 @@ func (c *Call) opensFor(r *Request) bool {
 
 // Login returns the caller behind credentials. method is for the access log.
 func (g *Guard) Login(ctx context.Context, method string, r Request) (auth.Caller, *limiter.Error) {
-	credentials := auth.Credentials{Bearer: r.Bearer, Certificate: r.Certificate, Session: r.Session}
+	credentials := auth.Credentials{Bearer: r.Bearer, KeyHash: r.keyHash, Certificate: r.Certificate, Session: r.Session}
 	if r.Bearer != "" && !strings.HasPrefix(r.Bearer, "weir_") { // only tokens are costly to verify
 		credentials.Throttled = g.throttle.exhausted(r.Address)
 	}

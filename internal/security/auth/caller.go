@@ -119,6 +119,8 @@ func CallerOf(ctx context.Context) *Caller {
 type Credentials struct {
 	Bearer      string            // an API key or an OIDC token
 	Certificate *x509.Certificate // one that TLS has verified; nil = none
+	// KeyHash is the [HashOfKey] of Bearer, or zero if that is not known yet.
+	KeyHash Hash
 	// Throttled forbids costly work, such as verifying a token that was not seen before: too many
 	// logins from the caller's address have failed.
 	Throttled bool

@@ -70,6 +70,14 @@ func IsKeyID(id string) bool { return len(id) == idLen && strings.Trim(id, idAlp
 // idOf returns the id in a text that is as long as a key.
 func idOf(text string) string { return text[len(KeyPrefix) : secretAt-1] }
 
+// HashOfKey returns the hash of a key, or the zero Hash if the text does not have a key's length.
+func HashOfKey(text string) Hash {
+	if len(text) != keyLen {
+		return Hash{}
+	}
+	return hashOf(text)
+}
+
 // hashOf returns the hash of a text that is as long as a key. It allocates nothing.
 func hashOf(text string) Hash {
 	var b [keyLen]byte

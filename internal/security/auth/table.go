@@ -86,10 +86,15 @@ func (t *Table) Owner(keyID string) *Principal {
 // ByKey returns the caller that an API key stands for at now. It allocates nothing for a key that works.
 // Only the right secret learns that its key has expired or was revoked.
 func (t *Table) ByKey(text string, now int64) (Caller, *Failure) {
+	return t.ByHashedKey(text, HashOfKey(text), now)
+}
+
+// ByHashedKey is ByKey for a caller that has kept the [HashOfKey] of text.
+func (t *Table) ByHashedKey(text string, hash Hash, now int64) (Caller, *Failure) {
 	if len(text) != keyLen {
 		return Caller{}, unknownKey(text)
 	}
-	hash, k := hashOf(text), t.keys[idOf(text)]
+	k := t.keys[idOf(text)]
 	if k == nil || subtle.ConstantTimeCompare(hash[:], k.hash[:]) != 1 {
 		return Caller{}, unknownKey(text)
 	}

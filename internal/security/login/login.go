@@ -52,21 +52,24 @@ func (a *Authenticator) Authenticate(ctx context.Context, c auth.Credentials) (a
 	case c.Bearer == "":
 		return a.byCertificate(c.Certificate)
 	case strings.HasPrefix(c.Bearer, auth.KeyPrefix):
-		return a.byKey(c.Bearer)
+		return a.byKey(c.Bearer, c.KeyHash)
 	case a.tokens != nil:
 		return a.tokens.caller(ctx, c)
 	}
 	return auth.Caller{}, &auth.Failure{Reason: auth.Malformed, Message: "the credential is not an API key, weir_ID_SECRET, and this node takes no OIDC tokens"}
 }
 
-func (a *Authenticator) byKey(key string) (auth.Caller, *auth.Failure) {
+func (a *Authenticator) byKey(key string, hash auth.Hash) (auth.Caller, *auth.Failure) {
 	principals, known := a.cfg.Principals()
 	if !known {
 		if id, ok := auth.ParseKey(key); ok { // a malformed key is refused as that by any table
 			return auth.Caller{}, a.uninformed("key:" + id)
 		}
 	}
-	return principals.ByKey(key, a.cfg.Clock.Now())
+	if hash == (auth.Hash{}) {
+		return principals.ByKey(key, a.cfg.Clock.Now())
+	}
+	return principals.ByHashedKey(key, hash, a.cfg.Clock.Now())
 }
 
 // uninformed returns the refusal of a node that knows no principals yet. Its reason is no secret: /readyz shows it too.
