@@ -1,0 +1,153 @@
+package modelapi
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+var hiding = Call{Estimate: Tokens{Input: 50, Output: 100}, bounded: true, addedUsage: true}
+
+// recordings has the usage in the responses of llama.cpp, which internal/test/models/record.py writes.
+var recordings = map[string]Tokens{
+	"chat.json": {31, 0, 4}, "chat.sse": {1, 30, 4}, "completions.json": {4, 0, 4}, "completions.sse": {1, 3, 4},
+	"responses.json": {1, 30, 4}, "responses.sse": {1, 30, 4}, "messages.json": {1, 30, 4}, "messages.sse": {1, 30, 4},
+	"embeddings.json": {2, 0, 0},
+}
+
+func recorded(t testing.TB, name string) string {
+	t.Helper()
+	text, err := os.ReadFile("testdata/" + name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+type result struct {
+	relayed string
+	used    Tokens
+	known   bool
+}
+
+func relay(c Call, isStream, ends bool, pieces ...string) (r result) {
+	m := NewMeter(c, isStream)
+	var relayed []byte
+	for i, piece := range pieces {
+		relayed = append(relayed, m.Feed([]byte(piece), ends && i == len(pieces)-1)...)
+	}
+	r.relayed = string(relayed)
+	r.used, r.known = m.Used()
+	return r
+}
+
+func TestRecordingsSplitAtEveryByte(t *testing.T) {
+	addedEvent := regexp.MustCompile(`data: \{"choices":\[\].*\n\n`)
+	for name, used := range recordings {
+		for _, newline := range []string{"\n", "\r\n", "\r"} {
+			c, isStream := Call{addedUsage: name == "chat.sse" || name == "completions.sse"}, strings.HasSuffix(name, ".sse")
+			text := strings.ReplaceAll(recorded(t, name), "\n", newline)
+			want := result{strings.ReplaceAll(addedEvent.ReplaceAllString(recorded(t, name), ""), "\n", newline), used, true}
+			splits := [][]string{strings.Split(text, "")}
+			for at := range len(text) + 1 {
+				splits = append(splits, []string{text[:at], text[at:]})
+			}
+			for _, pieces := range splits {
+				if got := relay(c, isStream, true, pieces...); got != want {
+					t.Fatalf("%s with %q, split at %d: got %v, want %v", name, newline, len(pieces[0]), got, want)
+				}
+			}
+		}
+	}
+}
+
+func TestNoEventWaitsForTheNext(t *testing.T) {
+	for _, newline := range []string{"\n", "\r\n", "\r"} {
+		m := NewMeter(hiding, true)
+		for event := range strings.SplitAfterSeq(": ping\n\n"+recorded(t, "completions.sse"), "\n\n") {
+			event = strings.ReplaceAll(event, "\n", newline)
+			if got := string(m.Feed([]byte(event), false)); got != event {
+				t.Errorf("relayed %q, want %q", got, event)
+			}
+		}
+	}
+}
+
+func TestUsed(t *testing.T) {
+	const word, failure = `{"choices":[{"delta":{"role":"assistant","content":"a"}}],"usage":null}`, `{"error":{"message":"x"}}`
+	const start = `{"message":{"usage":{"input_tokens":3,"cache_creation_input_tokens":4,"cache_read_input_tokens":5}}}`
+	text := func(size int) string { return `{"delta":{"text":"` + strings.Repeat("a", size) + `"}}` }
+	output := func(n string) string { return `{"usage":{"input_tokens":null,"output_tokens":` + n + `}}` }
+	for name, row := range map[string]struct {
+		events []string
+		ends   bool
+		want   Tokens
+	}{
+		"cumulative counts": {[]string{start, output("2"), text(40), output("6")}, true, Tokens{7, 5, 6}},
+		"both sets of names": {[]string{
+			`{"usage":{"prompt_tokens":9,"prompt_tokens_details":{"cached_tokens":5},"cache_read_input_tokens":5}}`,
+		}, true, Tokens{4, 5, 0}},
+		"several lines":         {[]string{"{\"usage\":\n: {\"\ndata:{\"input_tokens\":\ndata: 3}}"}, true, Tokens{3, 0, 0}},
+		"a large event":         {[]string{`{"response":{"a":` + text(1<<20) + `,"usage":{"input_tokens":3}}}`}, true, Tokens{3, 0, 0}},
+		"usage in a string":     {[]string{fmt.Sprintf(`{"a":%q}`, `\","usage":{"input_tokens":1}`)}, true, hiding.Estimate},
+		"usage in metadata":     {[]string{`{"response":{"metadata":` + output("1") + `}}`}, true, hiding.Estimate},
+		"no usage":              {[]string{word}, true, hiding.Estimate},
+		"usage of zeros":        {[]string{word, output("0")}, true, hiding.Estimate},
+		"left after [DONE]":     {[]string{word, "[DONE]"}, false, hiding.Estimate},
+		"a huge count":          {[]string{output("1e30")}, true, Tokens{0, 0, maxTokens}},
+		"stopped":               {[]string{word, word, `{"delta":"b"}`}, false, Tokens{50, 0, 3}},
+		"stopped at once":       {nil, false, Tokens{50, 0, 0}},
+		"stopped, with input":   {[]string{start, text(40)}, false, Tokens{7, 5, 10}},
+		"stopped, at maximum":   {[]string{text(4000)}, false, Tokens{50, 0, 100}},
+		"an error":              {[]string{failure}, true, Tokens{}},
+		"an error after a word": {[]string{word, failure}, true, Tokens{50, 0, 1}},
+	} {
+		var events []string
+		for _, event := range row.events {
+			events = append(events, "data: "+event+"\n\n")
+		}
+		wantKnown := row.want != hiding.Estimate || name == "stopped, at maximum"
+		if got := relay(hiding, true, row.ends, events...); got.used != row.want || got.known != wantKnown {
+			t.Errorf("%s: got %v, %v, want %v, %v", name, got.used, got.known, row.want, wantKnown)
+		}
+	}
+}
+
+func TestAnEndlessEventTakesBoundedMemory(t *testing.T) {
+	for _, filler := range []string{"a", `"`, "{", "\ndata:"} {
+		m, piece := NewMeter(hiding, true), []byte(strings.Repeat(filler, 1000))
+		m.Feed([]byte(`data: {"usage":{`), false)
+		for range 200 {
+			m.Feed(piece, false)
+		}
+		if size := cap(m.out) + cap(m.value.usage); size > 2*(maxHeld+maxUsage) {
+			t.Errorf("%q: the meter holds %d bytes", filler, size)
+		}
+	}
+}
+
+// How a response is split changes neither its cost nor the bytes that are relayed.
+func FuzzMeter(f *testing.F) {
+	for name := range recordings {
+		f.Add(recorded(f, name), strings.HasSuffix(name, ".sse"))
+	}
+	f.Add("data:{\"delta\":\"\\\"\"}\r\n\r\ndata:{\"usage\":{\"input_tokens\":-1}}\r\r", true)
+	f.Fuzz(func(t *testing.T, text string, isStream bool) {
+		whole, split := relay(hiding, isStream, true, text), relay(hiding, isStream, true, append(strings.Split(text, ""), "")...)
+		if u := whole.used; whole != split || min(u.Input, u.Cached, u.Output) < 0 || max(u.Input, u.Cached, u.Output) > maxTokens {
+			t.Errorf("whole: %v, split: %v", whole, split)
+		}
+		if !strings.Contains(text, "u") && whole.relayed != text {
+			t.Errorf("relayed %q of a response without usage", whole.relayed)
+		}
+	})
+}
+
+func BenchmarkEvent(b *testing.B) {
+	m, event := NewMeter(hiding, true), []byte(strings.SplitAfter(recorded(b, "chat.sse"), "\n\n")[1])
+	for b.Loop() {
+		m.Feed(event, false)
+	}
+}

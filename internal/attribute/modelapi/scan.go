@@ -1,0 +1,124 @@
+package modelapi
+
+// maxUsage is the size in bytes from which an object with usage is ignored.
+const maxUsage = 16 << 10
+
+// A member is the meaning of a name in a response.
+type member uint8
+
+const (
+	otherMember member = iota
+	usageMember
+	wrapperMember // it may have the usage
+	choicesMember
+	deltaMember
+	textMember
+	errorMember
+)
+
+func memberOf(name []byte) member {
+	switch string(name) {
+	case "usage":
+		return usageMember
+	case "message", "response":
+		return wrapperMember
+	case "choices":
+		return choicesMember
+	case "delta":
+		return deltaMember
+	case "content", "text", "refusal", "reasoning", "reasoning_content", "thinking", "arguments", "partial_json":
+		return textMember
+	case "error":
+		return errorMember
+	}
+	return otherMember
+}
+
+// A scanner reads one JSON value of any size that arrives in pieces: a whole response, or the data of an event. It follows
+// the nesting, so that nothing that a model or a client has written can pass for usage. The zero scanner is ready.
+type scanner struct {
+	// usage is the object at /usage, /message/usage or /response/usage.
+	usage []byte
+	// textBytes is the length of the generated text in an event.
+	textBytes int
+	// hasChoice and hasError are set by an object in /choices and at /error. isDone is set by [DONE].
+	hasChoice, hasError, isDone bool
+
+	depth int
+	// usageDepth is the depth inside the usage while that is being read, and otherwise 0.
+	usageDepth int
+	// top is the present member of the outermost object. next is the member whose value follows, at any depth.
+	top, next         member
+	inString, escaped bool
+	// start has the first bytes of the last string. length counts its bytes until start is full.
+	start  [24]byte
+	length int
+}
+
+func (s *scanner) feed(p []byte) {
+	usageFrom := 0
+	for i := 0; i < len(p); i++ {
+		if s.inString {
+			i += s.readString(p[i:])
+			continue
+		}
+		switch p[i] {
+		case '"':
+			s.inString, s.length = true, 0
+		case ':':
+			s.next = memberOf(s.start[:min(s.length, len(s.start))])
+			if s.depth == 1 {
+				s.top = s.next
+			}
+		case ',':
+			s.next = otherMember
+		case '{':
+			outermost := s.depth == 1 || (s.depth == 2 && s.top == wrapperMember)
+			if outermost && s.next == usageMember {
+				s.usage, s.usageDepth, usageFrom = nil, s.depth+1, i
+			}
+			s.hasError = s.hasError || (outermost && s.next == errorMember)
+			s.hasChoice = s.hasChoice || s.top == choicesMember
+			s.depth, s.next = s.depth+1, otherMember
+		case '[':
+			s.isDone = s.isDone || s.depth == 0
+			s.depth, s.next = s.depth+1, otherMember
+		case '}', ']':
+			if s.depth == s.usageDepth {
+				s.keepUsage(p[usageFrom : i+1])
+				s.usageDepth = 0
+			}
+			s.depth--
+		}
+	}
+	s.keepUsage(p[usageFrom:])
+}
+
+func (s *scanner) keepUsage(p []byte) {
+	if s.usageDepth > 0 {
+		s.usage = append(s.usage, p[:min(len(p), maxUsage-len(s.usage))]...)
+	}
+}
+
+// readString reads on in a string. It returns the index of the closing quote, or len(p).
+func (s *scanner) readString(p []byte) (end int) {
+	if s.escaped {
+		end = 1
+	}
+	for end < len(p) && p[end] != '"' {
+		if p[end] == '\\' {
+			end++
+		}
+		end++
+	}
+	s.inString, s.escaped = end >= len(p), end > len(p)
+	end = min(end, len(p))
+	if s.length < len(s.start) {
+		copy(s.start[s.length:], p[:end])
+		s.length += end
+	}
+	if (s.next == textMember || s.next == deltaMember) && (s.top == choicesMember || s.top == deltaMember) {
+		s.textBytes += end
+	}
+	return end
+}
