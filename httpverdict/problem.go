@@ -27,6 +27,10 @@ type problem struct {
 	Status   int      `json:"status"`
 	Detail   string   `json:"detail"`
 	Violated []string `json:"violated-policies,omitempty"`
+	// Error repeats Detail where the clients of OpenAI and Anthropic look for it.
+	Error struct {
+		Message string `json:"message"`
+	} `json:"error"`
 }
 
 // Status returns the status of a denial: that of Response, 429, or 503
@@ -90,6 +94,7 @@ func (v *Verdict) Problem(status int) []byte {
 }
 
 func (p problem) text() []byte {
+	p.Error.Message = p.Detail
 	body, err := json.Marshal(p)
 	if err != nil {
 		panic("httpverdict: texts and numbers have no JSON: " + err.Error())

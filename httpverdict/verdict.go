@@ -35,6 +35,8 @@ type Verdict struct {
 	Response *Response
 	// BlockedFor is the time until the block of a request without Limits ends; 0 if it has no end.
 	BlockedFor time.Duration
+	// ReleasesPermits is set if permits come back when their requests end, so that their ttl says nothing of the wait.
+	ReleasesPermits bool
 }
 
 // A Response is an answer to a denied request. Fields that are unset change nothing.
@@ -60,8 +62,16 @@ const (
 	maxField  = 800 // bytes of a field's value
 )
 
+// Waits in seconds.
+const (
+	// permitWait is the wait for a permit that another request will release.
+	permitWait = 2
+	// longestRetry is the longest wait for which a client should sleep. Those of models would sleep for a month.
+	longestRetry = 120
+)
+
 // Fields yields the response fields of v as name and value: RateLimit-Policy and RateLimit
-// if a limit applies, Retry-After if waiting helps, and those of Response.
+// if a limit applies, Retry-After if waiting helps, X-Should-Retry unless a short wait does, and those of Response.
 func (v *Verdict) Fields(o Options) iter.Seq2[string, string] {
 	return func(yield func(name, value string) bool) {
 		if len(v.Limits) > 0 && !v.Unavailable {
@@ -79,6 +89,9 @@ func (v *Verdict) Fields(o Options) iter.Seq2[string, string] {
 		if after := v.RetryAfter(); after > 0 && !yield("Retry-After", integer(after)) {
 			return
 		}
+		if v.discouragesRetry() && !yield("X-Should-Retry", "false") {
+			return
+		}
 		if v.Response != nil && !v.Allowed {
 			for name, value := range v.Response.Headers {
 				if !yield(name, value) {
@@ -87,6 +100,21 @@ func (v *Verdict) Fields(o Options) iter.Seq2[string, string] {
 			}
 		}
 	}
+}
+
+// discouragesRetry reports whether no short wait helps a denied request, and its Response does not decide on retries.
+func (v *Verdict) discouragesRetry() bool {
+	if after := v.RetryAfter(); v.Allowed || (after > 0 && after <= longestRetry) {
+		return false
+	}
+	if v.Response != nil {
+		for name := range v.Response.Headers {
+			if strings.EqualFold(name, "X-Should-Retry") {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // RetryAfter returns the seconds after which the client should come again, rounded up and
@@ -102,8 +130,20 @@ func (v *Verdict) RetryAfter() int64 {
 	case len(v.Limits) == 0 || v.Limits[0].RetryAfter < 0:
 		return 0
 	}
-	return max(Seconds(v.Limits[0].RetryAfter), 1)
+	wait := max(Seconds(v.Limits[0].RetryAfter), 1)
+	if !v.ReleasesPermits || !v.Limits[0].hasPermits() {
+		return wait
+	}
+	wait = min(wait, permitWait)
+	for i := range v.Limits {
+		if l := &v.Limits[i]; !l.Allowed && !l.hasPermits() {
+			wait = max(wait, Seconds(l.RetryAfter))
+		}
+	}
+	return wait
 }
+
+func (l *Limit) hasPermits() bool { return l.Algorithm == "concurrency" && l.Most > 0 }
 
 // quotas returns the values of RateLimit-Policy and RateLimit.
 func (v *Verdict) quotas(beside string) (policies, limits string) {

@@ -46,7 +46,7 @@ func TestFields(t *testing.T) {
 		{"permits", httpverdict.Verdict{Allowed: true, Limits: []httpverdict.Limit{{Policy: "slots", Name: "1", Algorithm: "concurrency", Allowed: true, Most: 3, Remaining: 1}}},
 			"RateLimit-Policy: \"slots\";q=3;qu=\"concurrent-requests\"\nRateLimit: \"slots\";r=1;a=1\n"},
 		{"never", httpverdict.Verdict{Limits: []httpverdict.Limit{{Policy: "none", Name: "1", Algorithm: "token_bucket", RetryAfter: never}}},
-			"RateLimit-Policy: \"none\";q=0\nRateLimit: \"none\";r=0;a=0\n"},
+			"RateLimit-Policy: \"none\";q=0\nRateLimit: \"none\";r=0;a=0\nX-Should-Retry: false\n"},
 		{"in a moment", httpverdict.Verdict{Limits: []httpverdict.Limit{{Policy: "p", Name: "1", Algorithm: "sliding_log", Most: 1, RetryAfter: 0}}},
 			"RateLimit-Policy: \"p\";q=1\nRateLimit: \"p\";r=0;t=1;a=0;w=1\nRetry-After: 1\n"},
 		{"no node may decide", httpverdict.Verdict{Unavailable: true, Limits: []httpverdict.Limit{day}}, "Retry-After: 1\n"},

@@ -141,7 +141,8 @@ def test_all_count_a_long_key_in_one_bucket(apps, user):
 def test_a_stream_holds_its_permit_until_the_client_leaves(cluster, apps, app, user):
     with opened(apps[app], "/slot?endless=1", user) as response:
         assert response.read(12) == b"served" * 2
-        assert get(apps[app], "/slot", user).status == 429
+        busy = get(apps[app], "/slot", user)
+        assert (busy.status, busy.getheader("Retry-After"), busy.getheader("X-Should-Retry")) == (429, "2", None)
     eventually(lambda: left(cluster, user, "/slot"), 1)
 
 

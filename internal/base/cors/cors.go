@@ -16,5 +16,5 @@ func ExposeRefusal(refusal http.Header, r *http.Request) {
 	if refusal["Access-Control-Allow-Origin"] == nil {
 		refusal.Set("Access-Control-Allow-Origin", "*")
 	}
-	refusal.Add("Access-Control-Expose-Headers", "Retry-After, RateLimit, RateLimit-Policy, WWW-Authenticate")
+	refusal.Add("Access-Control-Expose-Headers", "Retry-After, RateLimit, RateLimit-Policy, WWW-Authenticate, X-Should-Retry")
 }

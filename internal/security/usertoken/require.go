@@ -37,6 +37,7 @@ func Refuse(w http.ResponseWriter, fault Fault, status int) {
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("Content-Type", httpverdict.ContentType)
 	w.WriteHeader(status)
-	const problem = `{"type":"about:blank","title":%q,"status":%d,"detail":"the request needs a valid bearer token (%s)"}`
-	_, _ = fmt.Fprintf(w, problem+"\n", title, status, fault) // an error means that the client has disconnected
+	const problem = `{"type":"about:blank","title":%q,"status":%d,"detail":%q,"error":{"message":%[3]q}}`
+	detail := fmt.Sprintf("the request needs a valid bearer token (%s)", fault)
+	_, _ = fmt.Fprintf(w, problem+"\n", title, status, detail) // an error means that the client has disconnected
 }

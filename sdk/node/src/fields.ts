@@ -5,6 +5,8 @@ import { limitsOf, LimitStatus, Verdict } from "./verdict.js";
 
 const MAX_LIMITS = 8;
 const MAX_FIELD = 800; // bytes
+const PERMIT_WAIT = 2; // seconds to wait for a permit that another request will release
+const LONGEST_RETRY = 120; // seconds for which a client should sleep at most
 const PROBLEM_TYPES = "https://iana.org/assignments/http-problem-types#";
 const UNITS = [[86400, "a", "day"], [3600, "an", "hour"], [60, "a", "minute"], [1, "a", "second"]] as const;
 
@@ -15,7 +17,8 @@ export interface Denial {
 }
 
 function problem(status: number, type: string, title: string, detail: string, violated: string[] = []): Denial {
-  const body = { type, title, status, detail, "violated-policies": violated.length > 0 ? violated : undefined };
+  const policies = violated.length > 0 ? violated : undefined;
+  const body = { type, title, status, detail, "violated-policies": policies, error: { message: detail } };
   return { status, contentType: "application/problem+json", body: `${JSON.stringify(body)}\n` };
 }
 
@@ -43,7 +46,14 @@ function namedLimits(verdict: Verdict): { name: string; status: LimitStatus }[] 
 
 const seconds = (time: number) => Math.max(Math.ceil(time - 5e-10), 1);
 const hasNoEnd = (v: Verdict) => v.retryAfter < 0 || (!v.policy && v.retryAfter === 0);
-const retryAfter = (v: Verdict) => (v.allowed || hasNoEnd(v) ? 0 : seconds(v.retryAfter));
+const hasPermits = (s: LimitStatus) => s.algorithm === "concurrency" && s.limit > 0;
+
+function retryAfter(v: Verdict): number {
+  if (v.allowed || hasNoEnd(v)) return 0;
+  if (v.reason !== "limited" || !hasPermits(v)) return seconds(v.retryAfter);
+  const others = limitsOf(v).filter((s) => !s.allowed && s.mode !== "shadow" && !hasPermits(s));
+  return seconds(Math.max(Math.min(v.retryAfter, PERMIT_WAIT), ...others.map((s) => s.retryAfter)));
+}
 
 /** Returns the hits that come back in a window of whole seconds. */
 function quota({ limit, window }: LimitStatus): number {
@@ -98,6 +108,10 @@ export function fields(verdict: Verdict, beside: string): [string, string][] {
   if (retry) found.push(["Retry-After", String(retry)]);
   for (const [name, text] of Object.entries((!verdict.allowed && verdict.response?.headers) || {})) {
     found.push([name, String.fromCharCode(...bytesOf(text))]); // servers send each character as one byte
+  }
+  const isFinal = !verdict.allowed && verdict.reason !== "malformed" && (retry === 0 || retry > LONGEST_RETRY);
+  if (isFinal && found.every(([name]) => name.toLowerCase() !== "x-should-retry")) {
+    found.push(["X-Should-Retry", "false"]);
   }
   return found;
 }

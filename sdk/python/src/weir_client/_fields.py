@@ -9,6 +9,8 @@ from ._verdict import Json, LimitStatus, Verdict
 
 MAX_LIMITS = 8
 MAX_FIELD = 800  # bytes
+PERMIT_WAIT = 2  # seconds to wait for a permit that another request will release
+LONGEST_RETRY = 120  # seconds for which a client should sleep at most
 UNITS = [(86400, "a", "day"), (3600, "an", "hour"), (60, "a", "minute"), (1, "a", "second")]
 PROBLEM_TYPES = "https://iana.org/assignments/http-problem-types#"
 
@@ -25,6 +27,7 @@ def problem(status: int, kind: str, title: str, detail: str, violated: Sequence[
     body: Json = {"type": kind, "title": title, "status": status, "detail": detail}
     if violated:
         body["violated-policies"] = violated
+    body["error"] = {"message": detail}
     return Denial(status, "application/problem+json", to_json(body).encode() + b"\n")
 
 
@@ -50,9 +53,18 @@ def seconds(time: float) -> int:
     return max(ceil(round(time, 9)), 1)
 
 
+def has_permits(s: LimitStatus) -> bool:
+    return s.algorithm == "concurrency" and s.limit > 0
+
+
 def retry_after(verdict: Verdict) -> int:
     has_no_end = verdict.retry_after < 0 or (not verdict.policy and verdict.retry_after == 0)
-    return 0 if verdict.allowed or has_no_end else seconds(verdict.retry_after)
+    if verdict.allowed or has_no_end:
+        return 0
+    if verdict.reason != "limited" or not has_permits(verdict):
+        return seconds(verdict.retry_after)
+    others = [s.retry_after for s in verdict.others if not s.allowed and s.mode != "shadow" and not has_permits(s)]
+    return seconds(max([min(verdict.retry_after, PERMIT_WAIT), *others]))
 
 
 def quota(s: LimitStatus) -> int:
@@ -114,6 +126,9 @@ def fields(verdict: Verdict, beside: str = "") -> Fields:
         found.append(("Retry-After", str(retry)))
     if verdict.response and not verdict.allowed:  # servers send each character as one byte
         found += [(name, text.encode().decode("latin-1")) for name, text in verdict.response.get("headers", {}).items()]
+    is_final = not verdict.allowed and verdict.reason != "malformed" and not 0 < retry <= LONGEST_RETRY
+    if is_final and all(name.lower() != "x-should-retry" for name, _ in found):
+        found.append(("X-Should-Retry", "false"))
     return found
 
 

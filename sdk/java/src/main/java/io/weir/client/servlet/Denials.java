@@ -18,6 +18,8 @@ import java.util.function.Predicate;
 final class Denials {
     private static final String TYPES = "https://iana.org/assignments/http-problem-types#";
     private static final long DAY = 86400;
+    /** The seconds for which a client should sleep at most. */
+    private static final long LONGEST_RETRY = 120;
 
     private record Unit(long seconds, String article, String name) {}
 
@@ -54,8 +56,12 @@ final class Denials {
     static void writeHead(HttpServletResponse response, Verdict verdict) {
         response.setStatus(verdict.response().map(Verdict.Response::status).orElse(429));
         RateLimitFields.add(response, verdict);
-        if (RateLimitFields.retryAfter(verdict) > 0) {
-            response.setHeader("Retry-After", Long.toString(RateLimitFields.retryAfter(verdict)));
+        long wait = RateLimitFields.retryAfter(verdict);
+        if (wait > 0) {
+            response.setHeader("Retry-After", Long.toString(wait));
+        }
+        if (wait == 0 || wait > LONGEST_RETRY) {
+            response.setHeader("X-Should-Retry", "false");
         }
         // Containers send each character of a header as one byte.
         verdict.response().ifPresent(own -> own.headers()
@@ -131,11 +137,12 @@ final class Denials {
             HttpServletResponse response, String type, String title, String detail, List<String> violated)
             throws IOException {
         String policies = violated.isEmpty() ? "" : ",\"violated-policies\":" + Json.quote(violated);
+        String error = ",\"error\":{\"message\":" + Json.quote(detail) + "}";
         write(
                 response,
                 "application/problem+json",
                 "{\"type\":\"" + type + "\",\"title\":\"" + title + "\",\"status\":" + response.getStatus()
-                        + ",\"detail\":" + Json.quote(detail) + policies + "}\n");
+                        + ",\"detail\":" + Json.quote(detail) + policies + error + "}\n");
     }
 
     private static void write(HttpServletResponse response, String contentType, String body) throws IOException {

@@ -17,6 +17,9 @@ import java.util.function.Function;
 
 /** Writes RateLimit and RateLimit-Policy as the Go package httpverdict does. sdk/test/cases.json keeps the two equal. */
 final class RateLimitFields {
+    /** The seconds to wait for a permit that another request will release. */
+    private static final long PERMIT_WAIT = 2;
+
     private static final int MAX_LIMITS = 8;
     private static final int MAX_FIELD = 800;
 
@@ -71,9 +74,23 @@ final class RateLimitFields {
 
     /** Returns the seconds of Retry-After, or 0 if there is none. */
     static long retryAfter(Verdict verdict) {
-        return verdict.allowed()
+        long wait = verdict.allowed()
                 ? 0
                 : verdict.retryAfter().map(time -> wholeSeconds(seconds(time))).orElse(0L);
+        List<LimitStatus> denying = verdict.limits().stream()
+                .filter(limit -> !limit.allowed() && !limit.isShadow())
+                .toList();
+        if (wait == 0 || verdict.reason() != Verdict.Reason.LIMITED || denying.isEmpty() || !hasPermits(denying.get(0))) {
+            return wait;
+        }
+        return denying.stream()
+                .filter(limit -> !hasPermits(limit))
+                .mapToLong(RateLimitFields::timeToMoreQuota)
+                .reduce(Math.min(wait, PERMIT_WAIT), Math::max);
+    }
+
+    private static boolean hasPermits(LimitStatus limit) {
+        return limit.algorithm() == Algorithm.CONCURRENCY && limit.limit() > 0;
     }
 
     /** Returns the window in whole seconds. */
