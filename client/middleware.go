@@ -77,6 +77,9 @@ type MiddlewareOptions struct {
 	// If no node has answered the check, the reported cost is counted afterwards.
 	// A settlement that fails is retried for 15 s, so OnError may be called after the request has ended.
 	CostFields map[string]string
+	// Costs returns what a request has cost, with the keys and by the rules of CostFields, for costs that are in no field.
+	// It is called when the handler has ended, also by a panic. A field of CostFields overrules it.
+	Costs func(*http.Request) map[string]float64
 }
 
 // Middleware puts handlers behind c: request makes the check's Request of an HTTP
@@ -88,7 +91,7 @@ type MiddlewareOptions struct {
 //     an interim answer (1xx) of an httputil.ReverseProxy, if the middleware gets the
 //     server's own ResponseWriter or wraps that proxy directly.
 //   - A denied request is answered 429 with a problem+json body and a Retry-After that
-//     is never earlier than the verdict's. If no waiting would help there is no
+//     is never earlier than the verdict's, except that a busy permit asks for 2 s. If no waiting would help there is no
 //     Retry-After, and the body says so.
 //   - A leaky bucket's wait is slept before the handler runs.
 //   - Permits of concurrency limits are renewed while the handler runs, and given back when it has
@@ -154,7 +157,7 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 		write(w, httpverdict.StatusMalformed, httpverdict.Malformed(httpverdict.StatusMalformed, "attribute "+name))
 		return
 	}
-	if len(m.opts.CostFields) > 0 {
+	if m.opts.hasCosts() {
 		var billed bool
 		r, billed = m.enter(w, r, request)
 		if billed {
@@ -185,6 +188,11 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 			v.from.comparePaths(request, other, v)
 		}
 	}
+	m.decided(w, r, next, request, v)
+}
+
+// decided serves or refuses a request by its verdict.
+func (m *middleware) decided(w http.ResponseWriter, r *http.Request, next http.Handler, request Request, v Verdict) {
 	if held := v.Permits(); len(held) > 0 {
 		defer m.release(r, held)
 		checked := r
@@ -202,7 +210,7 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 	switch {
 	case v.Allowed && pause(r.Context(), v.Wait) != nil:
 		refuse(r)
-		if reserved && len(m.opts.CostFields) > 0 {
+		if reserved && m.opts.hasCosts() {
 			m.settle(r, &admission{verdict: v}, map[string]float64{"": 0})
 		}
 		unavailable(w) // the client may have disconnected
@@ -303,6 +311,7 @@ func appendEnds(all []Attribute, attribute, text string) []Attribute {
 // decided first.
 func (v *Verdict) http() *httpverdict.Verdict {
 	said := &httpverdict.Verdict{Allowed: v.Allowed, Unavailable: !v.Allowed && v.Reason == Unavailable, Response: (*httpverdict.Response)(v.Response)}
+	said.ReleasesPermits = v.Reason == Limited
 	if v.Reason == Blocked {
 		said.BlockedFor = max(v.RetryAfter, 0)
 	}

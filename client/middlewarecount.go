@@ -27,7 +27,10 @@ var (
 )
 
 // byResponse reports whether requests are reserved first and settled when their response ends.
-func (o *MiddlewareOptions) byResponse() bool { return o.Counts != nil || len(o.CostFields) > 0 }
+func (o *MiddlewareOptions) byResponse() bool { return o.Counts != nil || o.hasCosts() }
+
+// hasCosts reports whether requests are checked with estimates, and their real costs follow.
+func (o *MiddlewareOptions) hasCosts() bool { return len(o.CostFields) > 0 || o.Costs != nil }
 
 // countsSuccess reports whether Counts accepts any 2xx status.
 func (o *MiddlewareOptions) countsSuccess() bool {
@@ -129,22 +132,8 @@ func (m *middleware) costs(r *http.Request, a *admission, status int, header htt
 		}
 		return costs
 	}
-	given := false
-	for name, field := range m.opts.CostFields {
-		text := lastValue(header, field)
-		if text == "" {
-			continue
-		}
-		given = true
-		cost, err := strconv.ParseFloat(text, 64)
-		if err != nil || !costSyntax.MatchString(text) || cost > math.MaxUint32 {
-			m.opts.OnError(r, fmt.Errorf("client: the response's %s is %.40q, not a cost from 0 to %d: the estimate stays counted",
-				field, text, uint32(math.MaxUint32)))
-			continue
-		}
-		costs[name] = cost
-	}
-	holdsEstimate := len(m.opts.CostFields) > 0 && !given && !a.unanswered
+	given := m.addReported(r, header, costs)
+	holdsEstimate := m.opts.hasCosts() && !given && !a.unanswered
 	switch {
 	case holdsEstimate && refused:
 		costs[""] = 0
@@ -155,6 +144,31 @@ func (m *middleware) costs(r *http.Request, a *admission, status int, header htt
 		}
 	}
 	return costs
+}
+
+// addReported adds the costs that the handler has reported. given is also set by one that is not valid.
+func (m *middleware) addReported(r *http.Request, header http.Header, costs map[string]float64) (given bool) {
+	add := func(name, source, text string) {
+		given = true
+		cost, err := strconv.ParseFloat(text, 64)
+		if err != nil || !costSyntax.MatchString(text) || cost > math.MaxUint32 {
+			m.opts.OnError(r, fmt.Errorf("client: the response's %s is %.40q, not a cost from 0 to %d: the estimate stays counted",
+				source, text, uint32(math.MaxUint32)))
+			return
+		}
+		costs[name] = cost
+	}
+	if m.opts.Costs != nil {
+		for name, cost := range m.opts.Costs(r) {
+			add(name, cmp.Or(name, "cost"), strconv.FormatFloat(cost, 'g', -1, 64))
+		}
+	}
+	for name, field := range m.opts.CostFields {
+		if text := lastValue(header, field); text != "" {
+			add(name, field, text)
+		}
+	}
+	return given
 }
 
 // turnedAway reports whether a response is of the kind that routers and guards send in place of the handler's.
