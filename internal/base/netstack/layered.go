@@ -9,4 +9,6 @@ type Layered struct {
 	net.Listener
 	// Secure puts TLS on a listener.
 	Secure func(net.Listener) net.Listener
+	// Leave is [Shared.Leave] if the port is shared, and otherwise nil. The server must call it before it stops.
+	Leave func()
 }
