@@ -22,6 +22,7 @@ import (
 	"github.com/weir-io/weir/internal/frontend/settle"
 	"github.com/weir-io/weir/internal/frontend/ui"
 	"github.com/weir-io/weir/internal/security/certs"
+	"github.com/weir-io/weir/internal/watch/label"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -142,7 +143,7 @@ func (n *Node) mountFrontEnds(grpc *grpcapi.Server, http *httpapi.Server, gate *
 	c, m := &n.cfg, n.member
 	http.HandleBodiless(decide.Path, decide.New(decide.Config{
 		Limiter: n.limiter, Gate: gate, Proxies: c.TrustedProxies, Policies: m.Store.Policies, Logger: n.log,
-		Tokens: n.security.Tokens,
+		Tokens: n.security.Tokens, IsSecret: label.New(c.labels().WithDefaultSecrets()).Hidden,
 	}).Methods())
 	rls := envoy.New(envoy.Config{
 		Limiter: n.limiter, Gate: gate, Policies: m.Store.Policies, Headers: c.EnvoyHeaders,

@@ -71,7 +71,7 @@ func (n *Node) watchingConfig(id string) watching.Config {
 	return watching.Config{
 		Env: n.env(), NodeID: id, On: c.Watch, Prices: c.Prices, Shed: &n.shed,
 		Rate: cmp.Or(c.WatchRate, defaultWatchRate), Memory: cmp.Or(c.WatchMemory, defaultWatchMemory),
-		Names:   label.Config{Attributes: c.WatchAttributes, Secrets: c.WatchSecrets, NoText: !c.KeyNames},
+		Names:   c.labels(),
 		DataDir: c.DataDir, DataKeys: n.storage.Keys,
 		DecisionLog: c.DecisionLog, DecisionLogAllowed: c.DecisionLogAllowed,
 		Notify: c.Notify, OTLPEndpoint: c.OTLPEndpoint, TraceShare: c.TraceShare, RootCAs: n.security.RootCAs,
@@ -115,4 +115,8 @@ func (n *Node) inlineDomain(id uint64) string {
 		return "those without a document"
 	}
 	return name
+}
+
+func (c *Config) labels() label.Config {
+	return label.Config{Attributes: c.WatchAttributes, Secrets: c.WatchSecrets, NoText: !c.KeyNames}
 }

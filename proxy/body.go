@@ -11,22 +11,28 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dustin/go-humanize"
+
 	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/httpverdict"
 	"github.com/weir-io/weir/internal/attribute/httpsource"
+	"github.com/weir-io/weir/internal/attribute/modelapi"
 )
 
 const (
-	maxBody = 64 << 10 // bytes of a body that gives attributes
-	// bodyTimeout is how long such a body may take to arrive, whatever Config.StallTimeout is.
-	bodyTimeout = 10 * time.Second
+	// smallBody and apiBody are the defaults of Config.MaxBody, in bytes.
+	smallBody = 64 << 10
+	apiBody   = 32 << 20
+	// bodyTimeout is how long a small body may take to arrive, whatever Config.StallTimeout is. A larger one gets another
+	// second for each slowestUpload bytes.
+	bodyTimeout   = 10 * time.Second
+	slowestUpload = 256 << 10
 	// manyMissing is the number of bodies in a row without an attribute that suggests a wrong setting.
 	manyMissing = 5
 )
 
 // Refusals of bodies that cannot be read.
 var (
-	bodyTooLarge  = &httpsource.BodyError{Status: http.StatusRequestEntityTooLarge, Detail: "the body may have 64 KiB at most"}
 	bodyTooSlow   = &httpsource.BodyError{Status: http.StatusRequestTimeout, Detail: "the body did not arrive in time"}
 	bodyBroken    = &httpsource.BodyError{Status: http.StatusBadRequest, Detail: "the body broke off"}
 	noRoomForBody = &httpsource.BodyError{
@@ -55,7 +61,7 @@ func (p *Proxy) needsBody(r *http.Request) bool {
 
 // parseBody reads the body of a request. It returns a request that has the same body to send, for which the caller
 // must call [releaseBody].
-func (p *Proxy) parseBody(w http.ResponseWriter, r *http.Request) (*http.Request, httpsource.Body, *refusal) {
+func (p *Proxy) parseBody(w http.ResponseWriter, r *http.Request, api *apiRequest) (*http.Request, httpsource.Body, *refusal) {
 	var body []byte
 	var bad *httpsource.BodyError
 	if r.ContentLength != 0 {
@@ -63,16 +69,22 @@ func (p *Proxy) parseBody(w http.ResponseWriter, r *http.Request) (*http.Request
 		body, bad = p.readBody(w, r)
 	}
 	var values httpsource.Body
-	if bad == nil {
+	if bad == nil && p.needsBody(r) {
 		values, bad = httpsource.ParseBody(r, body, p.proxied)
+		if bad == nil {
+			p.recordFields(r, values)
+		}
+	}
+	if bad == nil && api.needsBody() {
+		body, bad = api.read(r.Header, body)
+		replaceBody(r, body)
 	}
 	if bad == nil {
-		p.recordFields(r, values)
 		return r, values, nil
 	}
 	refused := &refusal{malformed, func(w http.ResponseWriter) { writeBodyError(w, bad) }}
 	if bad == noRoomForBody {
-		p.log.Warn("the memory for request bodies is full: unfinished ones get 503", "bytes", bodyBudgetSize)
+		p.log.Warn("the memory for request bodies is full: unfinished ones get 503", "bytes", bodyBudgetSize+p.largeBudget())
 		refused.outcome = undecided
 		w.Header().Set("Retry-After", "1")
 		// With HTTP/1, the server would wait for the rest of the body before it answers. With HTTP/2, the field makes
@@ -100,18 +112,22 @@ func (p *Proxy) recordFields(r *http.Request, values httpsource.Body) {
 func (p *Proxy) readBody(w http.ResponseWriter, r *http.Request) ([]byte, *httpsource.BodyError) {
 	source, control := withoutStallGuard(r.Body), http.NewResponseController(w)
 	setDeadline := func(at time.Time) { _ = control.SetReadDeadline(at) } // fails only if a wrapper hides the server's writer
-	setDeadline(time.Now().Add(bodyTimeout))
+	deadline := time.Now().Add(bodyTimeout)
+	setDeadline(deadline)
 	if r.ProtoMajor == 2 {
 		defer setDeadline(time.Time{}) // a deadline would keep a closed stream in memory
 	}
-	if r.ContentLength > maxBody {
-		return nil, bodyTooLarge
+	if r.ContentLength > int64(p.maxBody()) {
+		return nil, p.bodyTooLarge()
 	}
 	held := p.bodies.reserve(p.senderOf(r), costOf(r), func() { setDeadline(time.Unix(1, 0)) })
 	if held == nil {
 		return nil, noRoomForBody
 	}
-	body, err := io.ReadAll(io.LimitReader(source, maxBody+1))
+	body, err := readGrowing(source, int(r.ContentLength), p.maxBody(), func(size int) bool {
+		setDeadline(deadline.Add(time.Duration(size/slowestUpload) * time.Second)) // first, or it could undo an eviction
+		return held.grow(int64(size-smallBody), p.largeBudget())
+	})
 	kept := held.finish(body)
 	if !kept {
 		return nil, noRoomForBody
@@ -119,8 +135,8 @@ func (p *Proxy) readBody(w http.ResponseWriter, r *http.Request) ([]byte, *https
 	r.Body = held
 	netErr, isNetErr := errors.AsType[net.Error](err)
 	switch {
-	case len(body) > maxBody:
-		return nil, bodyTooLarge
+	case len(body) > p.maxBody():
+		return nil, p.bodyTooLarge()
 	case isNetErr && netErr.Timeout():
 		return nil, bodyTooSlow
 	case err != nil:
@@ -130,6 +146,57 @@ func (p *Proxy) readBody(w http.ResponseWriter, r *http.Request) ([]byte, *https
 		setDeadline(time.Time{})
 	}
 	return body, nil
+}
+
+// readGrowing reads a body until it ends or exceeds most bytes. length is negative if it is not known. Once more than
+// smallBody has arrived, it asks mayGrow for each larger buffer, and stops if that refuses.
+func readGrowing(source io.Reader, length, most int, mayGrow func(size int) bool) ([]byte, error) {
+	size := min(most, smallBody)
+	body, err := io.ReadAll(io.LimitReader(source, int64(size)+1))
+	for err == nil && len(body) > size && size < most {
+		if length > size {
+			size = length
+		} else {
+			size = min(2*size, most)
+		}
+		granted := mayGrow(size)
+		if !granted {
+			return nil, nil
+		}
+		body = append(make([]byte, 0, size+modelapi.Growth), body...)
+		for err == nil && len(body) <= size {
+			var n int
+			n, err = source.Read(body[len(body) : size+1])
+			body = body[:len(body)+n]
+		}
+	}
+	if errors.Is(err, io.EOF) {
+		return body, nil
+	}
+	return body, err
+}
+
+func (p *Proxy) maxBody() int {
+	switch {
+	case p.cfg.MaxBody > 0:
+		return p.cfg.MaxBody
+	case p.readsAPI():
+		return apiBody
+	}
+	return smallBody
+}
+
+// largeBudget returns the bytes that all bodies together may have beyond their first smallBody.
+func (p *Proxy) largeBudget() int64 {
+	if p.maxBody() <= smallBody {
+		return 0
+	}
+	return largeBodies * int64(max(p.maxBody(), apiBody))
+}
+
+func (p *Proxy) bodyTooLarge() *httpsource.BodyError {
+	detail := "the body may have " + humanize.IBytes(uint64(p.maxBody())) + " at most"
+	return &httpsource.BodyError{Status: http.StatusRequestEntityTooLarge, Detail: detail}
 }
 
 // senderOf returns the address of a request's client, or its /64 for IPv6.
@@ -144,5 +211,6 @@ func writeBodyError(w http.ResponseWriter, bad *httpsource.BodyError) {
 	w.WriteHeader(bad.Status)
 	_ = json.NewEncoder(w).Encode(map[string]any{ // an error means that the client has disconnected
 		"type": "about:blank", "title": http.StatusText(bad.Status), "status": bad.Status, "detail": bad.Detail,
+		"error": map[string]string{"message": bad.Detail},
 	})
 }

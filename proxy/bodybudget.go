@@ -19,6 +19,9 @@ const (
 	fieldOverhead = 128
 )
 
+// largeBodies is how many bodies of the largest size the budget holds.
+const largeBodies = 4
+
 // A bodyBudget bounds the memory of the requests whose bodies the proxy reads before it asks any limit. If it is full,
 // it evicts unfinished bodies. Refusing new ones instead would let a few slow clients keep all others out.
 // The zero bodyBudget is ready, and it is safe for concurrent use.
@@ -30,6 +33,8 @@ type bodyBudget struct {
 	mu sync.Mutex
 	// used is the sum of the costs. It may be read without mu.
 	used atomic.Int64
+	// large is the sum of what bodies have beyond smallBody. It has a bound of its own, so that small bodies always find room.
+	large int64
 	// queueShortened is closed when no more than maxWaiting requests wait. It is nil unless a reader waits for that.
 	queueShortened chan struct{}
 	// unfinished has a *heldBody for each body that is still arriving, the oldest first.
@@ -52,6 +57,8 @@ type heldBody struct {
 	evicted atomic.Bool
 	// cost is 0 once the body has left the budget.
 	cost int
+	// large is its part of budget.large.
+	large int64
 	// place is nil unless the body is in budget.unfinished.
 	place *list.Element
 	// sender is set together with place.
@@ -63,7 +70,7 @@ type heldBody struct {
 	err    error
 }
 
-// costOf returns what a request takes of the budget. A body of unknown length counts as the largest one.
+// costOf returns what a request takes of the budget before it grows. A body of unknown length counts as smallBody.
 func costOf(r *http.Request) int {
 	cost := requestOverhead + len(r.RequestURI) + len(r.Host)
 	for name, values := range r.Header {
@@ -75,9 +82,9 @@ func costOf(r *http.Request) int {
 		cost += fieldOverhead + len(name)
 	}
 	if r.ContentLength < 0 {
-		return cost + maxBody
+		return cost + smallBody
 	}
-	return cost + int(r.ContentLength)
+	return cost + int(min(r.ContentLength, smallBody))
 }
 
 // reserve adds an unfinished body, and evicts others to make room. It returns nil if finished bodies leave no room.
@@ -91,10 +98,7 @@ func (b *bodyBudget) reserve(from netip.Prefix, cost int, interrupt func()) *hel
 		if b.unfinished.Len() == 0 {
 			return nil
 		}
-		evicted := b.nextToEvictLocked()
-		evicted.interrupt()
-		evicted.releaseLocked(http.ErrBodyReadAfterClose)
-		evicted.evicted.Store(true)
+		b.nextToEvictLocked().evictLocked()
 	}
 	if b.senders == nil {
 		b.senders = map[netip.Prefix]*sender{}
@@ -106,6 +110,47 @@ func (b *bodyBudget) reserve(from netip.Prefix, cost int, interrupt func()) *hel
 	h.sender.unfinished++
 	b.used.Add(int64(cost))
 	return h
+}
+
+func (h *heldBody) evictLocked() {
+	h.interrupt()
+	h.releaseLocked(http.ErrBodyReadAfterClose)
+	h.evicted.Store(true)
+}
+
+// grow raises the large part of an unfinished body, while those of all bodies stay within room. It evicts others or the
+// body itself to that end, and reports whether the body is still in the budget.
+func (h *heldBody) grow(large, room int64) bool {
+	b := h.budget
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if h.place == nil {
+		return false
+	}
+	b.large, h.large = b.large+large-h.large, large
+	for b.large > room {
+		rival := h.rivalLocked()
+		if rival == nil {
+			h.releaseLocked(http.ErrBodyReadAfterClose)
+			return false
+		}
+		rival.evictLocked()
+	}
+	return true
+}
+
+// rivalLocked returns the largest unfinished body that h may evict, or nil. That body is more than twice as large, or its
+// sender has more unfinished ones. If equals evicted each other, no large body would arrive under load.
+func (h *heldBody) rivalLocked() (rival *heldBody) {
+	var largest int64
+	for e := h.budget.unfinished.Front(); e != nil; e = e.Next() {
+		other := e.Value.(*heldBody)
+		takesMore := other.large > 2*h.large || other.sender.unfinished > h.sender.unfinished
+		if takesMore && other.large > largest {
+			rival, largest = other, other.large
+		}
+	}
+	return rival
 }
 
 // nextToEvictLocked returns the oldest body of the senders with the most unfinished ones. By age alone, a sender that
@@ -197,7 +242,18 @@ func (h *heldBody) releaseLocked(err error) {
 		h.leaveUnfinishedLocked()
 	}
 	h.budget.used.Add(-int64(h.cost))
-	h.cost, h.unread, h.err = 0, nil, err
+	h.budget.large -= h.large
+	h.cost, h.large, h.unread, h.err = 0, 0, nil, err
+}
+
+// replaceBody makes a request send other bytes in place of its finished body, which nothing reads yet.
+func replaceBody(r *http.Request, body []byte) {
+	if held, ok := r.Body.(*heldBody); ok {
+		held.unread = body
+	}
+	if r.ContentLength > 0 {
+		r.ContentLength = int64(len(body))
+	}
 }
 
 // releaseBody takes the body of a request out of the budget, if it is in it.

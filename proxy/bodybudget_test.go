@@ -50,7 +50,7 @@ func TestRefusalForLackOfRoomClosesTheConnection(t *testing.T) {
 	for _, version := range []int{1, 2} {
 		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/login", strings.NewReader("user=ann"))
 		r.ProtoMajor = version
-		if _, _, refused := p.parseBody(w, r); refused == nil || w.Header().Get("Connection") != "close" {
+		if _, _, refused := p.parseBody(w, r, new(apiRequest)); refused == nil || w.Header().Get("Connection") != "close" {
 			t.Errorf("HTTP/%d: got %v with the fields %v, want a refusal that closes the connection", version, refused, w.Header())
 		}
 	}
@@ -78,5 +78,39 @@ func TestSendersThatReconnectEvictOnlyTheirOwnBodies(t *testing.T) {
 	}
 	if len(p.bodies.senders) > 0 {
 		t.Errorf("%d senders are remembered without a body", len(p.bodies.senders))
+	}
+}
+
+func TestLargeBodiesEvictOnlyThoseThatTakeMore(t *testing.T) {
+	for _, row := range []struct {
+		sender   string
+		size     int64
+		finished bool // the others are
+		want     bool
+	}{
+		{"192.0.2.1/32", 50, false, false}, {"192.0.2.1/32", 20, false, true},
+		{"192.0.2.2/32", 50, false, true}, {"192.0.2.2/32", 20, true, false},
+	} {
+		var budget bodyBudget
+		var all []*heldBody
+		add := func(sender string, size int64) bool {
+			all = append(all, budget.reserve(netip.MustParsePrefix(sender), 1, func() {}))
+			return all[len(all)-1].grow(size, 100)
+		}
+		for i := range 2 {
+			add("192.0.2.1/32", 50)
+			if row.finished {
+				all[i].finish(nil)
+			}
+		}
+		if got := add(row.sender, row.size); got != row.want || budget.large > 100 {
+			t.Errorf("%+v: got %v, and %d bytes are used", row, got, budget.large)
+		}
+		for _, h := range all {
+			_ = h.Close() // it cannot fail
+		}
+		if budget.large != 0 {
+			t.Errorf("%+v: %d bytes stay used", row, budget.large)
+		}
 	}
 }

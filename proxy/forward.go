@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"crypto/tls"
 	"errors"
 	"io"
 	"net/http"
@@ -13,7 +14,9 @@ import (
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/attribute/httpsource"
+	"github.com/weir-io/weir/internal/attribute/modelapi"
 	"github.com/weir-io/weir/internal/base/cors"
+	"github.com/weir-io/weir/internal/base/socket"
 )
 
 // An exchange is one request of a client, and writes the answers to it.
@@ -26,6 +29,10 @@ type exchange struct {
 	visit        *visit      // nil unless requests are counted or logged
 	redirect     http.Header // the fields of the service's answer, if that is a redirect
 	fromService  bool        // the final answer is the service's, and not the proxy's own
+	succeeded    bool        // the service has answered with a 2xx status
+	own          ownAnswer
+	api          apiRequest
+	meter        *modelapi.Meter // nil unless a call of a model has succeeded
 }
 
 // exchangeKey is the key of a request's exchange in its context.
@@ -47,21 +54,41 @@ func (x *exchange) forward(r *httputil.ProxyRequest) {
 // recordAnswer records in the exchange that the service answers, and whether with a redirect.
 func recordAnswer(answer *http.Response) error {
 	x := exchangeOf(answer.Request)
-	x.fromService = true
+	x.fromService, x.succeeded = true, answer.StatusCode/100 == 2
+	if x.succeeded && x.api.route != 0 {
+		x.meterAnswer(answer)
+	}
 	if answer.StatusCode/100 == 3 && answer.Header.Get("Location") != "" {
 		x.redirect = answer.Header
 	}
 	return nil
 }
 
-// WriteHeader sends the head of an interim or final answer.
+// WriteHeader sends the head of an interim or final answer. The proxy's own one waits for [Proxy.sendOwn].
 func (x *exchange) WriteHeader(status int) {
-	if status < http.StatusOK {
+	switch {
+	case status < http.StatusOK:
 		if x.knowsInterim {
 			x.ResponseWriter.WriteHeader(status)
 		}
-		return
+	case x.fromService:
+		x.sendHead(status)
+	default:
+		x.own.status = status
 	}
+}
+
+// Write sends a part of the service's answer, or collects one of the proxy's own.
+func (x *exchange) Write(p []byte) (int, error) {
+	if x.own.status == 0 {
+		return x.ResponseWriter.Write(p)
+	}
+	x.own.body = append(x.own.body, p...)
+	return len(p), nil
+}
+
+// sendHead sends the head of the final answer.
+func (x *exchange) sendHead(status int) {
 	header := x.Header()
 	if !x.fromService {
 		cors.ExposeRefusal(header, x.request)
@@ -101,9 +128,30 @@ func (u *upload) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// newTransport returns the transport to the service.
+func (p *Proxy) newTransport() *http.Transport {
+	transport := http.DefaultTransport.(*http.Transport).Clone()
+	transport.Proxy = nil               // the service is named, whatever the environment says
+	transport.DisableCompression = true // answers pass as they are
+	transport.MaxIdleConnsPerHost = 256
+	transport.DialContext = socket.Dialer(transport.DialContext)
+	if p.cfg.RootCAs != nil {
+		transport.TLSClientConfig = &tls.Config{RootCAs: p.cfg.RootCAs}
+	}
+	if p.servesGRPC() && p.cfg.Upstream.Scheme != "https" {
+		transport.Protocols = new(http.Protocols)
+		transport.Protocols.SetUnencryptedHTTP2(true)
+	}
+	return transport
+}
+
 // rewrite makes the request to the service.
 func (p *Proxy) rewrite(r *httputil.ProxyRequest) {
-	exchangeOf(r.In).forward(r)
+	x := exchangeOf(r.In)
+	x.forward(r)
+	if x.api.route != 0 {
+		r.Out.Header.Del("Accept-Encoding") // the usage must be readable
+	}
 	r.Out.URL.RawQuery = r.In.URL.RawQuery // ReverseProxy has dropped what it cannot parse
 	r.SetURL(p.cfg.Upstream)
 	switch sent := r.In.URL; {
@@ -112,7 +160,12 @@ func (p *Proxy) rewrite(r *httputil.ProxyRequest) {
 	case sent.RawPath != "":
 		setPath(r.Out.URL, strings.TrimSuffix(p.cfg.Upstream.EscapedPath(), "/")+sent.RawPath)
 	}
-	r.Out.Host = r.In.Host
+	if r.Out.URL.Scheme == "h2c" {
+		r.Out.URL.Scheme = "http"
+	}
+	if !p.cfg.UpstreamHost {
+		r.Out.Host = r.In.Host
+	}
 	if r.Out.Body == nil && r.In.Header.Get("Content-Length") != "" {
 		r.Out.Body, r.Out.TransferEncoding = http.NoBody, []string{"identity"} // the transport sends the length 0 then
 	}

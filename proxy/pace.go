@@ -20,7 +20,7 @@ const (
 // The server of HTTP/2 reads a connection ahead of its handlers, and a proxy that is short of processor time holds all
 // that outside the budget. A smaller receive window is not enough, since it is at least 64 KiB for each connection.
 func (p *Proxy) pace(l net.Listener) net.Listener {
-	if len(p.bodyRoutes) == 0 {
+	if len(p.bodyRoutes) == 0 && !p.readsAPI() {
 		return l
 	}
 	return &pacedListener{Listener: l, budget: &p.bodies}

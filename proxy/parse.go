@@ -26,10 +26,10 @@ func (p *Proxy) openParsers() error {
 
 // parse verifies the token of a request and reads its body, as far as attributes or routes need them. It returns the
 // request to go on with.
-func (p *Proxy) parse(w http.ResponseWriter, r *http.Request) (_ *http.Request, parsed httpsource.Parsed, refused *refusal) {
+func (p *Proxy) parse(x *exchange, r *http.Request) (_ *http.Request, parsed httpsource.Parsed, refused *refusal) {
 	parsed.Claims, refused = p.tokens.claims(r)
-	if refused == nil && p.needsBody(r) {
-		r, parsed.Body, refused = p.parseBody(w, r)
+	if refused == nil && (p.needsBody(r) || x.api.needsBody()) {
+		r, parsed.Body, refused = p.parseBody(x.ResponseWriter, r, &x.api)
 	}
 	return r, parsed, refused
 }
@@ -38,7 +38,7 @@ func (p *Proxy) parse(w http.ResponseWriter, r *http.Request) (_ *http.Request, 
 func (f *refusal) send(w http.ResponseWriter, v *visit) {
 	f.write(w)
 	if v != nil {
-		v.outcome, v.complete = f.outcome, true
+		v.outcome = f.outcome
 	}
 }
 

@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -23,7 +24,6 @@ import (
 	"github.com/weir-io/weir/internal/attribute/httpsource"
 	"github.com/weir-io/weir/internal/attribute/urlpath"
 	"github.com/weir-io/weir/internal/base/cors"
-	"github.com/weir-io/weir/internal/base/socket"
 	"github.com/weir-io/weir/internal/file/jsonlog"
 )
 
@@ -47,7 +47,7 @@ type Config struct {
 	AccessLog string
 	// StallTimeout ends a request whose client sends no more of its body, or takes no more of the answer, for
 	// this long; 0 = never. Too low, and streams whose clients pause break. Upgraded connections are exempt.
-	// The bodies of ReadBody get 10 s in all instead.
+	// The bodies of ReadBody and API have a deadline of their own instead.
 	StallTimeout time.Duration
 	// Counts and CostFields make requests count by their response, as in [client.MiddlewareOptions].
 	Counts     func(status int) bool
@@ -57,6 +57,16 @@ type Config struct {
 	// RequireToken has the routes that answer 401 without a valid token. ReadBody has those whose bodies give
 	// attributes. A route is a glob for the path, after an optional method: "/v1/**", "POST /login".
 	RequireToken, ReadBody []string
+	// API says what the service speaks: "llm" (docs/models.md), "mcp" (docs/mcp.md), "grpc", or "" for any HTTP.
+	// An Upstream with the scheme h2c gets HTTP/2 without TLS, and has the effects of "grpc" too.
+	API string
+	// MaxBody is the size in bytes of the largest body that ReadBody or API reads. The default is 32 MiB for "llm" and
+	// "mcp", and otherwise 64 KiB.
+	MaxBody int
+	// UpstreamHost sends the host of Upstream to the service, in place of the client's.
+	UpstreamHost bool
+	// RootCAs verify an https:// service; nil = those of the system.
+	RootCAs *x509.CertPool
 }
 
 // flushAfter is the longest that a part of an answer of known length is held back to be sent with
@@ -76,6 +86,8 @@ type Attribute struct {
 	Claim  string // the claim of the user's token that has the value, with dots for a nested one; or
 	Form   string // the field of a form in the body that has the value; or
 	JSON   string // the JSON pointer to the value in the body
+	// Bearer says that Header has a key, and that the value is that key without a scheme such as "Bearer".
+	Bearer bool
 }
 
 // A Proxy is a reverse proxy with limits.
@@ -90,6 +102,8 @@ type Proxy struct {
 	// missingFields counts, for each of bodyRoutes, the bodies since the last one that gave an attribute.
 	missingFields []atomic.Int64
 	bodies        bodyBudget
+	// missingCosts counts the successful responses since the last one with a field of CostFields.
+	missingCosts atomic.Int64
 
 	metrics   *metrics     // nil if requests are neither counted nor logged
 	accessLog *jsonlog.Log // nil = none
@@ -97,7 +111,7 @@ type Proxy struct {
 
 // New returns a Proxy. It serves nothing yet: call [Proxy.Serve].
 func New(cfg Config) (*Proxy, error) {
-	if cfg.Upstream == nil || cfg.Upstream.Host == "" || cfg.Upstream.Scheme != "http" && cfg.Upstream.Scheme != "https" {
+	if cfg.Upstream == nil || cfg.Upstream.Host == "" || !slices.Contains([]string{"http", "https", "h2c"}, cfg.Upstream.Scheme) {
 		return nil, fmt.Errorf("the service is at %v: give a URL, as http://127.0.0.1:8080", cfg.Upstream)
 	}
 	p := &Proxy{cfg: cfg, log: slog.New(slog.DiscardHandler)}
@@ -110,13 +124,8 @@ func New(cfg Config) (*Proxy, error) {
 	if err := p.openParsers(); err != nil {
 		return nil, err
 	}
-	transport := http.DefaultTransport.(*http.Transport).Clone()
-	transport.Proxy = nil               // the service is named, whatever the environment says
-	transport.DisableCompression = true // answers pass as they are
-	transport.MaxIdleConnsPerHost = 256
-	transport.DialContext = socket.Dialer(transport.DialContext)
 	forward := &httputil.ReverseProxy{
-		Rewrite: p.rewrite, Transport: transport, FlushInterval: flushAfter, BufferPool: buffers{}, ErrorHandler: p.failed,
+		Rewrite: p.rewrite, Transport: p.newTransport(), FlushInterval: flushAfter, BufferPool: buffers{}, ErrorHandler: p.failed,
 		ModifyResponse: recordAnswer, ErrorLog: slog.NewLogLogger(p.log.Handler(), slog.LevelWarn),
 	}
 	checker := cfg.Checker
@@ -126,10 +135,14 @@ func New(cfg Config) (*Proxy, error) {
 		}
 		checker = noting{checker}
 	}
-	limit := client.Middleware(checker, p.request, client.MiddlewareOptions{
+	options := client.MiddlewareOptions{
 		NoAnswer: cfg.NoAnswer, Denied: p.denied(), Counts: cfg.Counts, CostFields: cfg.CostFields,
 		OnError: p.logError,
-	})
+	}
+	if cfg.API == apiLLM {
+		options.Costs = p.usedTokens
+	}
+	limit := client.Middleware(checker, p.request, options)
 	p.handler = limit(forward) // with nothing between, so that the RateLimit fields outlast interim answers
 	p.tokens.start()
 	return p, nil
@@ -167,6 +180,9 @@ func (p *Proxy) setSources() error {
 	if at, err := httpsource.Check(p.proxied); err != nil {
 		return fmt.Errorf("attribute %.80s: %w", p.proxied[at].Name, err)
 	}
+	if err := p.addAPISources(); err != nil {
+		return &httpsource.SettingError{Flags: "--api", Err: err}
+	}
 	p.direct = slices.DeleteFunc(slices.Clone(p.proxied), httpsource.Source.Replaces)
 	return nil
 }
@@ -200,39 +216,52 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Trailer == nil && r.ContentLength < 0 {
 		r.Trailer = http.Header{} // for trailers that are not announced: copies of r share only a map that exists
 	}
+	body := r.Body
 	if p.cfg.StallTimeout > 0 {
 		var guard *stallGuard
 		guard, r = guardStalls(w, r, p.cfg.StallTimeout)
 		defer guard.end()
 		w = guard
+		if r.ProtoMajor == 2 && p.isGRPC(r) { // the client of a stream may have nothing to send
+			r.Body = withoutStallGuard(r.Body)
+		}
 	}
-	r, parsed, refused := p.parse(w, r)
-	defer releaseBody(r)
-	attributes, odd := p.describe(r, parsed)
-	var v *visit
-	if p.metrics != nil {
-		v = p.begin(w, r, attributes)
-		defer p.end(v)
-		w = v
-	}
-	x := &exchange{ResponseWriter: w, request: r, attributes: attributes, knowsInterim: r.ProtoAtLeast(1, 1), visit: v}
-	if refused != nil {
-		refused.send(x, v)
-		return
-	}
-	p.answer(x, r, odd)
-	if v != nil {
-		v.complete = true
+	x := &exchange{ResponseWriter: w, knowsInterim: r.ProtoAtLeast(1, 1), api: p.classify(r)}
+	p.answer(x, r)
+	if !x.fromService && x.upload == nil {
+		linger(w, r, body)
 	}
 }
 
-// answer answers a request that was described.
-func (p *Proxy) answer(x *exchange, r *http.Request, odd string) {
-	if odd != "" {
-		writeMalformed(x, odd)
-		return
+// answer refuses a request, or checks and forwards it.
+func (p *Proxy) answer(x *exchange, r *http.Request) {
+	r, parsed, refused := p.parse(x, r)
+	defer releaseBody(r)
+	attributes, odd := p.describe(r, parsed)
+	for _, a := range x.api.attributes(p.cfg.API) {
+		if a.Value != "" {
+			attributes = append(attributes, a)
+		}
 	}
-	p.handler.ServeHTTP(x, r.WithContext(context.WithValue(r.Context(), exchangeKey{}, x)))
+	x.request, x.attributes = r, attributes
+	if p.metrics != nil {
+		x.visit = p.begin(x.ResponseWriter, r, attributes)
+		defer p.end(x.visit)
+		x.ResponseWriter = x.visit
+	}
+	switch {
+	case refused != nil:
+		refused.send(x, x.visit)
+	case odd != "":
+		writeMalformed(x, odd)
+	default:
+		p.handler.ServeHTTP(x, r.WithContext(context.WithValue(r.Context(), exchangeKey{}, x)))
+		p.recordCostFields(x)
+	}
+	p.sendOwn(x)
+	if x.visit != nil {
+		x.visit.complete = true
+	}
 }
 
 // describe returns the attributes of a request, or which part of it is ambiguous. The service

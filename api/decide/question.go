@@ -33,7 +33,7 @@ type question struct {
 	readsToken, requiresToken bool
 }
 
-const parameters = "domain, hits, deny, legacy, token, header.NAME, jwt.NAME and attr.NAME"
+const parameters = "domain, hits, deny, legacy, token, header.NAME, bearer.NAME, jwt.NAME and attr.NAME"
 
 // questions keeps recent questions by the hashes of their queries, since a proxy repeats a few.
 type questions [64]atomic.Pointer[question]
@@ -91,6 +91,10 @@ func parse(query string, caller *auth.Caller) (*question, *limiter.Error) {
 			return nil, bad(name, "%.32q is not 1: give legacy=1, or leave it out", value)
 		case named && kind == "header" && value != "":
 			q.sources = append(q.sources, httpsource.Source{Name: attribute, Header: http.CanonicalHeaderKey(value)})
+		case named && kind == "bearer":
+			for field := range strings.SplitSeq(value, ",") {
+				q.sources = append(q.sources, httpsource.Source{Name: attribute, Header: http.CanonicalHeaderKey(field), Bearer: true})
+			}
 		case named && kind == "attr" && value != "":
 			q.sources = append(q.sources, httpsource.Source{Name: attribute, Value: value})
 		case named && kind == "jwt" && value != "":
@@ -113,7 +117,9 @@ func parse(query string, caller *auth.Caller) (*question, *limiter.Error) {
 	}
 	if at, err := httpsource.Check(q.sources); err != nil {
 		kind := "attr."
-		if q.sources[at].Header != "" {
+		if q.sources[at].Bearer {
+			kind = "bearer."
+		} else if q.sources[at].Header != "" {
 			kind = "header."
 		} else if q.sources[at].InToken() {
 			kind = "jwt."

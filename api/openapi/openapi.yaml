@@ -95,7 +95,7 @@ paths:
         default: {$ref: "#/components/responses/Problem"}
 
   /v1/decide:
-    description: "For proxies. The query may also have header.NAME=Header, jwt.NAME=claim and attr.NAME=value, which set the attribute NAME."
+    description: "For proxies. The query may also have header.NAME=Header, bearer.NAME=Header, jwt.NAME=claim and attr.NAME=value, which set the attribute NAME."
     parameters:
       - {name: domain, in: query, required: true, schema: {type: string}}
       - {name: hits, in: query, schema: {type: integer, format: int64, minimum: 0}, description: The cost of the request; 1 if absent.}
@@ -2102,6 +2102,7 @@ components:
         problems: {type: array, items: {$ref: "#/components/schemas/TextProblem"}}
         theirs: {type: array, items: {$ref: "#/components/schemas/PlanEntry"}, description: The changes of others since if_version.}
         yours: {type: array, items: {$ref: "#/components/schemas/PlanEntry"}, description: "The refused change, against if_version."}
+        error: {type: object, properties: {message: {type: string}}, description: Repeats the detail of a refusal by /v1/decide.}
         violated-policies: {type: array, items: {type: string}, description: The limits that denied a request to /v1/decide.}
     TextProblem:
       description: A mistake in a document or in a line of records.

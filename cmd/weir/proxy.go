@@ -1,12 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/weir-io/weir/bounds"
@@ -23,18 +25,15 @@ import (
 	"github.com/weir-io/weir/proxy"
 )
 
-// proxyGrace is how long requests in flight may take when the proxy is told to stop.
-const proxyGrace = 20 * time.Second
-
 type proxyCmd struct {
 	Listen         string           `default:"127.0.0.1:8000" placeholder:"ADDR" help:"Address to listen on for clients: HOST:PORT or unix:PATH (default ${default})."`
-	Upstream       string           `required:"" placeholder:"URL" help:"URL of the service, such as http://127.0.0.1:8080."`
+	Upstream       string           `required:"" placeholder:"URL" help:"URL of the service, such as http://127.0.0.1:8080; h2c:// is HTTP/2 without TLS, as for gRPC."`
 	Domain         string           `required:"" placeholder:"NAME" help:"Domain of the policies."`
 	Addr           []string         `env:"WEIR_ADDR" default:"127.0.0.1:7070" placeholder:"HOST:PORT" help:"gRPC addresses of nodes; if one is unavailable, the others are used (default ${default}, ${env})."`
 	AskOwner       bool             `help:"Send each check to the node that owns its key, which saves a trip between nodes. Give all nodes in --addr."`
 	Timeout        time.Duration    `default:"500ms" placeholder:"TIME" help:"How long to wait for a verdict (default ${default})."`
-	Attribute      []string         `sep:"none" placeholder:"NAME=VALUE" help:"An extra attribute: NAME=header:FIELD, NAME=query:PARAMETER, NAME=cookie:COOKIE, NAME=jwt:CLAIM, NAME=form:FIELD or NAME=json:POINTER from the request, or NAME=VALUE for all requests. With client_ip=header:FIELD, trusted proxies name the client in that field. Repeatable."`
-	ReadBody       []string         `sep:"none" placeholder:"ROUTE" help:"Read attributes of form: and json: from the bodies of this route, such as 'POST /login'. They may have 64 KiB. Repeatable."`
+	Attribute      []string         `sep:"none" placeholder:"NAME=VALUE" help:"An extra attribute: NAME=header:FIELD, NAME=bearer:FIELD (a key without its scheme), NAME=query:PARAMETER, NAME=cookie:COOKIE, NAME=jwt:CLAIM, NAME=form:FIELD or NAME=json:POINTER from the request, or NAME=VALUE for all requests. With client_ip=header:FIELD, trusted proxies name the client in that field. Repeatable."`
+	ReadBody       []string         `sep:"none" placeholder:"ROUTE" help:"Read attributes of form: and json: from the bodies of this route, such as 'POST /login'. Repeatable."`
 	TrustedProxies httpattr.Proxies `placeholder:"CIDR,…" help:"Proxies that are trusted to name the client in X-Forwarded-For, and whose forwarding fields reach the service; default: none."`
 	NoAnswer       string           `enum:"open,closed,local" default:"open" placeholder:"MODE" help:"While no node answers, serve requests (open), refuse them (closed), or go on limiting by the last verdicts and count them later (local) (default ${default})."`
 	Async          bool             `help:"Let a request wait for a node only near its limit, and count the others afterwards. With several proxies, a client can slightly exceed its limit."`
@@ -45,6 +44,10 @@ type proxyCmd struct {
 	LogFormat      string           `word:"" default:"text" placeholder:"FORMAT" help:"text or json (default ${default})."`
 
 	BeforeFirstVerdict string `enum:"open,closed" default:"open" placeholder:"MODE" help:"With --no-answer local, serve requests (open) or refuse them (closed) if no node has answered since the start (default ${default})."`
+
+	Service proxyService `embed:"" group:"The service"`
+
+	Restart proxyRestart `embed:"" group:"Restarts"`
 
 	Counting proxyCounting `embed:"" group:"Counting by the response"`
 
@@ -65,12 +68,13 @@ With --public-cert and --public-key, clients connect over TLS, with HTTP/2 or HT
 
 The flags under "TLS and key" apply to the connections to the nodes; the key needs the role limiter. Their files are read again when they change. While nodes refuse the proxy, it logs that and follows --no-answer.
 
-SIGTERM lets requests in flight end, which takes 20 s at most. SIGHUP reads --deny-body again.
+SIGTERM lets requests in flight end, which takes --grace at most. SIGHUP reads --deny-body again.
 
 Examples:
 
   weir proxy --upstream http://127.0.0.1:8080 --domain site --no-answer local
   weir proxy --listen :80 --upstream http://127.0.0.1:8080 --domain site --addr a:7070,b:7070 --attribute api_key=header:X-Api-Key
+  weir proxy --upstream http://127.0.0.1:8080 --domain llm --api llm
   weir proxy --listen :443 --public-cert fullchain.pem --public-key privkey.pem --upstream http://127.0.0.1:8080 --domain site`
 }
 
@@ -84,7 +88,7 @@ func (c *proxyCmd) Run(ctx context.Context, s *console.Streams) (err error) {
 	logger := log.Logger
 	cfg := proxy.Config{Domain: c.Domain, Proxies: c.TrustedProxies, Logger: logger, AccessLog: c.AccessLog}
 	if cfg.Upstream, err = url.Parse(c.Upstream); err != nil || cfg.Upstream.Host == "" ||
-		cfg.Upstream.Scheme != "http" && cfg.Upstream.Scheme != "https" {
+		!slices.Contains([]string{"http", "https", "h2c"}, cfg.Upstream.Scheme) {
 		return console.Usage("--upstream: %q is not a URL: write one as http://127.0.0.1:8080", c.Upstream)
 	}
 	if !bounds.IsName(c.Domain) {
@@ -96,10 +100,13 @@ func (c *proxyCmd) Run(ctx context.Context, s *console.Streams) (err error) {
 	if c.MaxConnections < 1 {
 		return console.Usage("--max-connections: %d is not positive", c.MaxConnections)
 	}
-	if err := c.Edge.check(); err != nil {
+	if err := cmp.Or(c.Edge.check(), c.Restart.check(c.Listen, c.StatusListen)); err != nil {
 		return err
 	}
 	if err := c.Counting.apply(&cfg, c.Async); err != nil {
+		return err
+	}
+	if err := c.Service.apply(&cfg, c.Async); err != nil {
 		return err
 	}
 	if err := c.Tokens.apply(&cfg); err != nil {
@@ -169,7 +176,7 @@ func (c *proxyCmd) serve(ctx context.Context, cfg proxy.Config, status *proxySta
 	}
 	defer p.Close()
 	status.tokenKeys, status.needsKeys = p.TokenKeys, len(cfg.RequireToken) > 0
-	listener, err := listen.Listen(c.Listen)
+	listener, leave, err := c.Restart.listen(c.Listen)
 	if err != nil {
 		return fmt.Errorf("--listen: %w", err)
 	}
@@ -178,17 +185,20 @@ func (c *proxyCmd) serve(ctx context.Context, cfg proxy.Config, status *proxySta
 		started = append(started, "certificate", c.Edge.PublicCert)
 	}
 	if c.StatusListen != "" {
-		l, err := listen.Listen(c.StatusListen)
+		l, leaveStatus, err := c.Restart.listen(c.StatusListen)
 		if err != nil {
 			return errors.Join(fmt.Errorf("--status-listen: %w", err), listener.Close())
 		}
 		stop := status.serve(ctx, l, cfg.Logger)
 		defer stop()
+		if leaveStatus != nil { // probes must reach the successor
+			defer context.AfterFunc(ctx, leaveStatus)()
+		}
 		started = append(started, "status", listen.Addr(l))
 	}
 	cfg.Logger.Info("proxy started", started...)
 	limited := listen.LimitFunc(socket.Listener(listener), c.MaxConnections, status.refused.Inc)
-	return p.Serve(ctx, netstack.Layered{Listener: limited, Secure: secure}, proxyGrace)
+	return p.Serve(ctx, netstack.Layered{Listener: limited, Secure: secure, Leave: leave}, c.Restart.Grace)
 }
 
 // explaining is a checker whose errors about TLS and credentials say which flag to give.

@@ -124,6 +124,13 @@ func TestProxyUsage(t *testing.T) {
 		{[]string{"--attribute", "client_ip=cookie:ip"}, []string{"any client can write"}},
 		{[]string{"--attribute", "key=header:X-Key", "--attribute", "key=header:User-Agent"}, []string{"two sources"}},
 		{[]string{"--trusted-proxies", "here"}, []string{"trusted-proxies", "here"}},
+		{[]string{"--api", "soap"}, []string{"--api", "llm, mcp or grpc"}},
+		{[]string{"--api", "llm", "--async"}, []string{"leave out --async"}},
+		{[]string{"--api", "llm", "--attribute", "output=header:X-Output"}, []string{"--api", "output has two sources"}},
+		{[]string{"--api", "llm", "--cost-field", "output=X-Output"}, []string{"--api", "X-Output"}},
+		{[]string{"--max-body", "2GiB", "--attribute", "client=bearer:Authorization"}, []string{"--max-body", "credential in clear"}},
+		{[]string{"--grace=-1s", "--upstream", "h2c://127.0.0.1:1"}, []string{"--grace", "only the last --upstream"}},
+		{[]string{"--reuse-port", "--listen", "unix:s"}, []string{"no port to share"}},
 		{[]string{"--no-answer", "perhaps"}, []string{"--no-answer"}},
 	} {
 		weir(t, append(base, c.args...)...).want(t, exitUsage, c.want...)

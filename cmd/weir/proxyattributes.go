@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"log/slog"
 	"net/http"
 	"slices"
@@ -8,6 +9,8 @@ import (
 
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
+	"github.com/weir-io/weir/internal/attribute/httpsource"
+	"github.com/weir-io/weir/internal/watch/label"
 	"github.com/weir-io/weir/proxy"
 )
 
@@ -25,10 +28,12 @@ func proxyAttributes(args []string, log *slog.Logger) ([]proxy.Attribute, error)
 		source = strings.ToLower(strings.TrimSpace(source))
 		a := proxy.Attribute{Name: name}
 		switch {
-		case !hasSource:
+		case !hasSource && source != "bearer":
 			a.Value = value
 		case source == "header":
 			a.Header = http.CanonicalHeaderKey(strings.TrimSpace(rest))
+		case source == "bearer" && hasSource:
+			a.Header, a.Bearer = http.CanonicalHeaderKey(cmp.Or(strings.TrimSpace(rest), "Authorization")), true
 		case source == "query":
 			a.Query = strings.TrimSpace(rest)
 		case source == "cookie":
@@ -42,7 +47,7 @@ func proxyAttributes(args []string, log *slog.Logger) ([]proxy.Attribute, error)
 		case source == "value":
 			a.Value = rest
 		case slices.Contains(unknownSources, source):
-			return nil, console.Usage("--attribute: %q has the unknown source %s: use header:, query:, cookie:, jwt:, form: or json:, "+
+			return nil, console.Usage("--attribute: %q has the unknown source %s: use header:, bearer:, query:, cookie:, jwt:, form: or json:, "+
 				"or write %s=value:%s for a constant", arg, source, name, value)
 		default:
 			a.Value = value
@@ -51,6 +56,9 @@ func proxyAttributes(args []string, log *slog.Logger) ([]proxy.Attribute, error)
 		}
 		if !bounds.IsName(name) || a == (proxy.Attribute{Name: name}) {
 			return nil, console.Usage("--attribute: %q is not NAME=VALUE: write plan=gold, or api_key=header:X-Api-Key", arg)
+		}
+		if httpsource.Source(a).IsCredential() && !label.New(label.Config{}.WithDefaultSecrets()).Hidden(name) {
+			log.Warn("nodes will show a credential in clear: call its attribute api_key, or add the name to watch_secrets", "attribute", name)
 		}
 		all = append(all, a)
 	}

@@ -6,6 +6,7 @@ import (
 	"mime"
 	"net/http"
 	"path/filepath"
+	"strconv"
 	"sync/atomic"
 
 	"github.com/weir-io/weir/internal/file/filepoll"
@@ -43,6 +44,7 @@ func (p *denyPage) reload() error {
 func (p *denyPage) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 	content := p.content.Load()
 	w.Header().Set("Content-Type", content.kind)
+	w.Header().Set("Content-Length", strconv.Itoa(len(content.body)))
 	w.WriteHeader(http.StatusTooManyRequests)
 	_, _ = w.Write(content.body) // an error means that the client has disconnected
 }

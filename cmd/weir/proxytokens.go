@@ -20,7 +20,7 @@ type proxyTokens struct {
 	JWTAudienceClaim string   `name:"jwt-audience-claim" placeholder:"CLAIM" help:"Claim that has the audience of a token without aud, such as client_id."`
 	JWTKeys          string   `name:"jwt-keys" placeholder:"FILE|URL" help:"JSON Web Key Set that verifies the tokens."`
 	JWTSecretFile    string   `name:"jwt-secret-file" placeholder:"FILE" help:"Shared secret that verifies the tokens, in place of public keys."`
-	ExtraCA          string   `name:"extra-ca" placeholder:"FILE" help:"CA certificates trusted in addition to the system's, for the server of the keys."`
+	ExtraCA          string   `name:"extra-ca" placeholder:"FILE" help:"CA certificates trusted in addition to the system's, for an https:// service and the server of the keys."`
 	RequireToken     []string `sep:"none" placeholder:"ROUTE" help:"Answer 401 to requests of this route without a valid token, such as /v1/** or 'POST /orders'. Repeatable."`
 }
 
@@ -38,16 +38,20 @@ func (t *proxyTokens) apply(cfg *proxy.Config) (err error) {
 	if err != nil {
 		return console.Usage("--extra-ca: %v", err)
 	}
+	cfg.RootCAs = cfg.JWT.RootCAs
 	return nil
 }
 
-// warnOfRepeatedTokenFlags warns of a second issuer or audience, which replaces the first one.
-func warnOfRepeatedTokenFlags(s *console.Streams, parsed *kong.Context) {
+// warnOfRepeatedFlags warns of a second service, issuer or audience, which replaces the first one.
+func warnOfRepeatedFlags(s *console.Streams, parsed *kong.Context) {
 	given := map[string]int{}
 	for _, step := range parsed.Path {
 		if step.Flag != nil && !step.Resolved {
 			given[step.Flag.Name]++
 		}
+	}
+	if given["upstream"] > 1 {
+		s.Warn("only the last --upstream counts: run one proxy for each service")
 	}
 	if given["jwt-issuer"] > 1 {
 		s.Warn("only the last --jwt-issuer counts: the tokens of other issuers are invalid")

@@ -139,7 +139,7 @@ func runLine(ctx context.Context, s *console.Streams, args []string) (err error)
 			s.Warn("%s", v)
 		}
 	}
-	warnOfRepeatedTokenFlags(s, parsed)
+	warnOfRepeatedFlags(s, parsed)
 	return file.Locate(runParsed(ctx, s, parsed))
 }
 

@@ -46,7 +46,7 @@ func ParseBody(r *http.Request, body []byte, sources []Source) (values Body, ref
 	}
 	for pair := range strings.SplitSeq(r.URL.RawQuery, "&") {
 		for _, s := range sources {
-			if s.InBody() && hasField(pair, s.Form+s.JSON) && !values.isRepeatedBy(pair, s.Name) {
+			if s.InBody() && HasField(pair, s.Form+s.JSON) && !values.isRepeatedBy(pair, s.Name) {
 				return nil, badBody("the query has the %s, and the body does not have the same value", s.place())
 			}
 		}
@@ -87,7 +87,7 @@ func valuesInBody(header http.Header, body []byte, sources []Source) (Body, *Bod
 		case s.Form != "" && isForm:
 			value, found, ok = formValue(string(body), s.Form)
 		case s.Form != "": // a service that ignores Content-Type would find it in a string
-			ok = !hasField(string(body), s.Form)
+			ok = !HasField(string(body), s.Form)
 		case s.JSON != "" && !isForm:
 			value, found, ok = jsonValue(body, strings.Split(s.JSON[1:], "/"))
 		}
@@ -136,7 +136,7 @@ func (b Body) has(attribute string) bool {
 func inOtherType(s Source, body []byte, isForm bool) bool {
 	switch {
 	case s.JSON != "" && isForm:
-		return hasField(string(body), s.JSON)
+		return HasField(string(body), s.JSON)
 	case s.Form != "" && !isForm:
 		path := strings.FieldsFunc(s.Form, func(r rune) bool { return r == '[' || r == ']' }) // as in user[email]
 		_, found, ok := jsonValue(body, path)
@@ -170,12 +170,16 @@ func kindOfBody(header http.Header, sources []Source) (kind string, onlyASCII bo
 	charset := strings.ToLower(parameters["charset"])
 	isUTF8 := charsets == 0 || (charsets == 1 && charset == "utf-8")
 	onlyASCII = charsets == 1 && slices.Contains(asciiCharsets, charset)
-	encoded := slices.ContainsFunc(header["Content-Encoding"], func(e string) bool { return !strings.EqualFold(e, "identity") })
-	if err != nil || !slices.Contains(accepted, kind) || (!isUTF8 && !onlyASCII) || encoded {
+	if err != nil || !slices.Contains(accepted, kind) || (!isUTF8 && !onlyASCII) || IsEncoded(header) {
 		return "", false, &BodyError{http.StatusUnsupportedMediaType,
 			"the body must be " + strings.Join(accepted, " or ") + ", in UTF-8 and without Content-Encoding"}
 	}
 	return kind, onlyASCII, nil
+}
+
+// IsEncoded reports whether the body of a message is compressed, or has another Content-Encoding.
+func IsEncoded(header http.Header) bool {
+	return slices.ContainsFunc(header["Content-Encoding"], func(e string) bool { return !strings.EqualFold(e, "identity") })
 }
 
 // checkSyntax refuses JSON that is malformed, and a form that a service which ignores Content-Type could read as JSON.
@@ -212,8 +216,8 @@ func formValue(form, name string) (value string, found, ok bool) {
 	return value, found, true
 }
 
-// hasField reports whether a query or a form has a field that resembles name.
-func hasField(form, name string) bool {
+// HasField reports whether a query or a form has a field that resembles name.
+func HasField(form, name string) bool {
 	for part := range strings.FieldsFuncSeq(form, func(r rune) bool { return r == '&' || r == ';' }) {
 		rawKey, _, hasValue := strings.Cut(part, "=")
 		if hasValue && resembles(looseUnescape(rawKey), name) {

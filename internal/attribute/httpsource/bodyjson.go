@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/weir-io/weir/internal/base/jsonwalk"
 )
 
 var (
@@ -44,28 +46,26 @@ func jsonValue(text []byte, segments []string) (value string, found, ok bool) {
 
 // member returns the member of an object, or the item of an array, or nil if there is none. ok is false if the
 // name is repeated or spelled otherwise, or if the text has another type.
-func member(text []byte, name string) (inner json.RawMessage, ok bool) {
-	decoder := json.NewDecoder(bytes.NewReader(text))
-	opening, _ := decoder.Token() // the text is valid
+func member(text []byte, name string) (inner []byte, ok bool) {
 	index, err := strconv.ParseUint(name, 10, 32)
-	isObject := opening == json.Delim('{')
-	if isList := opening == json.Delim('[') && err == nil; !isObject && !isList {
+	isObject := text[0] == '{'
+	if isList := text[0] == '[' && err == nil; !isObject && !isList {
 		return nil, false
 	}
-	for i := uint64(0); decoder.More(); i++ {
+	var i uint64
+	for quoted, value := range jsonwalk.Parts(text) {
 		key, wanted := name, i == index
 		if isObject {
-			token, _ := decoder.Token()
-			key, _ = token.(string)
+			key = jsonwalk.Unquote(quoted)
 			wanted = resembles(key, name)
 		}
-		var value json.RawMessage
-		if decoder.Decode(&value) != nil || (wanted && (inner != nil || key != name)) {
+		if wanted && (inner != nil || key != name) {
 			return nil, false
 		}
 		if wanted {
 			inner = value
 		}
+		i++
 	}
 	return inner, true
 }

@@ -37,6 +37,8 @@ type Source struct {
 	Claim  string // the claim of the user's token that has the value, with dots for a nested one; or
 	Form   string // the field of a form in the body that has the value; or
 	JSON   string // the JSON pointer to the value in the body
+	// Bearer says that Header has a key, and that the value is that key without a scheme such as "Bearer".
+	Bearer bool
 }
 
 // usual are the attributes that every request has.
@@ -99,6 +101,8 @@ func (s Source) check() error {
 		return fmt.Errorf("%.80q is not the name of an attribute: use %s", s.Name, bounds.NameRule)
 	case s.Header != "" && !httpguts.ValidHeaderFieldName(s.Header):
 		return fmt.Errorf("%.80q is not the name of a header field: write one as X-Api-Key", s.Header)
+	case s.Bearer && (s.Header == "" || s.Replaces()):
+		return errors.New("a bearer key needs a header field and an attribute of its own, such as Authorization and api_key")
 	case s.isParameter():
 		return s.checkParameter()
 	case s.Header == "" && s.Name == httpattr.NameClientIP:
@@ -150,6 +154,12 @@ func (p Parsed) Read(r *http.Request, base httpattr.Request, sources []Source, t
 		var one [1]string
 		values, ok := s.values(r, p, sources, one[:0])
 		if !ok || len(values) > 1 || s.hasAlias(r.Header, values, sources) {
+			return s.place()
+		}
+		if s.Bearer {
+			values, ok = bearerKeys(values)
+		}
+		if !ok {
 			return s.place()
 		}
 		if len(values) == 0 || has(s.Name) && slices.Contains(others, attribute{s.Name, httpattr.Value(values[0])}) {

@@ -40,7 +40,7 @@ func multipartAsForm(contentType, body string, sources []Source) ([]byte, *BodyE
 		hidesPart := strings.Contains(part, "--"+boundary) || strings.Contains(strings.ToLower(value), "content-disposition")
 		changesCharset := name == "_charset_" && !strings.EqualFold(value, "utf-8")
 		// A service that ignores Content-Type would read the body as a URL-encoded form.
-		hidesField := slices.ContainsFunc(sources, func(s Source) bool { return s.InBody() && hasField(value, s.Form+s.JSON) })
+		hidesField := slices.ContainsFunc(sources, func(s Source) bool { return s.InBody() && HasField(value, s.Form+s.JSON) })
 		if hidesPart || changesCharset || hidesField {
 			return nil, oddMultipart
 		}

@@ -36,10 +36,7 @@ const (
 	accuracyShare   = 2
 )
 
-var (
-	defaultAttributes = []string{"client_ip", "user", "client", "path", "method", "user_agent", reserved.Country, reserved.ASN}
-	defaultSecrets    = []string{"api_key", "token", "session", "password", "authorization", "cookie", "secret"}
-)
+var defaultAttributes = []string{"client_ip", "user", "client", "path", "method", "user_agent", reserved.Country, reserved.ASN}
 
 // A recorder records one aspect of the checks that a node decides.
 type recorder interface {
@@ -68,10 +65,7 @@ func withDefaults(names label.Config) label.Config {
 	if len(names.Attributes) == 0 {
 		names.Attributes = defaultAttributes
 	}
-	if len(names.Secrets) == 0 {
-		names.Secrets = defaultSecrets
-	}
-	return names
+	return names.WithDefaultSecrets()
 }
 
 // partConfig returns the configuration of a part that has a share of the memory.

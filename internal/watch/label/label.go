@@ -31,6 +31,14 @@ type Config struct {
 	NoText bool
 }
 
+// WithDefaultSecrets returns c with the default of watch_secrets, unless it has Secrets.
+func (c Config) WithDefaultSecrets() Config {
+	if len(c.Secrets) == 0 {
+		c.Secrets = []string{"api_key", "token", "session", "password", "authorization", "cookie", "secret"}
+	}
+	return c
+}
+
 // A Namer makes labels. It is immutable.
 type Namer struct {
 	attributes []string

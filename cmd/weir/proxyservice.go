@@ -1,0 +1,32 @@
+package main
+
+import (
+	"github.com/dustin/go-humanize"
+
+	"github.com/weir-io/weir/cmd/weir/internal/console"
+	"github.com/weir-io/weir/proxy"
+)
+
+// proxyService has the flags that describe the service.
+type proxyService struct {
+	API          string `name:"api" placeholder:"KIND" help:"What the service speaks: llm counts the tokens of OpenAI's and Anthropic's APIs, mcp limits by tool and refuses in JSON-RPC, and grpc refuses with the codes of gRPC and needs no TLS."`
+	MaxBody      string `placeholder:"SIZE" help:"Largest body that --read-body or --api reads, up to 1GiB. Default: 32MiB with --api llm or mcp, otherwise 64KiB."`
+	UpstreamHost bool   `help:"Send the host of --upstream to the service, in place of the client's Host."`
+}
+
+// apply checks the flags and writes them to cfg.
+func (s *proxyService) apply(cfg *proxy.Config, async bool) error {
+	if async && s.API == "llm" {
+		return console.Usage("--api llm reserves each call at a node: leave out --async")
+	}
+	cfg.API, cfg.UpstreamHost = s.API, s.UpstreamHost
+	if s.MaxBody == "" {
+		return nil
+	}
+	size, err := humanize.ParseBytes(s.MaxBody)
+	if err != nil || size == 0 || size > humanize.GiByte {
+		return console.Usage("--max-body: %.40q is not a size from 1 byte to 1GiB: write one as 4MiB", s.MaxBody)
+	}
+	cfg.MaxBody = int(size)
+	return nil
+}

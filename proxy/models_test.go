@@ -1,0 +1,215 @@
+package proxy_test
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"os"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/proxy"
+)
+
+const (
+	tokenPolicies = `domain: llm
+policies:
+  - name: plan
+    key: [api_key]
+    limits:
+      - {name: input, algorithm: fixed_window, rate: 100_000_000/month, cost: {attribute: input, required: true}}
+      - {name: output, algorithm: fixed_window, rate: 2000/month, cost: {attribute: output, required: true}}
+`
+	chatPath = "/v1/chat/completions"
+	// Both calls have an estimate of 24 and 50 tokens.
+	wholeCall  = `{"max_tokens":50,"stream":false}`
+	streamCall = `{"max_tokens":50,"stream": true}`
+	withUsage  = `{"usage":{"prompt_tokens":9,"completion_tokens":3,"prompt_tokens_details":{"cached_tokens":2}}}`
+	wordEvent  = `data: {"choices":[{"delta":{"content":"a"}}]}` + "\n\n"
+)
+
+// modelServer behaves as the query of a request says.
+func modelServer(w http.ResponseWriter, r *http.Request) {
+	body, _ := io.ReadAll(r.Body)
+	switch r.URL.RawQuery {
+	case "stream", "pause":
+		w.Header().Set("Content-Type", "text/event-stream; charset=utf-8")
+		_, _ = io.WriteString(w, wordEvent)
+		if r.URL.RawQuery == "pause" {
+			_ = http.NewResponseController(w).Flush()
+			<-r.Context().Done()
+		} else if strings.Contains(string(body), `"include_usage":true`) {
+			_, _ = io.WriteString(w, "data: "+withUsage+"\n\n")
+		}
+	case "wait":
+		<-r.Context().Done()
+	case "break":
+		panic(http.ErrAbortHandler)
+	case "fail":
+		w.WriteHeader(http.StatusServiceUnavailable)
+	case "silent":
+		_, _ = io.WriteString(w, r.Header.Get("Accept-Encoding")+"{}")
+	default:
+		_, _ = io.WriteString(w, withUsage)
+	}
+}
+
+// call sends a request such as "POST /a", and returns the status and the body that arrive within 20 s.
+func (s *stage) call(t *testing.T, request, key string, body io.Reader) string {
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+	method, target, _ := strings.Cut(request, " ")
+	r := must(http.NewRequestWithContext(ctx, method, "http://"+s.addr+target, body))
+	r.Header.Set("Authorization", "Bearer "+key)
+	resp, err := s.client.Do(r)
+	if err != nil {
+		return ""
+	}
+	defer func() { _ = resp.Body.Close() }()
+	text, _ := io.ReadAll(resp.Body) // a stream may be cut
+	return fmt.Sprint(resp.StatusCode, " ", string(text))
+}
+
+// tokensOf returns the input and the output that a key has used.
+func tokensOf(t *testing.T, weir client.Checker, key string) (used [2]uint64) {
+	v := must(weir.Check(t.Context(), client.Request{Domain: "llm", Peek: true, Attributes: []client.Attribute{
+		client.Attr("api_key", key), client.Attr("input", "1"), client.Attr("output", "1"),
+	}}))
+	for _, l := range append(v.Others, v.LimitStatus) {
+		used[map[string]int{"input": 0, "output": 1}[l.LimitName]] = l.Limit - l.Remaining
+	}
+	return used
+}
+
+var modelCalls = []struct {
+	request, body, response string
+	used                    [2]uint64
+}{
+	{"POST " + chatPath, wholeCall, "200 " + withUsage, [2]uint64{7, 3}},
+	{"POST " + chatPath + "?stream", streamCall, "200 " + wordEvent, [2]uint64{7, 3}},
+	{"POST " + chatPath + "?stream", streamCall + strings.Repeat(" ", 100_000), "200 " + wordEvent, [2]uint64{7, 3}},
+	{"POST " + chatPath + "?silent", wholeCall, "200 {}", [2]uint64{24, 50}},
+	{"POST " + chatPath + "?pause", streamCall, "200 " + wordEvent, [2]uint64{24, 1}},
+	{"POST " + chatPath + "?wait", streamCall, "", [2]uint64{24, 0}},
+	{"POST " + chatPath + "?wait", wholeCall, "", [2]uint64{24, 50}},
+	{"POST " + chatPath + "?fail", wholeCall, "503 ", [2]uint64{}},
+	{"POST " + chatPath + "?break", wholeCall, "502 Bad Gateway\n", [2]uint64{}},
+	{"GET /v1/responses/stored", "", "200 " + withUsage, [2]uint64{}},
+	{"POST " + chatPath + "/stored", "{}", "200 " + withUsage, [2]uint64{}},
+}
+
+// A call costs the same, whether or not a node has answered its reservation.
+func TestTokensOfCalls(t *testing.T) {
+	for _, mode := range []string{"answered", "open", "local"} {
+		bubble.Subtest(t, mode, func(t *testing.T) {
+			var log strings.Builder
+			var away atomic.Bool
+			checker := new(struct{ client.Checker })
+			s := start(t, 1, func(w http.ResponseWriter, r *http.Request) {
+				away.Store(false)
+				modelServer(w, r)
+			}, func(cfg *proxy.Config) {
+				cfg.API, cfg.Domain, cfg.Attributes, cfg.Checker = "llm", "llm", nil, checker
+				cfg.Logger, cfg.NoAnswer = slog.New(slog.NewTextHandler(&log, nil)), map[string]client.FailMode{"local": client.FailLocal}[mode]
+			})
+			s.cluster.Apply(s.cluster.Nodes[0], tokenPolicies)
+			checker.Checker = clientThatFails(t, s, &away)
+			for i, row := range modelCalls {
+				key := fmt.Sprint("sk-", i)
+				s.call(t, "GET /v1/models", key, nil)
+				away.Store(mode != "answered")
+				got := s.call(t, row.request, key, strings.NewReader(row.body))
+				time.Sleep(10 * time.Second)
+				if used := tokensOf(t, checker, key); got != row.response || used != row.used {
+					t.Errorf("%s: got %q for %v tokens, want %q for %v", row.request, got, used, row.response, row.used)
+				}
+			}
+			err := s.stop()
+			wasAway := strings.Contains(log.String(), "was not decided")
+			if err != nil || strings.Count(log.String(), "has no usage") != 1 || wasAway != (mode != "answered") {
+				t.Errorf("stop: %v, with the log\n%s", err, &log)
+			}
+		})
+	}
+}
+
+// clientThatFails returns a client whose calls do not reach the node while away is set.
+func clientThatFails(t *testing.T, s *stage, away *atomic.Bool) *client.Client {
+	fail := func(ctx context.Context, method string, in, out any, c *grpc.ClientConn, next grpc.UnaryInvoker, o ...grpc.CallOption) error {
+		if away.Load() {
+			return status.Error(codes.Unavailable, "the node is away")
+		}
+		return next(ctx, method, in, out, c, o...)
+	}
+	weir := must(client.New([]string{s.cluster.Nodes[0].Addresses().GRPC}, client.WithGRPC(grpc.WithUnaryInterceptor(fail))))
+	t.Cleanup(func() { _ = weir.Close() })
+	return weir
+}
+
+func TestEverySpellingOfAModelRouteIsBilled(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		var weir client.Checker
+		s := start(t, 1, modelServer, func(cfg *proxy.Config) { weir, cfg.API, cfg.Domain, cfg.Attributes = cfg.Checker, "llm", "llm", nil })
+		s.cluster.Apply(s.cluster.Nodes[0], tokenPolicies)
+		for _, route := range []string{"chat/completions", "completions", "responses", "embeddings", "messages"} {
+			spellings := []string{strings.ToUpper(route), route + "/", route + ";a=b", route + "?a=/b"}
+			for i, c := range route {
+				spellings = append(spellings, fmt.Sprintf("%s%%%02x%s", route[:i], c, route[i+1:]))
+			}
+			for _, prefix := range []string{"POST /", "post /v1/", "POST /api/V1//", "POST /v1%2F", "POST /v1;a/"} {
+				for _, spelling := range spellings {
+					key := url.QueryEscape(prefix + spelling)
+					got := s.call(t, prefix+spelling, key, strings.NewReader(wholeCall))
+					if used := tokensOf(t, weir, key); used != [2]uint64{7, 3} {
+						t.Errorf("%s%s: got %q for %v tokens", prefix, spelling, got, used)
+					}
+				}
+			}
+		}
+	})
+}
+
+// BenchmarkEvents relays streams with and without the API llm in turns, and reports the ratio of their rates. The server
+// sends each event by itself, as model servers do.
+func BenchmarkEvents(b *testing.B) {
+	const events = 20_000
+	event := strings.SplitAfter(string(must(os.ReadFile("../internal/attribute/modelapi/testdata/chat.sse"))), "\n\n")[1]
+	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "text/event-stream")
+		for range events {
+			_, _ = io.WriteString(w, event)
+			_ = http.NewResponseController(w).Flush()
+		}
+	}))
+	defer service.Close()
+	fronts, seconds := map[string]*httptest.Server{}, map[string]float64{}
+	for _, api := range []string{"", "llm"} {
+		fronts[api] = httptest.NewServer(must(proxy.New(proxy.Config{Upstream: must(url.Parse(service.URL)), Checker: unlimited{}, API: api})))
+		defer fronts[api].Close()
+	}
+	for b.Loop() {
+		for api, front := range fronts {
+			began := time.Now()
+			resp := must(front.Client().Post(front.URL+chatPath, "application/json", strings.NewReader(streamCall)))
+			if n := must(io.Copy(io.Discard, resp.Body)); n != int64(events*len(event)) {
+				b.Fatalf("%d bytes were relayed", n)
+			}
+			_ = resp.Body.Close()
+			seconds[api] += time.Since(began).Seconds()
+		}
+	}
+	b.ReportMetric(float64(events*b.N)/seconds["llm"], "events/s")
+	b.ReportMetric(seconds[""]/seconds["llm"], "ratio")
+}

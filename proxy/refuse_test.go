@@ -1,0 +1,135 @@
+package proxy_test
+
+import (
+	"crypto/x509"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/health"
+	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/reflection"
+	reflectionv1 "google.golang.org/grpc/reflection/grpc_reflection_v1"
+	"google.golang.org/grpc/status"
+
+	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/listen"
+	"github.com/weir-io/weir/node/nodetest"
+	"github.com/weir-io/weir/proxy"
+)
+
+func TestGRPCWithoutTLS(t *testing.T) {
+	for scheme, api := range map[string]string{"h2c": "", "http": "grpc"} {
+		bubble.Subtest(t, scheme, func(t *testing.T) {
+			service, l := grpc.NewServer(), must(listen.Listen("127.0.0.1:0"))
+			healthv1.RegisterHealthServer(service, health.NewServer())
+			reflection.Register(service)
+			go func() { _ = service.Serve(l) }()
+			defer service.Stop()
+			s := start(t, 1, nil, func(cfg *proxy.Config) {
+				cfg.Upstream, cfg.API, cfg.Domain, cfg.StallTimeout = &url.URL{Scheme: scheme, Host: l.Addr().String()}, api, "rpc", time.Second
+			})
+			s.cluster.Apply(s.cluster.Nodes[0], "domain: rpc\npolicies: [{name: a, key: [path], limits: [{algorithm: sliding_log, rate: 2/1h}]}]")
+			conn := nodetest.Dial(t, s.addr)
+			for _, want := range []struct {
+				service string
+				code    codes.Code
+				message string
+			}{
+				{"", codes.OK, ""},
+				{"other", codes.NotFound, "unknown service"},
+				{"", codes.ResourceExhausted, "the limit of 2 an hour is reached: try again in 60 minutes"},
+			} {
+				_, err := healthv1.NewHealthClient(conn).Check(t.Context(), &healthv1.HealthCheckRequest{Service: want.service})
+				if got := status.Convert(err); got.Code() != want.code || got.Message() != want.message {
+					t.Errorf("got %v, want %v", err, want)
+				}
+			}
+			stream := must(reflectionv1.NewServerReflectionClient(conn).ServerReflectionInfo(t.Context()))
+			time.Sleep(5 * time.Second)
+			_ = stream.Send(&reflectionv1.ServerReflectionRequest{MessageRequest: &reflectionv1.ServerReflectionRequest_ListServices{}})
+			if _, err := stream.Recv(); err != nil {
+				t.Errorf("a stream after a pause: %v", err)
+			}
+		})
+	}
+}
+
+func TestMessagesOfMCP(t *testing.T) {
+	const most = 300 << 10
+	bubble.Run(t, func(t *testing.T) {
+		s := start(t, 1, func(w http.ResponseWriter, r *http.Request) { _, _ = w.Write(must(io.ReadAll(r.Body))) },
+			func(cfg *proxy.Config) { cfg.API, cfg.Domain, cfg.MaxBody = "mcp", "mcp", most })
+		s.cluster.Apply(s.cluster.Nodes[0], "domain: mcp\npolicies: [{name: a, key: [tool], limits: [{algorithm: token_bucket, rate: 0/s}]}]")
+		refusal := func(status int, id, reason string) string {
+			return fmt.Sprintf(`%d {"error":{"code":%[1]d,"message":%q},"id":%s,"jsonrpc":"2.0"}`+"\n", status, reason, id)
+		}
+		const call, prompt = `{"id":"7","method":"tools/call","params":{"name":"a"}}`, `{"method":"prompts/get","params":{"name":"a"}}`
+		responses := map[string]string{
+			"[" + call + "]":                 refusal(400, "null", "the body must be one JSON object"),
+			"grant_type=refresh_token":       "200 grant_type=refresh_token",
+			"id=1&method=tools/call":         refusal(400, "null", "the body is not one JSON value in UTF-8"),
+			fmt.Sprintf("%*s", most+1, call): refusal(413, "null", "the body may have 300 KiB at most"),
+		}
+		for _, size := range []int{100, 64 << 10, 64<<10 + 1, 128 << 10, 128<<10 + 1, most} {
+			responses[fmt.Sprintf("%*s", size, call)] = refusal(429, `"7"`, "requests like this one are not admitted: it will not help to repeat it")
+			responses[fmt.Sprintf("%*s", size, prompt)] = fmt.Sprintf("200 %*s", size, prompt)
+		}
+		for text, want := range responses {
+			for _, body := range []io.Reader{strings.NewReader(text), io.MultiReader(strings.NewReader(text))} { // the second is chunked
+				if got := s.call(t, "POST /mcp", "k", body); got != want {
+					t.Errorf("%d bytes from a %T: got %.200q, want %.200q", len(text), body, got, want)
+				}
+			}
+		}
+	})
+}
+
+func TestARefusalReachesAClientThatFirstSendsItsWholeBody(t *testing.T) {
+	t.Parallel()
+	s, body := start(t, 1, echoTarget, nil), strings.Repeat("a", 16<<20)
+	for _, format := range []string{"Content-Length: %d\r\n\r\n%s", "Transfer-Encoding: chunked\r\n\r\n%x\r\n%s\r\n0\r\n\r\n"} {
+		resp, text := s.dial(t).send(fmt.Sprintf("POST /none HTTP/1.1\r\nHost: a\r\n"+format, len(body), body)).answer()
+		if resp.StatusCode != http.StatusTooManyRequests || !strings.Contains(text, `"error":{"message":"requests like`) {
+			t.Errorf("got %d %s", resp.StatusCode, text)
+		}
+	}
+}
+
+func TestAServiceWithAPrivateCAAndItsOwnHost(t *testing.T) {
+	service := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, r.Host) }))
+	defer service.Close()
+	cfg := proxy.Config{Upstream: must(url.Parse(service.URL)), Checker: unlimited{}, RootCAs: x509.NewCertPool(), UpstreamHost: true}
+	cfg.RootCAs.AddCert(service.Certificate())
+	w := httptest.NewRecorder()
+	must(proxy.New(cfg)).ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/", nil))
+	if w.Body.String() != cfg.Upstream.Host {
+		t.Errorf("got %d %s, want the host %s", w.Code, w.Body, cfg.Upstream.Host)
+	}
+}
+
+func TestResponsesWithoutTheCostFieldAreLogged(t *testing.T) {
+	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("X-Cost", "1") }))
+	defer service.Close()
+	for want, field := range []string{"x-cost", "usage.total_tokens"} {
+		var log strings.Builder
+		p := must(proxy.New(proxy.Config{
+			Upstream: must(url.Parse(service.URL)), Checker: unlimited{}, CostFields: map[string]string{"tokens": field},
+			Logger: slog.New(slog.NewTextHandler(&log, nil)),
+		}))
+		for range 6 {
+			p.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/", nil))
+		}
+		if got := strings.Count(log.String(), "--cost-field"); got != want {
+			t.Errorf("%s: %d lines, want %d: %s", field, got, want, &log)
+		}
+	}
+}
