@@ -63,7 +63,7 @@ func TestRecipes(t *testing.T) {
 		}
 		documents++
 	}
-	if documents != 13 || tested != documents {
+	if documents != 14 || tested != documents {
 		t.Errorf("%s: %d documents, %d with tests", path, documents, tested)
 	}
 }

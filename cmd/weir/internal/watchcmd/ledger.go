@@ -43,7 +43,7 @@ func (c *Usage) printLedger(ctx context.Context, s *console.Streams, regions []n
 		explainMarks(s, all)
 	}
 	if err == nil && len(all.GetRows()) == 0 {
-		s.Note("no metered usage%s: a policy needs \"meter: true\" for it",
+		s.Note("no metered usage%s: no such request has met a policy with \"meter: true\"",
 			filtered("domain", c.Domain, "policy", c.Policy, "period", c.Period, "customer", c.Customer))
 	}
 	return err
