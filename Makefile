@@ -252,6 +252,10 @@ sdk: ## Releases: the packages for Python and Node.js in dist/sdk/; sdk/build.sh
 sdk-test: build ## Integrations: install both packages, and run applications with them against real nodes; RUN=flask for some
 	GO='$(GO)' sdk/test/run.sh -k '$(RUN)'
 
+.PHONY: models
+models: build ## Integrations: the guides on models and MCP, with llama.cpp and the official clients; MODEL=replay uses recorded responses
+	internal/test/models/run.sh $(or $(MODEL),real) -rP --show-capture=stdout -k '$(RUN)'
+
 .PHONY: bench-sdk
 bench-sdk: build ## Measurements: a check from Python and Node.js beside INCR of redis-server
 	GO='$(GO)' sdk/test/run.sh bench

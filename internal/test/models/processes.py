@@ -1,0 +1,77 @@
+"""The servers of the tests, and plain requests to them."""
+
+import contextlib
+import csv
+import http.client
+import json
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+from stage import eventually, free_address, get, running
+
+ROOT = Path(__file__).resolve().parents[3]
+MODEL = ROOT / "dist/model-tools/smol.gguf"
+CHAT = "/v1/chat/completions"
+HI = [{"role": "user", "content": "Hi"}]
+BASE = {"model": "smol", "temperature": 0}
+CALLS: dict[str, dict[str, Any]] = {
+    CHAT: {**BASE, "messages": HI, "max_tokens": 4},
+    "/v1/completions": {**BASE, "prompt": "One, two,", "max_tokens": 4},
+    "/v1/responses": {**BASE, "input": "Hi", "max_output_tokens": 4},
+    "/v1/messages": {**BASE, "messages": HI, "max_tokens": 4},
+    "/v1/embeddings": {"model": "smol", "input": "Hi there", "encoding_format": "base64"},
+}
+
+
+@contextlib.contextmanager
+def model_server(program: str = "llama-server") -> Iterator[str]:
+    address = free_address()
+    flags = f"--alias smol --embeddings --pooling mean --log-disable --port {address.split(':')[1]}"
+    with running([program, "--model", MODEL, *flags.split()]):
+        eventually(lambda: get(address, "/health").status, 200, patience=120)
+        yield address
+
+
+@contextlib.contextmanager
+def proxy(address: str, upstream: str, nodes: str, flags: str = "") -> Iterator[subprocess.Popen[str]]:
+    command = f"weir proxy --listen {address} --upstream http://{upstream} --addr {nodes} --domain llm --api llm"
+    with running([*command.split(), "--timeout=5s", *flags.split()], stderr=subprocess.PIPE, text=True) as process:
+        assert any("proxy started" in line for line in process.stderr)
+        yield process
+
+
+@contextlib.contextmanager
+def posted(address: str, key: str, body: Any, path: str = CHAT, **headers: str) -> Iterator[http.client.HTTPResponse]:
+    """Sends the whole request before it reads, as urllib does. The keyword pause gives the header X-Pause."""
+    fields = {"Authorization": "Bearer " + key} | {"X-" + name: value for name, value in headers.items()}
+    with contextlib.closing(http.client.HTTPConnection(address, timeout=120)) as connection:
+        connection.request("POST", path, json.dumps(body) if isinstance(body, dict) else body, fields)
+        with connection.getresponse() as response:
+            yield response
+
+
+def post(address: str, key: str, body: Any = CALLS[CHAT], path: str = CHAT) -> tuple[int, bytes]:
+    with posted(address, key, body, path) as response:
+        return response.status, response.read()
+
+
+def weir(nodes: str, *arguments: str) -> str:
+    return subprocess.check_output(["weir", *arguments, "--addr", nodes], text=True)
+
+
+def ledger(nodes: str, key: str) -> list[dict[str, str]]:
+    rows = csv.DictReader(weir(nodes, "usage", "--domain=llm", "--customer", key, "--format=csv").splitlines())
+    return [row for row in rows if row["used"]]  # the others are notes
+
+
+def billed(nodes: str, key: str) -> int:
+    """Returns the tokens that are settled."""
+    return sum(int(row["used"]) - int(row["unsettled"]) for row in ledger(nodes, key))
+
+
+def official(language: str, function: str, address: str, key: str) -> Any:
+    """Runs a function of clients.py or clients.cjs. A client that sleeps meets the timeout."""
+    script = {"python": "clients.py", "node": "clients.cjs"}[language]
+    return json.loads(subprocess.check_output([language, script, function, "http://" + address, key], timeout=120))
