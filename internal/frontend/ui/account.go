@@ -178,6 +178,11 @@ func accountOf(q *request, domain, id string) *account {
 	return a
 }
 
+// Local returns a time in the zone of the client's month.
+func (a *account) Local(t time.Time) string {
+	return t.In(a.Zone).Format("Mon, Jan 2, 2006, 15:04 MST")
+}
+
 // afterTier says what follows the tier of a record.
 func afterTier(r *records.Client) string {
 	if r.NextAccess != "" {

@@ -38,6 +38,8 @@ type customerLimit struct {
 	keyLimit
 	Domain, Policy, Address string
 	Key                     map[string]string
+	// CountName stands for the policy in the ledger and in grants. It is the id of plans that share their counts.
+	CountName string
 	// Customer is the name and Tier the tier in the record of the key's client.
 	ClientID, Customer, Tier string
 	// Former is set if that record excludes the policy, and paying if there is a record or the policy is metered.
@@ -156,6 +158,7 @@ func (c *keyCollector) limits(ctx context.Context) (limits []*customerLimit) {
 	for _, k := range c.keys {
 		s := c.subjectOf(k)
 		row := customerLimit{Domain: s.Domain, Policy: s.Policy, Key: k.key, Address: s.Address(""), Former: k.former, paying: metered(k.policy)}
+		row.CountName = k.policy.Spec().CountName()
 		clients := c.q.clients(s.In)
 		row.ClientID = k.key[clients.Attribute]
 		if record := clients.Find(row.ClientID); record != nil {

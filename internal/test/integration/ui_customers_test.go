@@ -171,7 +171,8 @@ func testACustomersPlanInTheDashboard(t *testing.T) {
 	s.page("/ui/customers?value=IN", nil, http.StatusOK, "Choose a customer", "initech", "Inner &lt;Circle&gt;")
 	s.page("/ui/customers?value=eu", nil, http.StatusOK, "Choose a customer")
 	s.page("/ui/violations?customer=eu", nil, http.StatusBadRequest, "several customers", "initech")
-	page := s.page("/ui/customers?value=Init", nil, http.StatusOK, "Jan 17 to Feb 16, 2027", "Daily use of plan/budget", "upright")
+	page := s.page("/ui/customers?value=Init", nil, http.StatusOK, "Jan 17 to Feb 16, 2027", "Daily use of plan/budget", "upright",
+		"counted as plan/budget")
 	s.page(s.find(page, `href="([^"]*)" data-test="change"`), nil, http.StatusOK, "initech", "this key was denied 3 times")
 	change := s.find(page, `action="(/ui/customers/change[^"]*)"`)
 	send := func(form string, code int, texts ...string) string {
