@@ -80,7 +80,10 @@ final class RateLimitFields {
         List<LimitStatus> denying = verdict.limits().stream()
                 .filter(limit -> !limit.allowed() && !limit.isShadow())
                 .toList();
-        if (wait == 0 || verdict.reason() != Verdict.Reason.LIMITED || denying.isEmpty() || !hasPermits(denying.get(0))) {
+        if (wait == 0
+                || verdict.reason() != Verdict.Reason.LIMITED
+                || denying.isEmpty()
+                || !hasPermits(denying.get(0))) {
             return wait;
         }
         return denying.stream()
