@@ -151,7 +151,8 @@ def test_a_killed_node_leaves_rows_exact_or_marked(site: SimpleNamespace) -> Non
 
     def is_right(key: str) -> bool:
         with contextlib.suppress(subprocess.CalledProcessError):  # the ledger is out of reach during the failover
-            return billed(site.grpc, key) == 6 * USED or any(row["marks"] for row in ledger(site.grpc, key))
+            is_lost = any("lost" in row["marks"] for row in ledger(site.grpc, key))
+            return is_lost or billed(site.grpc, key) == 6 * USED
         return False
 
     eventually(lambda: all(map(is_right, keys)), True, patience=60, pause=0.5)
