@@ -122,7 +122,8 @@ func TestTokensOfCalls(t *testing.T) {
 				modelServer(w, r)
 			}, func(cfg *proxy.Config) {
 				cfg.API, cfg.Domain, cfg.Attributes, cfg.Checker = "llm", "llm", nil, checker
-				cfg.Logger, cfg.NoAnswer = slog.New(slog.NewTextHandler(&log, nil)), map[string]client.FailMode{"local": client.FailLocal}[mode]
+				cfg.Logger = slog.New(slog.NewTextHandler(&log, nil))
+				cfg.NoAnswer = map[string]client.FailMode{"local": client.FailLocal}[mode]
 			})
 			s.cluster.Apply(s.cluster.Nodes[0], tokenPolicies)
 			checker.Checker = clientThatFails(t, s, &away)
@@ -196,7 +197,8 @@ func BenchmarkEvents(b *testing.B) {
 	defer service.Close()
 	fronts, seconds := map[string]*httptest.Server{}, map[string]float64{}
 	for _, api := range []string{"", "llm"} {
-		fronts[api] = httptest.NewServer(must(proxy.New(proxy.Config{Upstream: must(url.Parse(service.URL)), Checker: unlimited{}, API: api})))
+		cfg := proxy.Config{Upstream: must(url.Parse(service.URL)), Checker: unlimited{}, API: api}
+		fronts[api] = httptest.NewServer(must(proxy.New(cfg)))
 		defer fronts[api].Close()
 	}
 	for b.Loop() {

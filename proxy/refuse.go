@@ -2,10 +2,13 @@ package proxy
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"net/http"
 	"net/url"
+	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -70,13 +73,35 @@ func linger(w http.ResponseWriter, r *http.Request, body io.Reader) {
 	if r.ProtoMajor != 1 || (r.ContentLength >= 0 && r.ContentLength < serverDiscards) {
 		return
 	}
-	control, buffer := http.NewResponseController(w), buffers{}.Get()
+	control := http.NewResponseController(w)
+	if err := control.Flush(); err != nil {
+		return
+	}
+	began := time.Now()
+	err := discard(body, control.SetReadDeadline)
+	// A chunked body repeats the error of a read that was interrupted earlier, so only its connection can be read.
+	if !errors.Is(err, os.ErrDeadlineExceeded) || time.Since(began) >= lingerPause {
+		return
+	}
+	conn, _, err := control.Hijack()
+	if err != nil {
+		return
+	}
+	if serving, ok := r.Context().Value(servingKey{}).(context.Context); ok { // the server closes no hijacked connection
+		defer context.AfterFunc(serving, func() { _ = conn.Close() })()
+	}
+	_ = errors.Join(discard(conn, conn.SetReadDeadline), conn.Close()) // the response is sent
+}
+
+// discard reads within the bounds of lingerTime and lingerPause, and returns the error that has ended that, if any.
+func discard(from io.Reader, setDeadline func(time.Time) error) (err error) {
+	buffer := buffers{}.Get()
 	defer buffers{}.Put(buffer)
-	err := control.Flush()
 	for end := time.Now().Add(lingerTime); err == nil && time.Now().Before(end); {
-		err = control.SetReadDeadline(time.Now().Add(lingerPause))
+		err = setDeadline(time.Now().Add(lingerPause))
 		if err == nil {
-			_, err = body.Read(buffer)
+			_, err = from.Read(buffer)
 		}
 	}
+	return err
 }

@@ -35,9 +35,11 @@ func TestGRPCWithoutTLS(t *testing.T) {
 			go func() { _ = service.Serve(l) }()
 			defer service.Stop()
 			s := start(t, 1, nil, func(cfg *proxy.Config) {
-				cfg.Upstream, cfg.API, cfg.Domain, cfg.StallTimeout = &url.URL{Scheme: scheme, Host: l.Addr().String()}, api, "rpc", time.Second
+				cfg.Upstream = &url.URL{Scheme: scheme, Host: l.Addr().String()}
+				cfg.API, cfg.Domain, cfg.StallTimeout = api, "rpc", time.Second
 			})
-			s.cluster.Apply(s.cluster.Nodes[0], "domain: rpc\npolicies: [{name: a, key: [path], limits: [{algorithm: sliding_log, rate: 2/1h}]}]")
+			s.cluster.Apply(s.cluster.Nodes[0],
+				"domain: rpc\npolicies: [{name: a, key: [path], limits: [{algorithm: sliding_log, rate: 2/1h}]}]")
 			conn := nodetest.Dial(t, s.addr)
 			for _, want := range []struct {
 				service string
@@ -68,7 +70,8 @@ func TestMessagesOfMCP(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		s := start(t, 1, func(w http.ResponseWriter, r *http.Request) { _, _ = w.Write(must(io.ReadAll(r.Body))) },
 			func(cfg *proxy.Config) { cfg.API, cfg.Domain, cfg.MaxBody = "mcp", "mcp", most })
-		s.cluster.Apply(s.cluster.Nodes[0], "domain: mcp\npolicies: [{name: a, key: [tool], limits: [{algorithm: token_bucket, rate: 0/s}]}]")
+		s.cluster.Apply(s.cluster.Nodes[0],
+			"domain: mcp\npolicies: [{name: a, key: [tool], limits: [{algorithm: token_bucket, rate: 0/s}]}]")
 		refusal := func(status int, id, reason string) string {
 			return fmt.Sprintf(`%d {"error":{"code":%[1]d,"message":%q},"id":%s,"jsonrpc":"2.0"}`+"\n", status, reason, id)
 		}
@@ -80,7 +83,8 @@ func TestMessagesOfMCP(t *testing.T) {
 			fmt.Sprintf("%*s", most+1, call): refusal(413, "null", "the body may have 300 KiB at most"),
 		}
 		for _, size := range []int{100, 64 << 10, 64<<10 + 1, 128 << 10, 128<<10 + 1, most} {
-			responses[fmt.Sprintf("%*s", size, call)] = refusal(429, `"7"`, "requests like this one are not admitted: it will not help to repeat it")
+			responses[fmt.Sprintf("%*s", size, call)] = refusal(429, `"7"`,
+				"requests like this one are not admitted: it will not help to repeat it")
 			responses[fmt.Sprintf("%*s", size, prompt)] = fmt.Sprintf("200 %*s", size, prompt)
 		}
 		for text, want := range responses {
@@ -102,6 +106,21 @@ func TestARefusalReachesAClientThatFirstSendsItsWholeBody(t *testing.T) {
 			t.Errorf("got %d %s", resp.StatusCode, text)
 		}
 	}
+}
+
+// The eviction of a body interrupts its read, and a chunked body cannot be read after that.
+func TestARefusalReachesAClientWhoseChunkedBodyWasEvicted(t *testing.T) {
+	s := start(t, 1, echoTarget, func(cfg *proxy.Config) { cfg.API = "mcp" })
+	half := strings.Repeat(" ", 16<<20)
+	evicted := s.dial(t).send("POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n2000000\r\n" + half)
+	head := "POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 65536\r\nCookie: " + strings.Repeat("a", 60_000) + "\r\n\r\n"
+	for range 110 { // these fill the budget
+		s.dial(t).send(head)
+	}
+	if resp, text := evicted.answer(); resp.StatusCode != http.StatusServiceUnavailable {
+		t.Errorf("got %d %s, want 503", resp.StatusCode, text)
+	}
+	evicted.send(half + "\r\n0\r\n\r\n")
 }
 
 func TestAServiceWithAPrivateCAAndItsOwnHost(t *testing.T) {

@@ -69,6 +69,9 @@ func (p *Proxy) Serve(ctx context.Context, l net.Listener, grace time.Duration) 
 	return err
 }
 
+// servingKey is the key of a context that ends with the grace. That of a request also ends when a read fails.
+type servingKey struct{}
+
 // newServer returns a server whose requests count in open, and end with ctx.
 func (p *Proxy) newServer(ctx context.Context, open *inFlight) *http.Server {
 	server := &http.Server{
@@ -82,7 +85,7 @@ func (p *Proxy) newServer(ctx context.Context, open *inFlight) *http.Server {
 			}
 			p.ServeHTTP(w, r)
 		}),
-		BaseContext:       func(net.Listener) context.Context { return ctx },
+		BaseContext:       func(net.Listener) context.Context { return context.WithValue(ctx, servingKey{}, ctx) },
 		ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeaderBytes,
 		HTTP2: &http.HTTP2Config{
 			MaxConcurrentStreams: maxStreams, MaxReadFrameSize: maxFrameBytes, WriteByteTimeout: p.cfg.StallTimeout,

@@ -83,6 +83,6 @@ func (p *Proxy) recordCostFields(x *exchange) {
 	}
 	inARow := p.missingCosts.Add(1)
 	if inARow >= manyMissing {
-		p.log.Warn("responses have no header or trailer of --cost-field, so requests cost their estimates: for a model's tokens, use --api llm")
+		p.log.Warn("responses have no header or trailer of --cost-field, so requests cost their estimates: for a model, use --api llm")
 	}
 }

@@ -47,8 +47,8 @@ func proxyAttributes(args []string, log *slog.Logger) ([]proxy.Attribute, error)
 		case source == "value":
 			a.Value = rest
 		case slices.Contains(unknownSources, source):
-			return nil, console.Usage("--attribute: %q has the unknown source %s: use header:, bearer:, query:, cookie:, jwt:, form: or json:, "+
-				"or write %s=value:%s for a constant", arg, source, name, value)
+			return nil, console.Usage("--attribute: %q has the unknown source %s: use header:, bearer:, query:, cookie:, jwt:, "+
+				"form: or json:, or write %s=value:%s for a constant", arg, source, name, value)
 		default:
 			a.Value = value
 			log.Warn("an attribute is the same constant for all requests; if that is meant, put value: before it",
@@ -58,7 +58,8 @@ func proxyAttributes(args []string, log *slog.Logger) ([]proxy.Attribute, error)
 			return nil, console.Usage("--attribute: %q is not NAME=VALUE: write plan=gold, or api_key=header:X-Api-Key", arg)
 		}
 		if httpsource.Source(a).IsCredential() && !label.New(label.Config{}.WithDefaultSecrets()).Hidden(name) {
-			log.Warn("nodes will show a credential in clear: call its attribute api_key, or add the name to watch_secrets", "attribute", name)
+			log.Warn("nodes will show a credential in clear: call its attribute api_key, or add the name to watch_secrets",
+				"attribute", name)
 		}
 		all = append(all, a)
 	}

@@ -102,7 +102,9 @@ func TestMalformedRequests(t *testing.T) {
 
 // Package json finds the same values in a request, and no change in what is sent but include_usage.
 func FuzzRequest(f *testing.F) {
-	for _, options := range []string{`null`, `{ }`, `{"a":1}`, `{"include_usage":null}`, `{"include_usage" : false }`, `{` + usageOption + `}`} {
+	for _, options := range []string{
+		`null`, `{ }`, `{"a":1}`, `{"include_usage":null}`, `{"include_usage" : false }`, `{` + usageOption + `}`,
+	} {
 		f.Add(` {"a":["}\"",{}], "stream_options": ` + options + ` ,"stream":true}`)
 	}
 	f.Add("\n" + `{"m\u006fdel":"\u0061","stream":true} `)
