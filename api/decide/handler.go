@@ -121,7 +121,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	h.warn(r, q, x.attributes)
 	x.batch.Requests = append(x.batch.Requests, limiter.Request{
-		Domain: q.domain, Attributes: x.attributes, Hits: q.hits, Free: q.free,
+		Domain: q.domain, Attributes: x.attributes, Hits: q.hits, Free: q.free, CheckID: h.checkID(r, q),
 	})
 	h.cfg.Limiter.Check(r.Context(), &x.batch)
 	v := &x.batch.Verdicts[0]

@@ -29,6 +29,8 @@ type question struct {
 	deny    int  // status of a denial; 0 = not given
 	legacy  bool
 	sources []httpsource.Source
+	// idField is the field that has the proxy's id of the request, or "".
+	idField string
 	// readsToken is set if a source is a claim, or if requiresToken is set.
 	readsToken, requiresToken bool
 }
@@ -89,6 +91,8 @@ func parse(query string, caller *auth.Caller) (*question, *limiter.Error) {
 			q.legacy = true
 		case name == "legacy":
 			return nil, bad(name, "%.32q is not 1: give legacy=1, or leave it out", value)
+		case name == checkIDParameter && value != "":
+			q.idField = http.CanonicalHeaderKey(value)
 		case named && kind == "header" && value != "":
 			q.sources = append(q.sources, httpsource.Source{Name: attribute, Header: http.CanonicalHeaderKey(value)})
 		case named && kind == "bearer":

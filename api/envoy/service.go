@@ -167,11 +167,15 @@ func (s *Service) respond(ctx context.Context, c *call) (answer, *limiter.Error)
 // ask has the limiter decide the descriptors of a call. One that has neither entries nor a limit asks
 // nothing: Envoy sends it when all actions of a rule were skipped.
 func (s *Service) ask(ctx context.Context, c *call, k *known) {
+	id := callID(ctx)
 	for i := range c.descriptors {
 		d := &c.descriptors[i]
 		d.request = -1
 		if r := c.request(d, k); d.end > d.first || r.Inline != nil {
 			r.Peek = c.ambiguous
+			if id != 0 && !d.negative {
+				r.CheckID = id + uint64(i) // equal descriptors of one call are different checks
+			}
 			d.request = len(c.batch.Requests)
 			c.batch.Requests = append(c.batch.Requests, r)
 		}
@@ -259,7 +263,7 @@ func (s *Service) noteReports(c *call) {
 		if c.asked(i).Reason == limiter.Blocked || !haveHappened(d, r.Hits, c.asked(i)) {
 			continue
 		}
-		r.Intent, r.Peek = reported, false
+		r.Intent, r.Peek, r.CheckID = reported, false, 0
 		c.reports.Requests, c.of = append(c.reports.Requests, r), append(c.of, i)
 	}
 }

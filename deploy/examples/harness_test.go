@@ -29,6 +29,11 @@ policies:
     match: {path: /v1/orders/**}
     key: [client_ip]
     limits: [{algorithm: sliding_log, rate: 3/1h}]
+  - name: billed
+    match: {path: /billed}
+    key: []
+    meter: true
+    limits: [{algorithm: sliding_log, rate: 100/24h}]
   - name: shut
     match: {path: /shut}
     key: []

@@ -39,6 +39,10 @@ type restart struct {
 	*site
 	relays              []*httptest.Server
 	toReady, toStarting http.Handler
+	// healthy has the old and new strings by which a proxy believes that all nodes are healthy.
+	healthy []string
+	// fault handles checks in place of the states, unless it is nil.
+	fault atomic.Pointer[fault]
 
 	mu               sync.Mutex // guards the fields below, and is held during a check, so that no node is overloaded
 	states           [3]nodeState
@@ -68,12 +72,11 @@ func newRestart(t *testing.T, s *site) *restart {
 		r.relays, s.nodes = append(r.relays, relay), append(s.nodes, relay.Listener.Addr().String())
 	}
 	_, healthPort, _ := strings.Cut(serveAsNode(t, cfg, func(http.ResponseWriter, *http.Request) {}).Listener.Addr().String(), ":")
-	s.withoutTimeouts(
-		// The proxy believes that all nodes are healthy.
-		"path: /readyz, interval: 1s", "port: "+healthPort+", path: /readyz, interval: 1h",
-		"check inter 1s", "check check-ssl port "+healthPort+" inter 1h",
-		"max_fails=1", "max_fails=0",
-	)
+	r.healthy = []string{
+		"path: /readyz, interval: 1s", "port: " + healthPort + ", path: /readyz, interval: 1h",
+		"check inter 1s", "check check-ssl port " + healthPort + " inter 1h",
+	}
+	s.withoutTimeouts(r.healthy...)
 	return r
 }
 
@@ -81,7 +84,7 @@ func newRestart(t *testing.T, s *site) *restart {
 func (s *site) withoutTimeouts(edits ...string) {
 	s.client.Timeout = 0
 	s.edit = strings.NewReplacer(append(edits,
-		"100ms", "600s", "200ms", "600s", "250ms", "600s", "500ms", "600s", " 1s", " 600s", " 30s", " 600s",
+		"100ms", "600s", "200ms", "600s", "800ms", "600s", "500ms", "600s", " 1s", " 600s", " 30s", " 600s",
 		"timeout = 0.5", "timeout = 600", "\nglobal\n", "\nglobal\n\ttune.lua.session-timeout 600s\n",
 	)...)
 }
@@ -107,6 +110,10 @@ func serveAsNode(t *testing.T, cfg node.Config, handler http.HandlerFunc) *httpt
 
 // serve handles a check that the i-th relay has received.
 func (r *restart) serve(i int, w http.ResponseWriter, check *http.Request) {
+	if handle := r.fault.Load(); handle != nil {
+		(*handle)(i, w, check)
+		return
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch r.states[i] {

@@ -37,6 +37,7 @@ static_resources:
                         grpc_service:
                           envoy_grpc: {cluster_name: weir}
                           initial_metadata:
+                            - {key: weir-check-id, value: "%UNIQUE_ID%"}    # a repeated call counts once; never use a client's header
                             - {key: x-envoy-retriable-header-names, value: weir-undecided}    # sent by a starting node
                             #secure - {key: authorization, value: Bearer weir_...}
                           # A call that meets a dead, silent or starting node goes to another. A refusal for overload does not.

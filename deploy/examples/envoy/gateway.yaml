@@ -31,7 +31,9 @@ spec:
               transport_api_version: V3
               grpc_service:
                 envoy_grpc: {cluster_name: weir}
-                initial_metadata: [{key: x-envoy-retriable-header-names, value: weir-undecided}]
+                initial_metadata:
+                  - {key: weir-check-id, value: "%UNIQUE_ID%"} # a repeated call counts once
+                  - {key: x-envoy-retriable-header-names, value: weir-undecided}
                 retry_policy:
                   retry_on: connect-failure,refused-stream,reset,retriable-headers
                   num_retries: 2

@@ -17,6 +17,7 @@ local key -- HAProxy's own; nil for nodes without credentials
 --secure nodes = { { host = "127.0.0.1", port = 7080 } } -- the relay of haproxy.cfg
 --secure key = assert(os.getenv("WEIR_KEY"), "give HAProxy its key in WEIR_KEY"):match("%S+")
 local timeout = 0.5 -- seconds for each step of a question
+--secure timeout = 4 * timeout -- the relay asks up to three nodes
 
 local first = 0 -- node to ask first: the one that answered last
 local warned = 0 -- when a refusal of the key was last logged, in seconds
@@ -75,7 +76,7 @@ local function get(node, request)
 		socket = last.socket
 		status, header, body = exchange(socket, request)
 	end
-	if not status and now() - began < 0.8 * timeout then -- a node that is only slow would count the request twice
+	if not status and now() - began < 0.8 * timeout then -- a node that is slow is not asked again
 		node.idle, socket = {}, core.tcp() -- the other idle connections are older
 		socket:settimeout(timeout)
 		if socket:connect(node.host, node.port) then
@@ -130,6 +131,7 @@ local function describe(txn, query, sent)
 		"X-Forwarded-Method: " .. txn.sf:method(),
 		"X-Forwarded-Uri: " .. txn.sf:url(), -- the service gets the whole target, and may find another path in it than pathq
 		"X-Forwarded-For: " .. txn.sf:src(),
+		"Weir-Check-Id: " .. txn.sf:uuid(4), -- a repeated check counts once
 	}
 	local host = txn.sf:req_fhdr("host")
 	if host ~= "" then -- HTTP/1.0 may have none
@@ -171,7 +173,7 @@ core.register_action("weir", { "http-req" }, function(txn, query)
 	local sent = txn.http:req_get_headers()
 	removeAliases(txn, query, sent)
 	-- With deny, no denial has a status of 500 or more, which would count as no answer.
-	local request = "GET /v1/decide?deny=429&" .. query .. " HTTP/1.1\r\nHost: weir\r\n"
+	local request = "GET /v1/decide?deny=429&header.weir.check_id=Weir-Check-Id&" .. query .. " HTTP/1.1\r\nHost: weir\r\n"
 		.. table.concat(describe(txn, query, sent), "\r\n") .. "\r\n\r\n"
 	local start = first -- other requests change first while this one waits for a node
 	for i = 0, #nodes - 1 do

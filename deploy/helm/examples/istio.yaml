@@ -62,7 +62,9 @@ spec:
                 envoy_grpc:
                   cluster_name: outbound|7070||weir.weir.svc.cluster.local
                   authority: weir.weir.svc.cluster.local
-                initial_metadata: [{key: x-envoy-retriable-header-names, value: weir-undecided}] # sent by a starting node
+                initial_metadata:
+                  - {key: weir-check-id, value: "%UNIQUE_ID%"} # a repeated call counts once
+                  - {key: x-envoy-retriable-header-names, value: weir-undecided} # sent by a starting node
                 # A call that meets a dead, silent or starting node goes to another. max_interval is also the timeout of each attempt.
                 retry_policy:
                   retry_on: connect-failure,refused-stream,reset,retriable-headers

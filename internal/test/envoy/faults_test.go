@@ -19,6 +19,10 @@ const spentKeys = 12
 // callTimeout is the filter's timeout in the example. After it Envoy lets a request pass, as on a machine that stalls.
 const callTimeout = time.Second
 
+// maxLate bounds the requests that may pass by that timeout during one fault. They are sent one by one, so a stall
+// lets one pass. A frozen node that Envoy did not avoid would let one pass in each second.
+const maxLate = 1
+
 // wantDenied sends requests of spent keys while a fault runs, and checks that none passes.
 func (s *site) wantDenied(what string, fault func()) {
 	s.t.Helper()
@@ -48,6 +52,9 @@ func (s *site) wantDenied(what string, fault func()) {
 	s.t.Logf("%s: the service got %d of %d requests", what, served, sent)
 	if served > late {
 		s.t.Errorf("%s: %d requests passed before the call's timeout", what, served-late)
+	}
+	if late > maxLate {
+		s.t.Errorf("%s: %d requests passed by the call's timeout, want at most %d", what, late, maxLate)
 	}
 }
 
