@@ -26,7 +26,8 @@ policies:
 		{of("path", "/x/../v1/a"), refused},
 		{of(":path", `/v1\a`), refused},
 		{of(":path", "//x/v1/a"), refused},
-		{of(":path", "//favicon.ico"), "OK: OK 0"},
+		{of(":path", "//favicon.ico"), refused},
+		{of(":path", "/v1%5Ca"), refused},
 		{of("path", "docs/../a"), "OK: OK 0"},                   // not the path of a URL
 		{of(":path", "/v1;x/a?next=/../b"), "OK: OK 9 10/HOUR"}, // the refused calls took nothing
 		{hits(of(":path", "/v1/./a"), 4), refused},              // this cost may have happened already

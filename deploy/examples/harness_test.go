@@ -77,6 +77,8 @@ type site struct {
 	nodes []string
 	// edit changes every file of an example, if it is not nil.
 	edit *strings.Replacer
+	// listenOptions follow the address in nginx's directive listen.
+	listenOptions string
 }
 
 // nodeAddr returns the HTTP address that stands for the i-th node of an example.

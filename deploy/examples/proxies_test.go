@@ -35,7 +35,7 @@ func nginx(t testing.TB, s *site, open bool) string {
 // nginxWith starts the example for nginx with parts of it replaced.
 func nginxWith(t testing.TB, s *site, replace map[string]string) string {
 	dir, addr := t.TempDir(), freeaddr.Free(t)
-	replace["listen 80;"] = "listen " + addr + ";"
+	replace["listen 80;"] = "listen " + addr + s.listenOptions + ";"
 	site := s.configure(t, "nginx/site.conf", dir, replace)
 	runNginx(t, addr, dir, "include "+site+";")
 	return addr

@@ -47,9 +47,9 @@ func TestExamplesPassNoAmbiguousSpelling(t *testing.T) {
 				target, fields string
 				want           statuses
 			}{
-				{"//favicon.ico", "Host: a\r\nX_Other: 1", statuses{200, 200, 200, 200}},
+				{"/favicon.ico", "Host: a\r\nX_Other: 1", statuses{200, 200, 200, 200}},
 				{"/V1/orders", "Host: a", statuses{429, 429, 429, 429}},
-				{`/v1\orders`, "Host: a", statuses{429, 200, 429, 200}},    // Caddy and Traefik escape the backslash
+				{`/v1\orders`, "Host: a", statuses{429, 429, 429, 429}},    // Caddy and Traefik escape the backslash
 				{"//x/v1/orders", "Host: a", statuses{429, 429, 429, 200}}, // Traefik merges the slashes
 				{"*/../v1/orders", "Host: a", statuses{400, 400, 429, 400}},
 				{"http:///x/v1/orders", "Host: a", statuses{400, 200, 429, 200}}, // Caddy and Traefik send /x/v1/orders
@@ -91,10 +91,10 @@ func TestExamplesRequireATokenOfFalsePreflights(t *testing.T) {
 				"Cookie: session=1\r\n\r\n": refused,
 				"Content-Type: application/json\r\nContent-Length: 2\r\n\r\n{}": refused,
 			}
-			if name != "traefik" { // it does not tell a node of a body
+			if name != "traefik" { // it refuses a body itself
 				cases["Content-Length: 2\r\n\r\n{}"] = refused
 			}
-			if name == "nginx" || name == "haproxy" { // Caddy cannot match Transfer-Encoding
+			if name == "nginx" || name == "haproxy" { // Caddy refuses this body itself
 				cases["Transfer-Encoding: chunked\r\n\r\n2\r\n{}\r\n0\r\n\r\n"] = refused
 			}
 			for rest, want := range cases {

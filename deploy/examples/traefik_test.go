@@ -21,7 +21,7 @@ func traefik(t testing.TB, s *site, open bool) string {
 		dynamic[internal] = static[internal]
 	}
 	if !open {
-		dynamic["middlewares: [weir-open]"] = "middlewares: [weir-closed]"
+		dynamic["middlewares: [weir-open"] = "middlewares: [weir-closed"
 	}
 	file := "dynamic.yaml"
 	if s.etc != "" {

@@ -50,6 +50,14 @@ static_resources:
                             retry_host_predicate:
                               - name: previous
                                 typed_config: {"@type": type.googleapis.com/envoy.extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate}
+                  # Some servers read x_api_key or x.api.key as x-api-key, and gunicorn removes script_name from the path.
+                  - name: remove-aliases
+                    typed_config:
+                      "@type": type.googleapis.com/envoy.extensions.filters.http.header_mutation.v3.HeaderMutation
+                      mutations:
+                        request_mutations:
+                          - remove_on_match: {key_matcher: {safe_regex: {regex: "x[^a-z0-9-]api[^a-z0-9]key|x-api[^a-z0-9-]key"}}}
+                          - remove: script_name
                   - name: envoy.filters.http.router
                     typed_config:
                       "@type": type.googleapis.com/envoy.extensions.filters.http.router.v3.Router
@@ -61,9 +69,6 @@ static_resources:
                       # A request without a key gets an empty one.
                       request_headers_to_add:
                         - {header: {key: x-api-key, value: "%REQ(x-api-key)%"}, append_action: OVERWRITE_IF_EXISTS, keep_empty_value: true}
-                      # PHP and Rack read these names as x-api-key, and gunicorn removes script_name from the path.
-                      request_headers_to_remove:
-                        [x-api_key, x-api.key, x_api-key, x_api_key, x_api.key, x.api-key, x.api_key, x.api.key, script_name]
                       routes: [{match: {prefix: /}, route: {cluster: service}}]
   clusters:
     - name: service

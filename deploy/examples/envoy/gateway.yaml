@@ -71,9 +71,16 @@ spec:
           common_lb_config: {healthy_panic_threshold: {value: 1}}
           health_checks:
             - {grpc_health_check: {service_name: ratelimit}, interval: 1s, no_traffic_interval: 1s, timeout: 0.5s, unhealthy_threshold: 2, healthy_threshold: 1}
-    - type: type.googleapis.com/envoy.config.route.v3.RouteConfiguration
+    - type: type.googleapis.com/envoy.config.listener.v3.Listener
       name: default/eg/http
       operation:
         op: add
-        path: /request_headers_to_remove
-        value: [x-api_key, x-api.key, x_api-key, x_api_key, x_api.key, x.api-key, x.api_key, x.api.key, script_name]
+        path: /default_filter_chain/filters/0/typed_config/http_filters/0 # as in the first patch
+        value:
+          name: remove-aliases
+          typed_config:
+            "@type": type.googleapis.com/envoy.extensions.filters.http.header_mutation.v3.HeaderMutation
+            mutations:
+              request_mutations:
+                - remove_on_match: {key_matcher: {safe_regex: {regex: "x[^a-z0-9-]api[^a-z0-9]key|x-api[^a-z0-9-]key"}}}
+                - remove: script_name

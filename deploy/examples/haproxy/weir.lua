@@ -120,9 +120,10 @@ local function removeAliases(txn, query, sent)
 end
 
 -- mayBePreflight reports whether a request has no cookie and no body, like a CORS preflight.
-local function mayBePreflight(sent)
+local function mayBePreflight(txn, sent)
 	local length = sent["content-length"]
-	return not (sent["cookie"] or sent["content-type"] or sent["transfer-encoding"] or (length and length[0] ~= "0"))
+	local hasBody = sent["transfer-encoding"] or (length and length[0] ~= "0") or (txn.f:req_body_len() or 0) > 0
+	return not (sent["cookie"] or sent["content-type"] or hasBody)
 end
 
 -- describe returns the lines of the fields that tell a node what the request is.
@@ -138,7 +139,7 @@ local function describe(txn, query, sent)
 		fields[#fields + 1] = "X-Forwarded-Host: " .. host
 	end
 	-- With these fields, a node knows a CORS preflight, and lets a page of another origin read a refusal.
-	local asked = query .. "&header.a=Origin" .. (mayBePreflight(sent) and "&header.b=Access-Control-Request-Method" or "")
+	local asked = query .. "&header.a=Origin" .. (mayBePreflight(txn, sent) and "&header.b=Access-Control-Request-Method" or "")
 	for parameter, argument in string.gmatch(asked, "([^=&]+)=([^&]+)") do
 		local name = fieldOf(parameter, argument)
 		if name and sent[name] then

@@ -1,6 +1,6 @@
 # Traefik asks weir before each request: dynamic configuration for the file provider.
 # traefik.yaml has the entry points. It needs Traefik 3.7.
-# Change: the nodes' --http-addr (twice), the domain of your policies, the rule and your service.
+# Change: the nodes' --http-addr (twice), the domain of your policies, the rule (twice) and your service.
 # secure.yaml is this file for nodes with TLS and credentials.
 #
 # forwardAuth takes one address, so it asks Traefik itself, which chooses a node that is ready.
@@ -18,6 +18,8 @@ http:
         address: "http://127.0.0.1:7081/v1/decide?domain=site&deny=429&header.api_key=X-Api-Key"
         trustForwardHeader: false
         maxResponseBodySize: 1048576
+    no-body: # 0 would mean no limit
+      buffering: {maxRequestBodyBytes: 1}
     no-script-name: # gunicorn would remove the value of SCRIPT_NAME from the front of the path
       headers:
         customRequestHeaders: {SCRIPT_NAME: ""}
@@ -33,6 +35,11 @@ http:
       entryPoints: [web] # without this, a router also serves the internal entry points
       rule: "Host(`shop.example.com`)"
       middlewares: [weir-open] # or weir-closed
+      service: shop
+    shop-preflights: # a request with a body is not a CORS preflight, and a node does not see the body
+      entryPoints: [web]
+      rule: "Host(`shop.example.com`) && Method(`OPTIONS`) && HeaderRegexp(`Access-Control-Request-Method`, `.*`)"
+      middlewares: [weir-open, no-body]
       service: shop
     weir-open:
       entryPoints: [weir-open]

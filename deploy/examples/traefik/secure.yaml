@@ -1,7 +1,7 @@
 # dynamic.yaml for nodes with TLS and credentials; name this file in traefik.yaml.
 # It needs Traefik 3.7 or later.
 # Give Traefik its key in the variable WEIR_KEY.
-# Change: the nodes' --http-addr (twice), the domain of your policies, the rule and your service.
+# Change: the nodes' --http-addr (twice), the domain of your policies, the rule (twice) and your service.
 #
 # The key is added to questions at the internal entry points, so it never reaches the service.
 # Every denial is 429, so that 401 and 403 can only be about Traefik's own key.
@@ -26,6 +26,8 @@ http:
       errors: {status: ["401", "403"], statusRewrites: {"401": 200, "403": 200}, service: allow, query: /v1/decide}
     refused-closed:
       errors: {status: ["401", "403"], statusRewrites: {"401": 503, "403": 503}, service: allow, query: /v1/decide}
+    no-body: # 0 would mean no limit
+      buffering: {maxRequestBodyBytes: 1}
     no-script-name: # gunicorn would remove the value of SCRIPT_NAME from the front of the path
       headers:
         customRequestHeaders: {SCRIPT_NAME: ""}
@@ -43,6 +45,11 @@ http:
       entryPoints: [web] # without this, a router also serves the internal entry points
       rule: "Host(`shop.example.com`)"
       middlewares: [weir-open] # or weir-closed
+      service: shop
+    shop-preflights: # a request with a body is not a CORS preflight, and a node does not see the body
+      entryPoints: [web]
+      rule: "Host(`shop.example.com`) && Method(`OPTIONS`) && HeaderRegexp(`Access-Control-Request-Method`, `.*`)"
+      middlewares: [weir-open, no-body]
       service: shop
     weir-open:
       entryPoints: [weir-open]

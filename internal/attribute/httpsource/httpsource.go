@@ -136,6 +136,9 @@ type attribute struct{ name, value string }
 func (p Parsed) Read(r *http.Request, base httpattr.Request, sources []Source, trusted httpattr.Proxies,
 	add func(name, value string),
 ) (ambiguous string) {
+	if hasAmbiguousMethod(base) {
+		return httpattr.NameMethod
+	}
 	others := make([]attribute, 0, 8)
 	var ends []attribute
 	has := func(name string) bool { return hasAttribute(others, name) }
@@ -153,8 +156,11 @@ func (p Parsed) Read(r *http.Request, base httpattr.Request, sources []Source, t
 		}
 		var one [1]string
 		values, ok := s.values(r, p, sources, one[:0])
-		if !ok || len(values) > 1 || s.hasAlias(r.Header, values, sources) {
+		if !ok || len(values) > 1 {
 			return s.place()
+		}
+		if s.hasAlias(r.Header, values, sources) {
+			return s.place() + aliasHint
 		}
 		if s.Bearer {
 			values, ok = bearerKeys(values)
@@ -229,7 +235,7 @@ func hasAttribute(all []attribute, name string) bool {
 
 // UnsafeToForward is like [urlpath.UnsafeToForward] for a whole request target, which must also be well-formed.
 func UnsafeToForward(target string) bool {
-	return httpattr.Ambiguous(target) || urlpath.HidesHost(target)
+	return httpattr.Ambiguous(target) || urlpath.HidesHost(target) || urlpath.HidesSlash(target)
 }
 
 // HidesPath reports whether a host has a character that ends the host of a URL. A service that joins the host and the

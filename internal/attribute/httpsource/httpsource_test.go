@@ -54,7 +54,7 @@ func TestRead(t *testing.T) {
 		{[]string{"U", "//a/b"}, "path"},
 		{[]string{"U", "http://a.example//b/c"}, "path"},
 		{[]string{"U", "http:///a/b"}, "path"},
-		{[]string{"U", "//favicon.ico?a/b"}, "path=/favicon.ico"},
+		{[]string{"U", "//favicon.ico?a/b"}, "path"},
 		{[]string{"U", "//a/"}, "path=/a/"},
 		{[]string{"H", "a.example/b"}, "field Host"},
 		{[]string{"H", `a.example:80\b`}, "field Host"},

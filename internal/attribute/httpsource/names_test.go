@@ -11,6 +11,7 @@ import (
 )
 
 func TestAliasesOfAField(t *testing.T) {
+	const hint = " (or its alias with an underscore or another mark)"
 	sources := []httpsource.Source{
 		{Name: "key", Header: "x-api-key"}, {Name: "team", Header: "team_id"},
 		{Name: "user", Header: "X-User"}, {Name: "user", Header: "X_User"}, {Name: "path", Header: "X-Path"},
@@ -19,12 +20,12 @@ func TestAliasesOfAField(t *testing.T) {
 		fields []string
 		want   string // after client_ip and path, or the ambiguous part
 	}{
-		{[]string{"X_Api_Key", "1"}, "field x-api-key"},
-		{[]string{"x.API-key", "1"}, "field x-api-key"},
-		{[]string{"X~Api+Key", ""}, "field x-api-key"},
-		{[]string{"X-Api-Key", "1", "X_Api_Key", "2"}, "field x-api-key"},
-		{[]string{"X-Api-Key", "1", "X_Api_Key", "1", "X_Api_Key", "2"}, "field x-api-key"},
-		{[]string{"Team-Id", "1"}, "field team_id"},
+		{[]string{"X_Api_Key", "1"}, "field x-api-key" + hint},
+		{[]string{"x.API-key", "1"}, "field x-api-key" + hint},
+		{[]string{"X~Api+Key", ""}, "field x-api-key" + hint},
+		{[]string{"X-Api-Key", "1", "X_Api_Key", "2"}, "field x-api-key" + hint},
+		{[]string{"X-Api-Key", "1", "X_Api_Key", "1", "X_Api_Key", "2"}, "field x-api-key" + hint},
+		{[]string{"Team-Id", "1"}, "field team_id" + hint},
 		{[]string{"X-User", "1", "X_User", "2"}, "field X_User"},
 		{[]string{"X-Api-Key", "1", "X_Api_Key", "1"}, " key=1"},
 		{[]string{"TEAM_ID", "1"}, " team=1"},

@@ -47,13 +47,20 @@ func Ambiguous(path string) bool {
 }
 
 // UnsafeToForward reports whether a service in any language may route by another path than policies see.
-func UnsafeToForward(path string) bool { return Ambiguous(path) || HidesHost(path) }
+func UnsafeToForward(path string) bool { return Ambiguous(path) || HidesHost(path) || HidesSlash(path) }
+
+// HidesSlash reports whether a target has an escaped backslash before its query. Sinatra reads "/a%5Cb" as "/a/b".
+// Like [HidesHost], this rule is only for requests to other services.
+func HidesSlash(target string) bool {
+	path, _, _ := strings.Cut(target, "?")
+	return strings.Contains(path, "%5C") || strings.Contains(path, "%5c")
+}
 
 // HidesHost reports whether some servers read the first segment of a target's path as a host, and route by the others.
 // JavaScript's new URL and PHP's parse_url read "//x/a" as "/a", and the former also "http:///x/a". Go's routers do
 // not, so this rule is only for requests to other services.
 //
-// It reports false for a single segment, because real clients ask for "//favicon.ico".
+// A single segment counts too: "//favicon.ico" reaches the handler of "/".
 func HidesHost(target string) bool {
 	path, _, _ := strings.Cut(target, "?")
 	if !strings.HasPrefix(path, "/") {
@@ -64,7 +71,7 @@ func HidesHost(target string) bool {
 			path = rest[slash:]
 		}
 	}
-	return strings.HasPrefix(path, "//") && strings.Contains(strings.Trim(path, "/"), "/")
+	return strings.HasPrefix(path, "//") && strings.Trim(path, "/") != ""
 }
 
 // HasParameters reports whether a decoded path has parameters. A string that does not begin with a slash is not the

@@ -44,14 +44,14 @@ func (s *site) tryKeys() {
 			}
 		}
 	}
-	s.tryAliases()
+	s.tryAliases("-_", "-.", "_-", "__", "_.", ".-", "._", "..")
 }
 
-// tryAliases checks that the service gets no field that PHP or Rack reads as the key, or gunicorn as a prefix of the path.
-func (s *site) tryAliases() {
+// tryAliases checks that the service gets no field that some server reads as the key, or gunicorn as a prefix of the path.
+func (s *site) tryAliases(separators ...string) {
 	s.t.Helper()
 	fields := []string{"X-Api-Key", "invented", "SCRIPT_NAME", "spent"}
-	for _, marks := range []string{"-_", "-.", "_-", "__", "_.", ".-", "._", ".."} {
+	for _, marks := range separators {
 		fields = append(fields, "X"+marks[:1]+"Api"+marks[1:]+"Key", "spent")
 	}
 	s.get("/", fields...)
@@ -66,6 +66,7 @@ func TestExample(t *testing.T) {
 	s.apply(threeADay())
 	s.start(s.withAddresses(read(examples + "envoy.yaml")))
 	s.tryKeys()
+	s.tryAliases("~-", "-+", "!*")
 }
 
 // addStartingNode adds a node that refuses all checks, because it waits for the rest of its cluster.
@@ -131,6 +132,11 @@ func managerOf(config object) object {
 	return at[object](config, "static_resources", "listeners", 0, "filter_chains", 0, "filters", 0, "typed_config")
 }
 
+// withoutAliasFilter returns the filters of envoy.yaml without the one that removes aliases.
+func withoutAliasFilter(manager object) []any {
+	return slices.Delete(at[[]any](manager, "http_filters"), 1, 2)
+}
+
 // The example's own filter stands for that of Envoy Gateway here. It has another domain and cluster.
 func TestPatchesForEnvoyGateway(t *testing.T) {
 	s := newSite(t, 1)
@@ -140,14 +146,13 @@ func TestPatchesForEnvoyGateway(t *testing.T) {
 	policy := decoded(t, replaced(t, read(examples+"gateway.yaml"), `\{address: weir\S+ port_value: 7070}`, socketAddress(s.nodes[0].GRPC)))
 	patch := func(i int) any { return at[any](policy, "spec", "jsonPatches", i, "operation", "value") }
 	manager, resources := managerOf(config), at[object](config, "static_resources")
-	manager["http_filters"] = slices.Insert(at[[]any](manager, "http_filters"), 0, patch(0))
+	manager["http_filters"] = slices.Insert(withoutAliasFilter(manager), 0, patch(3), patch(0))
 	delete(at[object](manager, "route_config", "virtual_hosts", 0), "request_headers_to_add")
 	at[object](manager, "route_config")["request_headers_to_add"] = patch(1)
-	delete(at[object](manager, "route_config", "virtual_hosts", 0), "request_headers_to_remove")
-	at[object](manager, "route_config")["request_headers_to_remove"] = patch(3)
 	resources["clusters"] = append(at[[]any](resources, "clusters"), patch(2))
 	s.start(string(must(json.Marshal(config))))
 	s.tryKeys()
+	s.tryAliases("~-", "-+", "!*")
 	s.wantServed(0, "X-Api-Key", "shut")
 }
 
@@ -175,7 +180,7 @@ func TestPatchesForIstio(t *testing.T) {
 	at[[]any](managerOf(config), "http_filters")[0] = patch(0)
 	host := at[object](managerOf(config), "route_config", "virtual_hosts", 0)
 	delete(host, "request_headers_to_add")
-	delete(host, "request_headers_to_remove")
+	managerOf(config)["http_filters"] = withoutAliasFilter(managerOf(config))
 	maps.Copy(host, patch(1))
 	cluster := at[object](config, "static_resources", "clusters", 1)
 	cluster["name"] = at[string](patch(0), "typed_config", "rate_limit_service", "grpc_service", "envoy_grpc", "cluster_name")

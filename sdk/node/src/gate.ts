@@ -102,7 +102,8 @@ export class Gate<A extends unknown[]> {
     const { client, options, origin: { identity } } = this;
     client.serving = true;
     const path = pathOf(seen.target);
-    if (!path) return new Ticket(client, options, identity, visit, [malformed()]);
+    const ambiguous = !path || (path === "*" && seen.method !== "OPTIONS"); // Fastify reads "GET *" as "GET /"
+    if (ambiguous) return new Ticket(client, options, identity, visit, [malformed()]);
     const route = options.rate && !options.name ? seen.route() : "";
     const skipped = this.methods?.has(seen.method) === false || await options.skip?.(...args);
     if (skipped) {

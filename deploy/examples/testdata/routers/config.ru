@@ -1,0 +1,16 @@
+# The application that routers_test.go describes, in Sinatra.
+require 'sinatra/base'
+
+class Routers < Sinatra::Base
+  def served(handler) = [200, { 'X-Served' => "#{handler}=#{env['HTTP_X_API_KEY'].to_s.unpack1('H*')}" }, []]
+
+  get('/') { served('home') }
+  get('/v1/orders') { served('orders') }
+  post('/login') { served('login') }
+end
+
+unless ENV.fetch('LIMITER').empty?
+  require "#{ENV.fetch('SNIPPETS')}/weir.rb"
+  use Weir
+end
+run Routers
