@@ -123,7 +123,7 @@ root-test: ## Tests: the tests of go test ./... that skip or do less without roo
 .PHONY: long
 long: export RAPID_SEED ?= 0
 long: ## Tests: the long runs of which CI has only a short one; run it after a change of the cluster, the ledger or a format
-	$(MAKE) -j1 race stalled fuzz sim mistakes lives crashes swarm-tours swarm fleets compat
+	$(MAKE) -j1 race stalled fuzz sim mistakes lives crashes swarm-tours swarm fleets compat spellings
 	$(MAKE) swarm SWARM=21-25 HINTS=1
 
 # In the order in which the steps of .ci/run need them. Those steps report the errors. The tools go to a
@@ -239,6 +239,13 @@ docs-test: ## Tests: run the tutorial and the commands of the docs with the real
 .PHONY: examples-test
 examples-test: ## Integrations: run the example middleware and the configurations of nginx, Caddy, HAProxy and Traefik against real nodes
 	$(GO) test -tags slow -p 1 ./deploy/examples ./examples/http ./internal/test/examples
+
+SPELLINGS ?= 10000
+
+.PHONY: spellings
+spellings: ## Integrations: send SPELLINGS (10000) spellings of requests to real routers, behind each proxy and middleware; SEED=7 for others
+	deploy/examples/testdata/routers/build.sh
+	$(GO) test -tags slow -count=1 -timeout=2h ./deploy/examples -run=TestServedSpellings -args -spellings=$(SPELLINGS) -seed=$(SEED)
 
 .PHONY: envoy-test
 envoy-test: ## Integrations: run the examples and recipes for Envoy in a real Envoy, also while nodes fail

@@ -117,7 +117,7 @@ func TestWhatOnlyHTTP2CanSpell(t *testing.T) {
 	e := startEdge(t, 0, func(http.ResponseWriter, *http.Request) {})
 	for _, c := range []struct{ method, host, path, key, want string }{
 		{"GET", "shop.example", "/a?b", "k 1", "200"},
-		{"GET", "shop.example", "//none", "k1", "429"},
+		{"GET", "shop.example", "//none", "k1", "400"},
 		{"GET", "shop.example", "/a", " k1", "400"},
 		{"GET", "shop.example", "/a", "k1\t", "400"},
 		{"GET", "shop.example", "/none ", "k1", "400"},

@@ -59,7 +59,7 @@ func (all routes) index(r *http.Request) int {
 	if len(all) == 0 {
 		return -1
 	}
-	paths, method := appendRoutedPaths(make([]string, 0, 5), r), strings.ToUpper(r.Method)
+	paths, method := appendRoutedPaths(make([]string, 0, 3), r), strings.ToUpper(r.Method)
 	return slices.IndexFunc(all, func(one route) bool {
 		hasMethod := one.method == "" || one.method == method || (one.method == http.MethodGet && method == http.MethodHead)
 		matches := func(path string) bool { return one.path.Matches(path, new(pattern.Address)) }
@@ -74,12 +74,5 @@ func appendRoutedPaths(paths []string, r *http.Request) []string {
 		sent = path.Clean(r.URL.Path)
 	}
 	loose := loosePath(sent)
-	paths = append(paths, strings.ToLower(sent), loose, loose+"/")
-	if strings.Contains(loose, `\`) { // Sinatra reads "%5C" as a slash
-		paths = append(paths, path.Clean(strings.ReplaceAll(loose, `\`, "/")))
-	}
-	if strings.HasPrefix(r.URL.Path, "//") { // JavaScript's new URL reads "//a" as a host and the path "/"
-		paths = append(paths, "/")
-	}
-	return paths
+	return append(paths, strings.ToLower(sent), loose, loose+"/")
 }

@@ -24,6 +24,7 @@ func TestAmbiguousPathsReachNoService(t *testing.T) {
 		for _, target := range []string{
 			"/none/../x", "/x/../none", "/./none", "/none/.", "/none/%2e%2E/x", "/x/..;/none", "/x/..;a=b/none", "/.;/none",
 			"/none;%2fx", "/;x/none", `/none\x`, `/none\?#`, `/\x/none`, "http://a//x/none", "http:///x/none", "/none%0a",
+			"/none%5Cx", "/%5cnone", "http://a//x",
 		} {
 			if resp, _ := s.get(t, target, "X-Path", "/other"); resp.StatusCode != http.StatusBadRequest {
 				t.Errorf("%s, %s: status %d, want 400", name, target, resp.StatusCode)

@@ -73,10 +73,9 @@ func TestTargetArrivesAsSent(t *testing.T) {
 		})
 		for target, want := range map[string]string{
 			"/log?repo=a.git;view=short": "", "/?z=1&off=50%&a=2": "", "/a?": "", "/a?b=%zz&&=&c=|{}": "",
-			"/a|b%2Fc": "", "/%7e/%7E/~": "", "/{x}^\"`": "", "/café": "", "/a;x/.b/c..//d": "", "//a%2Fb?c;d": "",
+			"/a|b%2Fc": "", "/%7e/%7E/~": "", "/{x}^\"`": "", "/café": "", "/a;x/.b/c..//d": "", "//?c;d": "",
 			"http://shop.example/a|b?c;d": "/a|b?c;d",
 			"http://shop.example":         "/",
-			"//a|b%2Fc":                   map[string]string{"": "//a%7Cb%2Fc"}[prefix],
 		} {
 			if want == "" {
 				want = target

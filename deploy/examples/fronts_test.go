@@ -34,13 +34,15 @@ func weirProxyWithTokens(t testing.TB, s *site, _ bool) string {
 	if err := os.WriteFile(secret, []byte(strings.Repeat("s", 32)), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return weirProxyWith(t, s, "--jwt-secret-file", secret, "--require-token", "/v1/**", "--require-token", "POST /login", "--require-token", "GET /")
+	return weirProxyWith(t, s, "--jwt-secret-file", secret,
+		"--require-token", "/v1/**", "--require-token", "POST /login", "--require-token", "GET /")
 }
 
 func weirProxyWith(t testing.TB, s *site, flags ...string) string {
 	addr := process.Addr(t)
 	cmd := exec.Command(binaries.Of(t, "../.."), append([]string{
-		"proxy", "--listen", addr, "--upstream", s.service.URL, "--addr", s.cluster.Nodes[0].Addresses().GRPC, "--domain", "site", "--timeout", "1m",
+		"proxy", "--listen", addr, "--upstream", s.service.URL, "--addr", s.cluster.Nodes[0].Addresses().GRPC,
+		"--domain", "site", "--timeout", "1m",
 	}, flags...)...)
 	process.Launch(t, cmd).AwaitListener(t, addr)
 	return addr

@@ -43,12 +43,15 @@ func generate(seed uint64, n int) (all []spelling) {
 	g := generator{rand.New(rand.NewPCG(seed, 0))}
 	add(home, orders, login)
 	add(sharedSpellings(orders)...)
-	for len(all) < 400 { // a short run has mostly these, since few single bytes have a meaning
+	for _, b := range []byte(`/\;.#*_`) { // a short run has only these bytes, and some random spellings
+		add(withByte(b)...)
+	}
+	for len(all) < 1000 {
 		add(g.next())
 	}
-	bytewise := everyByte()
-	g.Shuffle(len(bytewise), func(i, j int) { bytewise[i], bytewise[j] = bytewise[j], bytewise[i] })
-	add(bytewise...)
+	for _, b := range g.Perm(256) {
+		add(withByte(byte(b))...)
+	}
 	for len(all) < n {
 		add(g.next())
 	}
@@ -72,25 +75,25 @@ func sharedSpellings(s spelling) (all []spelling) {
 	return all
 }
 
-// everyByte puts each byte at each boundary, and in the place of each separator. In a target, it also escapes the byte.
-func everyByte() (all []spelling) {
-	for b := range 256 {
-		raw := string([]byte{byte(b)})
-		fill := strings.NewReplacer("@", raw).Replace
-		for _, line := range []string{
-			"GET @/v1/orders", "GET /@v1/orders", "GET /v1@/orders", "GET /v1/@orders", "GET /v1/orders@", "GET /v1@orders",
-			"GET @v1/orders", "POST /login@", "GET /@",
-		} {
-			method, target, _ := strings.Cut(line, " ")
-			escaped := strings.ReplaceAll(target, "@", fmt.Sprintf("%%%02X", b))
-			all = append(all, spelling{method, fill(target), "a", keyField}, spelling{method, escaped, "a", keyField})
-		}
-		for _, method := range []string{"@POST", "POST@"} {
-			all = append(all, spelling{fill(method), login.target, "a", keyField})
-		}
-		for _, field := range []string{"@" + keyField, "X@Api-Key: <key>", "X-Api@Key: <key>", "X-Api-Key@: <key>", "X-Api-Key:@<key>", keyField + "@"} {
-			all = append(all, spelling{orders.method, orders.target, "a", fill(field)})
-		}
+// withByte puts a byte at each boundary, and in the place of each separator. In a target, it also escapes the byte.
+func withByte(b byte) (all []spelling) {
+	raw := string([]byte{b})
+	fill := strings.NewReplacer("@", raw).Replace
+	for _, line := range []string{
+		"GET @/v1/orders", "GET /@v1/orders", "GET /v1@/orders", "GET /v1/@orders", "GET /v1/orders@", "GET /v1@orders",
+		"GET @v1/orders", "POST /login@", "GET /@",
+	} {
+		method, target, _ := strings.Cut(line, " ")
+		escaped := strings.ReplaceAll(target, "@", fmt.Sprintf("%%%02X", b))
+		all = append(all, spelling{method, fill(target), "a", keyField}, spelling{method, escaped, "a", keyField})
+	}
+	for _, method := range []string{"@POST", "POST@"} {
+		all = append(all, spelling{fill(method), login.target, "a", keyField})
+	}
+	for _, field := range []string{
+		"@" + keyField, "X@Api-Key: <key>", "X-Api@Key: <key>", "X-Api-Key@: <key>", "X-Api-Key:@<key>", keyField + "@",
+	} {
+		all = append(all, spelling{orders.method, orders.target, "a", fill(field)})
 	}
 	return all
 }
@@ -152,7 +155,7 @@ func (g generator) editTarget(target string) string {
 	case 4, 5:
 		return before + g.pick("/.", "/x/..", "//x", "/x/%2e%2e", "/x/.."+g.mark(), "/x"+g.mark()+"..") + after
 	case 6:
-		return target + g.pick("/", "//", "/x", ".json", "/../x", "?#")
+		return target + g.pick("/", "//", "/x", ".json", "/../x", "/../../x", "/../../../x", "?#")
 	}
 	return before + g.mark() + g.pick("", "", "x", "x=1", strings.Repeat("x", 2100)) + after
 }

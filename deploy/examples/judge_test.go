@@ -25,7 +25,7 @@ import (
 
 var (
 	spellingCount = flag.Int("spellings", 0, "how many spellings each router gets, behind each proxy and middleware; 0 skips the test")
-	spellingSeed  = flag.Uint64("seed", 1, "the seed of the spellings")
+	spellingSeed  = flag.Uint64("seed", 0, "the seed of the spellings")
 )
 
 // A judge sends spellings to routers, and asks a node whether those that they serve were counted.

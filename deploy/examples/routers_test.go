@@ -17,7 +17,8 @@ import (
 )
 
 // A router runs one application in a framework. The application has the three handlers, and each of them responds with
-// "X-Served: NAME=KEY", where KEY is the X-Api-Key that it has read, in hexadecimal.
+// "X-Served: NAME=KEY", where KEY is the X-Api-Key that it has read, in hexadecimal. In a framework with wildcards,
+// orders also serves the paths below its own.
 //
 // The command runs in testdata/routers, and listens on $PORT. $LIMITER is empty, or names the middleware that asks $NODE_URL.
 type router struct {
@@ -79,7 +80,9 @@ func saveSnippets(t *testing.T, node string) (dir string) {
 
 func startGoRouter(t *testing.T, weir *client.Client, limiter string) string {
 	mux := http.NewServeMux()
-	for name, pattern := range map[string]string{"home": "GET /{$}", "orders": "GET /v1/orders", "login": "POST /login"} {
+	for pattern, name := range map[string]string{
+		"GET /{$}": "home", "GET /v1/orders": "orders", "GET /v1/orders/": "orders", "POST /login": "login",
+	} {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("X-Served", fmt.Sprintf("%s=%x", name, r.Header.Get("X-Api-Key")))
 		})

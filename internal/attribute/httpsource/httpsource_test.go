@@ -55,7 +55,7 @@ func TestRead(t *testing.T) {
 		{[]string{"U", "http://a.example//b/c"}, "path"},
 		{[]string{"U", "http:///a/b"}, "path"},
 		{[]string{"U", "//favicon.ico?a/b"}, "path"},
-		{[]string{"U", "//a/"}, "path=/a/"},
+		{[]string{"U", "//a/"}, "path"},
 		{[]string{"H", "a.example/b"}, "field Host"},
 		{[]string{"H", `a.example:80\b`}, "field Host"},
 	} {

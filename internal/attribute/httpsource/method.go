@@ -9,7 +9,8 @@ import (
 )
 
 var routedMethods = []string{
-	http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete, http.MethodOptions, http.MethodTrace,
+	http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut,
+	http.MethodPatch, http.MethodDelete, http.MethodOptions, http.MethodTrace,
 }
 
 // hasAmbiguousMethod reports whether some router serves a request that is not valid with its method. Django reads "post"

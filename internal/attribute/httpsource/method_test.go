@@ -22,6 +22,7 @@ func TestRequestLinesThatRoutersConfuse(t *testing.T) {
 		{"ListOrders", "/a", ""},
 		{"GET", "/a//b?c=%5C", ""},
 		{"GET", "//", ""},
+		{"GET", "http://a", ""},
 	} {
 		line := httpattr.Request{Method: c.method, Target: c.target}
 		if got := httpsource.Read(httptest.NewRequest(http.MethodGet, "/", nil), line, nil, nil, func(_, _ string) {}); got != c.want {

@@ -67,6 +67,9 @@ func HidesHost(target string) bool {
 		_, path, _ = strings.Cut(path, ":")
 		rest, hasHost := strings.CutPrefix(path, "//")
 		slash := strings.IndexByte(rest, '/')
+		if slash < 0 { // the target has no path
+			return false
+		}
 		if hasHost && slash > 0 {
 			path = rest[slash:]
 		}

@@ -34,7 +34,7 @@ public class Routers {
         return served("home", key);
     }
 
-    @GetMapping("/v1/orders")
+    @GetMapping("/v1/orders/**")
     ResponseEntity<Void> orders(@RequestHeader("X-Api-Key") String key) {
         return served("orders", key);
     }

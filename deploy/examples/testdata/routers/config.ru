@@ -6,6 +6,7 @@ class Routers < Sinatra::Base
 
   get('/') { served('home') }
   get('/v1/orders') { served('orders') }
+  get('/v1/orders/*') { served('orders') }
   post('/login') { served('login') }
 end
 

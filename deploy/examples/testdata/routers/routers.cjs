@@ -6,7 +6,9 @@ const sdk = require("weir-client");
 const copied = require("../../../../examples/node/weir-limit.cjs");
 
 const { PORT, NODE_URL, LIMITER } = process.env;
-const ROUTES = [["get", "/", "home"], ["get", "/v1/orders", "orders"], ["post", "/login", "login"]];
+const ROUTES = [
+  ["get", "/", "home"], ["get", "/v1/orders", "orders"], ["get", "/v1/orders/*", "orders"], ["post", "/login", "login"],
+];
 const address = { host: "127.0.0.1", port: Number(PORT) };
 const cluster = { nodes: [NODE_URL], domain: "site", timeout: 60000 };
 const weir = new sdk.Client(cluster);
@@ -28,7 +30,7 @@ const frameworks = {
   express() {
     const app = require("express")().use(middleware());
     for (const [method, path, name] of ROUTES) {
-      app[method](path, (req, res) => res.set(served(name, req.get("X-Api-Key"))).end());
+      app[method](path.replace("*", "*rest"), (req, res) => res.set(served(name, req.get("X-Api-Key"))).end());
     }
     app.listen(address);
   },

@@ -8,7 +8,8 @@ from weir_client import AsyncClient, Client
 
 LIMITER = os.environ["LIMITER"]
 CLUSTER: dict[str, Any] = {"nodes": [os.environ["NODE_URL"]], "domain": "site", "timeout": 60}
-ROUTES = [("GET", "/", "home"), ("GET", "/v1/orders", "orders"), ("POST", "/login", "login")]
+ROUTES = [("GET", "/", "home"), ("GET", "/v1/orders", "orders"), ("GET", "/v1/orders/<path:rest>", "orders"),
+          ("POST", "/login", "login")]
 
 urlpatterns: list[Any] = []
 django_limiter: Any = None
@@ -37,7 +38,7 @@ def fastapi() -> Any:
     if LIMITER == "asgi":
         app.add_middleware(asgi.Limiter(weir, attributes=lambda scope: {"api_key": asgi.header(scope, "X-Api-Key")}))
     for method, path, name in ROUTES:
-        app.add_api_route(path, view(name), methods=[method])
+        app.add_api_route(path.replace("<path:rest>", "{rest:path}"), view(name), methods=[method])
     return app
 
 
@@ -52,7 +53,7 @@ def flask() -> Any:
 
     app = Flask(__name__)
     for method, path, name in ROUTES:
-        app.add_url_rule(path, name, partial(lambda name: ("", _served(name, request)), name), methods=[method])
+        app.add_url_rule(path, path, partial(lambda name, **_: ("", _served(name, request)), name), methods=[method])
     if LIMITER == "wsgi":
         return wsgi.Limiter(Client(**CLUSTER), attributes=of_environ)(app)
     if LIMITER == "copied":
@@ -70,7 +71,7 @@ def django() -> Any:
     from django.views import View
     from weir_client.django import Limiter
 
-    def handle(view: Any, request: Any) -> HttpResponse:
+    def handle(view: Any, request: Any, rest: str = "") -> HttpResponse:
         return HttpResponse(headers=_served(type(view).__name__, request))
 
     global django_limiter
