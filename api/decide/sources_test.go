@@ -45,7 +45,7 @@ policies:
 	const query = "domain=site&header.path=X-Original-URL&header.method=X-Original-Method&header.client_ip=X-Real-IP"
 	for url, want := range map[string]int{
 		"https://shop.example/login":             429,
-		"https://Shop.Example:443/%6cogin?x=1":  429,
+		"https://Shop.Example:443/%6cogin?x=1":   429,
 		"https://shop.example:any/login":         429,
 		"https://shop.example/about":             200,
 		"https://other.example/login":            200,

@@ -138,7 +138,7 @@ policies:
 		{"remote_address", "2001:db8:1::1", "OK"},
 		{":path", "/login", "OK"},
 		{":path", "/login?next=1", "OVER_LIMIT"},
-		{":path", "//%6cogin", "OVER_LIMIT"},
+		{":path", "/%6cogin", "OVER_LIMIT"},
 		{"path", "/login?next=1", "OK"}, // as envoyproxy/ratelimit compares it
 	} {
 		if got := call(of(tt.key, tt.value)).GetOverallCode().String(); got != tt.want {

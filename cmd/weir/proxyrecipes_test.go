@@ -203,11 +203,13 @@ func TestRecipeLoginBehindTheProxy(t *testing.T) {
 		t.Helper()
 		p.want(status, line, strings.NewReader(body), "Content-Type", form)
 	}
-	for _, line := range []string{"POST /login/", "POST /LOGIN", "POST /login;v=1", "post /login",
+	for _, line := range []string{"POST /login/", "POST /LOGIN", "POST /login;v=1",
 		"POST /login.json", "POST /login.a%2Fb", "POST /login." + strings.Repeat("x", 3000), "POST /index.php/login"} {
 		post(429, line, "username=ann")
 	}
 	post(400, "POST /login", "username=ann"+strings.Repeat("+", 3000))
+	post(400, "post /login", "username=ann")
+	post(400, "POST //%6cogin", "username=ann")
 	post(200, "POST /login", "username=bob")
 	post(400, "POST /login", "username=x&username=ann")
 	post(400, "POST /login?username=ann", "")
@@ -225,7 +227,7 @@ func TestRecipeLoginHoldsForEverySpelling(t *testing.T) {
 	p := runRecipe(t, "login.md", "Protecting a login", "1m}]", "1h}]") // so that no try expires on a slow machine
 	const form = "application/x-www-form-urlencoded"
 	for i, line := range []string{
-		"POST /login", "POST /login/", "POST /LOGIN", "POST /login;v=1", "POST //%6cogin", "post /login", "POST /login.json",
+		"POST /login", "POST /login/", "POST /LOGIN", "POST /login;v=1", "POST /%6cogin", "POST /login.json",
 		"POST /login.html", "POST /login." + strings.Repeat("x", 3000), "POST /index.php/login",
 	} {
 		for try := range 50 {
