@@ -227,7 +227,7 @@ func TestRecipeLoginHoldsForEverySpelling(t *testing.T) {
 	p := runRecipe(t, "login.md", "Protecting a login", "1m}]", "1h}]") // so that no try expires on a slow machine
 	const form = "application/x-www-form-urlencoded"
 	for i, line := range []string{
-		"POST /login", "POST /login/", "POST /LOGIN", "POST /login;v=1", "POST /%6cogin", "POST /login.json",
+		"POST /login", "POST /login/", "POST /LOGIN", "POST /login;v=1", "POST /%6cogin", "POST /Login/", "POST /login.json",
 		"POST /login.html", "POST /login." + strings.Repeat("x", 3000), "POST /index.php/login",
 	} {
 		for try := range 50 {

@@ -32,8 +32,8 @@ PAUSE = 0.1  # mean seconds for which a node is not asked after it has said that
 FIRST_REQUESTS = 20  # if no limit applies to any of them, that is reported
 
 CONTROL = re.compile(r"[\x00-\x08\x0a-\x1f\x7f]")
-# Frameworks disagree on paths with a dot segment, a control character, or no slash in front.
-AMBIGUOUS_PATH = re.compile(r"/\.\.?([/;]|$)|[\x00-\x1f]|^(?!/|\*$)")
+# Frameworks disagree on paths with a dot segment, a backslash, a control character, or no slash in front.
+AMBIGUOUS_PATH = re.compile(r"/\.\.?([/;]|$)|[\\\x00-\x1f]|^(?!/|\*$)")
 PRIVATE = re.compile(r"(::ffff:)?(127|10|192\.168|172\.(1[6-9]|2\d|3[01]))\.|::1$|f[cd]")  # where proxies usually are
 QUOTA_FIELDS = {"ratelimit", "ratelimit-policy"}
 CONNECTION_FIELDS = {"connection", "content-length", "date", "keep-alive", "transfer-encoding"}

@@ -101,7 +101,7 @@ func (s *stage) limits(t *testing.T) {
 		{"/a/%2e%2E/login", "", 400, 400},
 		{"/closed/..", "", 400, 400}, // a router takes it for a parameter
 		{"/closed/..%2fother", "", 400, 400},
-		{`/closed\a`, "", 429, 400},
+		{`/closed\a`, "", 400, 400},
 		{"/closed/", "", 429, 429},
 		{"/closed/%zz", "", 429, 400},
 		{"/closed/%ff", "", 429, 429},
