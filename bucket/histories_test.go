@@ -83,6 +83,9 @@ const (
 	sameOwner   = "no failover"
 	warmReplica = "warm replica"
 	coldReplica = "cold replica"
+	// For these two, the first bar stands for the former owner's last write to its disk. The replica has all calls.
+	warmAhead   = "warm replica, ahead of the copy"
+	coldAhead   = "cold replica, ahead of the copy"
 	noCopy      = "no copy"
 	halfAssumed = "no copy, half assumed"
 )
@@ -108,6 +111,14 @@ func newFailover(t *testing.T, next string) *failover {
 }
 
 func (f *failover) hasReplica() bool { return f.next != noCopy && f.next != halfAssumed }
+
+func (f *failover) isAhead() bool { return f.next == warmAhead || f.next == coldAhead }
+
+func (f *failover) updateReplica() {
+	f.copyFormerTo(f.base)
+	f.copyFormerTo(f.replica)
+	f.replica.TakeOverLedger(0, f.now)
+}
 
 func (f *failover) copyFormerTo(s *Store) {
 	s.SetState(0, Shadow)
@@ -181,14 +192,18 @@ func (b *testBooks) late(intent Intent, hits int64, key uint64, used int64) {
 
 func (f *failover) passBar(number int) {
 	switch {
-	case number == 0 && f.hasReplica():
-		f.copyFormerTo(f.base)
-		f.copyFormerTo(f.replica)
-		f.replica.TakeOverLedger(0, f.now)
-	case number == 1:
+	case number == 0 && f.isAhead():
 		f.copyFormerTo(f.returned)
+	case number == 0 && f.hasReplica():
+		f.updateReplica()
+	case number == 1:
+		if f.isAhead() {
+			f.updateReplica()
+		} else {
+			f.copyFormerTo(f.returned)
+		}
 		f.Store, f.now = f.replica, f.now+int64(5*time.Second)
-		if f.next != warmReplica {
+		if f.next != warmReplica && f.next != warmAhead {
 			f.SetHeader(0, Header{Time: f.now, ColdSince: f.now})
 		}
 		f.ifServing(f.now, 0, func(p *partition, at int64) { p.books.Tend(at) })
@@ -215,7 +230,7 @@ func (f *failover) judge(history string) string {
 	// The former owner's copy makes up for those calls, unless the quota has begun again in between. Nor does it if
 	// the settlement of a lost reservation has left too little on the bill for a refund.
 	refundWasCut := f.hasReplica() && refundAfterLostReservation.MatchString(history)
-	if f.next == sameOwner || (merged && !refundWasCut && !strings.ContainsAny(history, "zn")) {
+	if f.next == sameOwner || f.isAhead() || (merged && !refundWasCut && !strings.ContainsAny(history, "zn")) {
 		tolerance = usage{}
 	}
 	got, marked := f.play(history)
@@ -241,12 +256,15 @@ func TestEveryShortHistoryOfAFailover(t *testing.T) {
 		}
 	}
 	slices.SortStableFunc(all, func(a, b string) int { return len(a) - len(b) })
-	for _, next := range []string{sameOwner, warmReplica, coldReplica, noCopy, halfAssumed} {
+	for _, next := range []string{sameOwner, warmReplica, coldReplica, warmAhead, coldAhead, noCopy, halfAssumed} {
 		f := newFailover(t, next)
 		var wrong []string
 		for _, h := range all {
 			if (next == sameOwner && !strings.HasPrefix(h, "|||")) || (!f.hasReplica() && h[0] != '|') {
 				continue // the places of those bars make no difference
+			}
+			if f.isAhead() && (strings.Count(h, "|") < 3 || strings.Split(h, "|")[1] == "") {
+				continue // the other replicas play the same
 			}
 			if fault := f.judge(h); fault != "" {
 				wrong = append(wrong, fault)

@@ -28,17 +28,39 @@ type Merge struct {
 // After an error that wraps ErrNoRoom, some buckets are missing, and all others rest on the copy.
 func (s *Store) Merge(now int64, partition int, m Merge) (buckets int, err error) {
 	now = limit.Clamp(now)
+	h := m.From.Header(now, partition)
+	if m.Base != nil && m.From.partitions[partition].precedes(&m.Base.partitions[partition]) {
+		m.From = m.Base // the difference would undo the calls that only the base has
+	}
 	cold, err := s.rebase(now, partition, m)
 	if err != nil || !cold {
 		return m.From.Live(partition), err
 	}
 	end := replayEnd{provisional: m.Provisional != 0}
-	if h := m.From.Header(now, partition); h.ColdSince == 0 || h.Replayed {
+	if h.ColdSince == 0 || h.Replayed {
 		end.last = !end.provisional
 	} else {
 		end.base = h.Gap
 	}
 	return s.add(now, partition, m.From, end)
+}
+
+// precedes reports whether a copy is an earlier state of the same counts as another: that one has a record which was written
+// after this one's last change. Their stamps cannot tell, because a replica may have calls from after its stamp.
+func (p *partition) precedes(other *partition) bool {
+	if p.Cold().Lost() != other.Cold().Lost() {
+		return false
+	}
+	var lastChange int64
+	for sl := range p.All() {
+		lastChange = max(lastChange, sl.Last)
+	}
+	for sl, rule := range other.All() {
+		if record.Is(rule) && sl.Last > lastChange {
+			return true
+		}
+	}
+	return false
 }
 
 // rebase merges all buckets but those that a replay brings, and reports whether the partition awaits a replay. It
