@@ -165,11 +165,14 @@ func TestEverySpellingOfAModelRouteIsBilled(t *testing.T) {
 		s := start(t, 1, modelServer, func(cfg *proxy.Config) { weir, cfg.API, cfg.Domain, cfg.Attributes = cfg.Checker, "llm", "llm", nil })
 		s.cluster.Apply(s.cluster.Nodes[0], tokenPolicies)
 		for _, route := range []string{"chat/completions", "completions", "responses", "embeddings", "messages"} {
+			if got := s.call(t, "post /v1/"+route, "k", strings.NewReader(wholeCall)); !strings.HasPrefix(got, "400") {
+				t.Errorf("a method in lower case: got %q, want 400", got)
+			}
 			spellings := []string{strings.ToUpper(route), route + "/", route + ";a=b", route + "?a=/b"}
 			for i, c := range route {
 				spellings = append(spellings, fmt.Sprintf("%s%%%02x%s", route[:i], c, route[i+1:]))
 			}
-			for _, prefix := range []string{"POST /", "post /v1/", "POST /api/V1//", "POST /v1%2F", "POST /v1;a/"} {
+			for _, prefix := range []string{"POST /", "POST /v1/", "POST /api/V1//", "POST /v1%2F", "POST /v1;a/"} {
 				for _, spelling := range spellings {
 					key := url.QueryEscape(prefix + spelling)
 					got := s.call(t, prefix+spelling, key, strings.NewReader(wholeCall))

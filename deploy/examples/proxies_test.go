@@ -146,6 +146,9 @@ func tryProxy(t *testing.T, start proxy) {
 		if after, err := strconv.Atoi(got.header.Get("Retry-After")); target == "/v1/orders/7" && (got.status != http.StatusTooManyRequests || err != nil || after < 3500 || after > 3600) {
 			t.Errorf("%s: %d, Retry-After %q, want 429 and about an hour", target, got.status, got.header.Get("Retry-After"))
 		}
+		if target == "/v1/orders/7" && got.header.Get("X-Should-Retry") != "false" {
+			t.Errorf("%s: got %v, want X-Should-Retry: false", target, got.header)
+		}
 	}
 	tryHostileHeads(t, addr)
 	if got := s.get(t, addr, "/shut"); got.status != http.StatusTooManyRequests {
