@@ -79,6 +79,7 @@ type MiddlewareOptions struct {
 	CostFields map[string]string
 	// Costs returns what a request has cost, with the keys and by the rules of CostFields, for costs that are in no field.
 	// It is called when the handler has ended, also by a panic. A field of CostFields overrules it.
+	// With Costs, up to 5,000 settlements at a time are retried for an hour.
 	Costs func(*http.Request) map[string]float64
 }
 

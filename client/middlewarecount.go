@@ -201,6 +201,9 @@ func (m *middleware) settle(r *http.Request, a *admission, costs map[string]floa
 		return
 	}
 	ctx, done := context.WithoutCancel(r.Context()), make(chan struct{})
+	if m.opts.Costs != nil && m.settling.Load() < maxSettling/2 { // the other half keeps further requests from waiting
+		ctx = context.WithValue(ctx, repeatTimeKey{}, longRepeatTime)
+	}
 	commit := func(ctx context.Context) {
 		defer close(done)
 		defer m.settling.Add(-1)

@@ -17,9 +17,16 @@ import (
 // time that a cluster needs to replace an owner that has crashed.
 const repeatTime = 15 * time.Second
 
+// longRepeatTime replaces repeatTime for the settlement of MiddlewareOptions.Costs, whose estimate may be far too high.
+const longRepeatTime = time.Hour
+
+// repeatTimeKey is the key of a duration in a context. It replaces repeatTime.
+type repeatTimeKey struct{}
+
 // persist calls try until a node has answered, with growing pauses. Each attempt has the client's timeout.
 func (c *Client) persist(ctx context.Context, try func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, max(repeatTime, c.timeout))
+	longer, _ := ctx.Value(repeatTimeKey{}).(time.Duration)
+	ctx, cancel := context.WithTimeout(ctx, max(repeatTime, longer, c.timeout))
 	defer cancel()
 	for wait := 50 * time.Millisecond; ; wait = min(2*wait, time.Second) {
 		attempt, stop := context.WithTimeout(ctx, c.timeout)

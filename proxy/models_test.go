@@ -20,6 +20,7 @@ import (
 
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/internal/test/bubble"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/proxy"
 )
 
@@ -144,6 +145,53 @@ func TestTokensOfCalls(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestTokensAreSettledAfterALongOutage(t *testing.T) {
+	for _, call := range []string{"reserved", "unanswered", "blocked"} {
+		bubble.Subtest(t, call, func(t *testing.T) {
+			var away atomic.Bool
+			checker := new(struct{ client.Checker })
+			s := start(t, 1, func(w http.ResponseWriter, r *http.Request) {
+				away.Store(true)
+				modelServer(w, r)
+			}, func(cfg *proxy.Config) { cfg.API, cfg.Domain, cfg.Attributes, cfg.Checker = "llm", "llm", nil, checker })
+			s.cluster.Apply(s.cluster.Nodes[0], tokenPolicies+"clients: {attribute: api_key}\n")
+			checker.Checker = clientThatFails(t, s, &away)
+			setAccess := func(access string) {
+				fields := &weirv1.RecordChange_ClientFields{ClientFields: []byte(`{"domain":"llm","id":"k","access":` + access + `}`)}
+				in := &weirv1.ChangeRecordsRequest{Changes: []*weirv1.RecordChange{{What: fields}}}
+				must(s.cluster.Nodes[0].Admin.ChangeRecords(t.Context(), in))
+			}
+			if call == "blocked" {
+				setAccess(`"block"`)
+			}
+			away.Store(call != "reserved")
+			s.call(t, "POST "+chatPath, "k", strings.NewReader(wholeCall))
+			time.Sleep(40 * time.Second)
+			away.Store(false)
+			time.Sleep(10 * time.Second)
+			setAccess("null")
+			if used := tokensOf(t, checker, "k"); used != [2]uint64{7, 3} {
+				t.Errorf("%v tokens are counted, want 7 and 3", used)
+			}
+		})
+	}
+}
+
+func TestACallThatTheGraceCutsBeforeItsAnswerIsFree(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		var weir client.Checker
+		s := start(t, 1, modelServer, func(cfg *proxy.Config) { weir, cfg.API, cfg.Domain, cfg.Attributes = cfg.Checker, "llm", "llm", nil })
+		s.cluster.Apply(s.cluster.Nodes[0], tokenPolicies)
+		answered := make(chan string)
+		go func() { answered <- s.call(t, "POST "+chatPath+"?wait", "k", strings.NewReader(wholeCall)) }()
+		time.Sleep(time.Second)
+		err := s.stop()
+		if got, used := <-answered, tokensOf(t, weir, "k"); err != nil || got != "" || used != [2]uint64{} {
+			t.Errorf("stop: %v; got %q for %v tokens, want nothing", err, got, used)
+		}
+	})
 }
 
 // clientThatFails returns a client whose calls do not reach the node while away is set.

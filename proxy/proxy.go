@@ -154,7 +154,7 @@ func (p *Proxy) logError(r *http.Request, err error) {
 		p.log.Warn("a request goes on without its permit", "error", err)
 		return
 	}
-	if _, decided := client.FromContext(r.Context()); decided {
+	if _, decided := client.FromContext(r.Context()); decided || exchangeOf(r).fromService {
 		p.log.Warn("the cost of a request was not settled", "error", err)
 		return
 	}

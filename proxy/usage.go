@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net/http"
@@ -54,7 +55,9 @@ func (b *meteredBody) Read(p []byte) (n int, err error) {
 func (p *Proxy) usedTokens(r *http.Request) map[string]float64 {
 	x := exchangeOf(r)
 	used, known := modelapi.Tokens{}, true
-	clientLeft := !x.fromService && x.own.status == 0
+	serving, isServed := r.Context().Value(servingKey{}).(context.Context)
+	graceEnded := isServed && serving.Err() != nil
+	clientLeft := !x.fromService && x.own.status == 0 && !graceEnded
 	switch {
 	case x.meter != nil:
 		used, known = x.meter.Used()

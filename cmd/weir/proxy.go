@@ -109,6 +109,9 @@ func (c *proxyCmd) Run(ctx context.Context, s *console.Streams) (err error) {
 	if err := c.Service.apply(&cfg, c.Async); err != nil {
 		return err
 	}
+	if err := c.checkCombinations(&cfg); err != nil {
+		return err
+	}
 	if err := c.Tokens.apply(&cfg); err != nil {
 		return err
 	}

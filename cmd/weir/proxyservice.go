@@ -30,3 +30,15 @@ func (s *proxyService) apply(cfg *proxy.Config, async bool) error {
 	cfg.MaxBody = int(size)
 	return nil
 }
+
+// checkCombinations refuses, or warns of, the flags that do not work with what cfg counts.
+func (c *proxyCmd) checkCombinations(cfg *proxy.Config) error {
+	reserves := cfg.API == "llm" || cfg.Counts != nil || len(cfg.CostFields) > 0
+	if c.AskOwner && reserves {
+		cfg.Logger.Warn("--ask-owner has no effect on reservations, which --api llm, --count-status and --cost-field make")
+	}
+	if c.DenyBody != "" && (cfg.API == "mcp" || cfg.API == "grpc") {
+		return console.Usage("the clients of --api %s cannot read a page: leave out --deny-body", cfg.API)
+	}
+	return nil
+}

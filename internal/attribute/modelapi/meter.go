@@ -77,7 +77,7 @@ func (m *Meter) Feed(p []byte, atEnd bool) (relay []byte) {
 	}
 	if atEnd {
 		m.endEvent()
-		m.ended = true
+		m.ended = m.ended || !m.isStream // a server that fails may close a stream in order
 	}
 	if m.Hides() {
 		return m.out[:len(m.out)-m.held]
@@ -158,7 +158,7 @@ func (m *Meter) endEvent() {
 	m.value, m.held, m.eventSize = scanner{}, 0, 0
 }
 
-// Ended reports whether the response was read to its end.
+// Ended reports whether the response was read to its end, which for a stream is its final event.
 func (m *Meter) Ended() bool { return m.ended }
 
 // Used returns what the call costs, once no more is fed. If the response does not tell, it returns the estimate and false.

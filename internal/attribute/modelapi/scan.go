@@ -14,6 +14,7 @@ const (
 	deltaMember
 	textMember
 	errorMember
+	typeMember
 )
 
 func memberOf(name []byte) member {
@@ -30,8 +31,19 @@ func memberOf(name []byte) member {
 		return textMember
 	case "error":
 		return errorMember
+	case "type":
+		return typeMember
 	}
 	return otherMember
+}
+
+// endsStream reports whether an event of some type is the final one.
+func endsStream(eventType []byte) bool {
+	switch string(eventType) {
+	case "message_stop", "response.completed", "response.incomplete":
+		return true
+	}
+	return false
 }
 
 // A scanner reads one JSON value of any size that arrives in pieces: a whole response, or the data of an event. It follows
@@ -41,7 +53,7 @@ type scanner struct {
 	usage []byte
 	// textBytes is the length of the generated text in an event.
 	textBytes int
-	// hasChoice and hasError are set by an object in /choices and at /error. isDone is set by [DONE].
+	// hasChoice and hasError are set by an object in /choices and at /error. isDone is set by a final event, such as [DONE].
 	hasChoice, hasError, isDone bool
 
 	depth int
@@ -116,6 +128,9 @@ func (s *scanner) readString(p []byte) (end int) {
 	if s.length < len(s.start) {
 		copy(s.start[s.length:], p[:end])
 		s.length += end
+	}
+	if hasType := !s.inString && s.depth == 1 && s.next == typeMember; hasType {
+		s.isDone = endsStream(s.start[:min(s.length, len(s.start))])
 	}
 	if (s.next == textMember || s.next == deltaMember) && (s.top == choicesMember || s.top == deltaMember) {
 		s.textBytes += end
