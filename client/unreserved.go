@@ -6,11 +6,8 @@ package client
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
-	"maps"
 	"slices"
-	"time"
 
 	"google.golang.org/grpc"
 
@@ -81,7 +78,6 @@ func (c *Client) soon(call func(context.Context) error) {
 // settleUnreserved settles a request that was served without a reservation. It first gets one that takes no hits.
 func (c *Client) settleUnreserved(ctx context.Context, r Request, in *weirv1.SettleRequest) error {
 	r.Peek, r.intent = true, reserve
-	served := time.Now()
 	var resp *weirv1.CheckResponse
 	err := c.persist(ctx, func(ctx context.Context) error {
 		return c.nodes.Do(ctx, "settle", func(ctx context.Context, conn *grpc.ClientConn) (err error) {
@@ -92,27 +88,11 @@ func (c *Client) settleUnreserved(ctx context.Context, r Request, in *weirv1.Set
 	if err != nil {
 		return err
 	}
-	if verdict(resp).Reason == Blocked {
-		return c.reportServed(ctx, r, costsOf(in), served)
-	}
 	if in.GetCosts() != nil {
 		in.Costs.Reservation = resp.GetReservation()
 	} else {
 		in.Reservation = resp.GetReservation()
 	}
 	_, err = c.settle(ctx, in, new(false))
-	return err
-}
-
-// reportServed counts the costs of a blocked client, which gets no reservation. No block stops a late report.
-func (c *Client) reportServed(ctx context.Context, r Request, costs map[string]float64, served time.Time) error {
-	hasCost := slices.ContainsFunc(slices.Collect(maps.Values(costs)), func(cost float64) bool { return cost > 0 })
-	if len(costs) > 0 && !hasCost {
-		return nil
-	}
-	estimate := localAdmission{request: Request{Domain: r.Domain, Attributes: r.Attributes, Limit: r.Limit, Hits: r.Hits}}
-	late := estimate.settled(costs)
-	late.IdempotencyKey, late.Age = rand.Text(), max(time.Since(served), time.Millisecond)
-	_, err := c.Report(ctx, late)
 	return err
 }

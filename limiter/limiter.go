@@ -284,6 +284,9 @@ func (b *Batch) choose(l *Limiter, snapshot *policy.Snapshot, i int, join bool) 
 		switch {
 		case b.choice.Access == policy.Block:
 			v.Allowed, v.Reason = false, Blocked
+			if op == opReserveNothing && r.Inline == nil {
+				b.chooseUnblocked(snapshot, r)
+			}
 		case b.choice.Exempt || b.choice.Access == policy.Allow:
 			v.Reason = Exempt
 		}

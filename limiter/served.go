@@ -51,6 +51,15 @@ func (b *Batch) chooseServed(snapshot *policy.Snapshot, r *Request) {
 	b.namedCalls = b.namedCalls || r.IdempotencyKey != "" || r.ReservationID != ""
 }
 
+// chooseUnblocked sets b.choice as if no block applied. A blocked client's request may have been served without a verdict,
+// and its reservation needs the limits that the settlement goes to.
+func (b *Batch) chooseUnblocked(snapshot *policy.Snapshot, r *Request) {
+	f := b.facts
+	f.Served, f.Ignores = f.Now, policy.Block
+	snapshot.Choose(f, r.Domain, r.Attributes, &b.choice)
+	b.choice.SetFacts(b.facts)
+}
+
 // finishNamedCalls completes the charges of the calls that have an idempotency key, and takes cancels to earlier plans.
 func (b *Batch) finishNamedCalls(ctx context.Context, l *Limiter, snapshot *policy.Snapshot) {
 	var probes []probe

@@ -21,7 +21,7 @@ func (v *Verdict) compose(item *charge.Item, together bool) {
 		if !item.Allowed || item.Peek {
 			s.Receipt = 0 // nothing was taken that could be given back
 		}
-		if s.Shadow {
+		if s.Shadow || v.Reason == Blocked {
 			continue
 		}
 		enforced = true
@@ -36,7 +36,7 @@ func (v *Verdict) compose(item *charge.Item, together bool) {
 		}
 	}
 	if !enforced {
-		return // shadows are reported, the reason stays what it was: no_policy or exempt
+		return // shadows are reported, the reason stays what it was: no_policy, exempt or blocked
 	}
 	v.Allowed, v.Reason = allowed, OK
 	deciding := &v.Limits[v.Deciding]

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/internal/test/bubble"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -165,6 +166,11 @@ func TestTokensAreSettledAfterALongOutage(t *testing.T) {
 			}
 			if call == "blocked" {
 				setAccess(`"block"`)
+				in := apitest.Request("llm", "api_key", "k", "input", "1", "output", "1")
+				in.Peek, in.Reserve = true, true
+				if v := must(s.cluster.Nodes[0].Limiter.Check(t.Context(), in)); v.GetAllowed() || v.GetReason() != weirv1.Reason_REASON_BLOCKED {
+					t.Errorf("got %v, want it blocked", v)
+				}
 			}
 			away.Store(call != "reserved")
 			s.call(t, "POST "+chatPath, "k", strings.NewReader(wholeCall))
