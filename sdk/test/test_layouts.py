@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import functools
 import time
 import uuid
 from collections.abc import Callable
@@ -13,6 +14,7 @@ from fastapi import APIRouter, Depends, FastAPI, HTTPException, Request, routing
 from fastapi.middleware.cors import CORSMiddleware
 from fastapi.responses import PlainTextResponse
 from flask import Flask, copy_current_request_context, g
+from flask_cors import cross_origin
 from weir_client import AsyncClient, Client, Limit, address_key, asgi, fastapi, flask, wsgi
 from weir_client.testing import AsyncUnlimitedClient, UnlimitedClient
 from werkzeug import exceptions
@@ -300,6 +302,25 @@ def test_limiters_that_are_made_while_serving_share_a_count_and_warn(fresh):
         app = wsgi.Limiter(weir, "1/h")(lambda environ, start: start("200 OK", []))
         app({"REQUEST_METHOD": "GET", "REMOTE_ADDR": "192.0.2.1"}, lambda status, *rest: statuses.append(status[:3]))
     assert statuses == ["200", "429", "429"] and "several limiters share the count" in str(weir.errors)
+
+
+@pytest.mark.parametrize("status", [200, 500])
+@pytest.mark.parametrize("use", [lambda result: result, lambda result: {"data": result.upper()}, lambda result: "other"])
+def test_a_denial_passes_the_decorators_of_a_flask_view(fresh, use, status):
+    def catching(view):
+        @functools.wraps(view)
+        def catch():
+            try:
+                return use(view())
+            except Exception:
+                return "failed", status
+        return catch
+
+    app = Flask(__name__)
+    app.get("/")(catching(cross_origin()(flask.Limiter(fresh(Client), "1/h")(home))))
+    _, denied = [app.test_client().get("/") for _ in range(2)]
+    assert (denied.status_code, denied.headers["Access-Control-Allow-Origin"]) == (429, "*")
+    assert len(denied.headers.getlist("Retry-After")) == 1
 
 
 def test_preflights_use_up_no_rate_in_flask(fresh):

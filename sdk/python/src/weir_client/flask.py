@@ -4,6 +4,7 @@ The check runs inside Flask, so it sees the address from ProxyFix, and after_req
 """
 
 import functools
+import inspect
 import threading
 from collections.abc import Callable
 from typing import Any, TypeVar, cast
@@ -17,12 +18,22 @@ from .wsgi import _seen
 
 _View = TypeVar("_View", bound=Callable[..., Any])
 _OWN_VISIT = "weir.flask"  # the key in the environ of the Visit that this module ends
+_DENIAL = "weir.flask.denial"  # the key in the environ of the denial that the route's view has returned
 _following = threading.Lock()
 
 
 def _respond(visit: Visit, response: Response) -> Response:
     response.headers.extend(visit.respond(response.status_code, response.headers.items()))
     return response
+
+
+def _deny(view: Callable[..., Any], denial: Response) -> Response:
+    """Returns the denial of a route's view, so that its decorators can add fields. Other callers would take it for data."""
+    routed = current_app.view_functions.get(request.endpoint or "")
+    if routed is None or inspect.unwrap(routed) is not inspect.unwrap(view):
+        abort(denial)
+    request.environ[_DENIAL] = denial
+    return denial
 
 
 def _tear_down(error: BaseException | None) -> None:
@@ -36,8 +47,11 @@ def _follow(app: Flask) -> None:
     """Ends each visit with the response as it is after the error handlers and the functions of after_request."""
     finalize = app.finalize_request
 
-    def finalize_and_end(*args: Any, **kwargs: Any) -> Response:
-        response = finalize(*args, **kwargs)
+    def finalize_and_end(rv: Any, *args: Any, **kwargs: Any) -> Response:
+        if _DENIAL in request.environ:  # a decorator may have taken it for data, or have failed on it
+            made = app.make_response(rv)
+            rv = made if 300 <= made.status_code < 500 else request.environ[_DENIAL]
+        response = finalize(rv, *args, **kwargs)
         if _OWN_VISIT not in request.environ:
             return response
         visit: Visit = request.environ[_OWN_VISIT]
@@ -69,7 +83,7 @@ class Limiter(Gate[Request]):
         def limited(*args: Any, **kwargs: Any) -> Any:
             refusal = self._before(view, f"{route_of(view)} {current_app.name} {request.endpoint}")
             if refusal is not None:
-                abort(current_app.make_response(refusal))  # a decorator above would take a returned one for data
+                return _deny(view, current_app.make_response(refusal))
             admission = g.weir
             try:
                 return current_app.ensure_sync(view)(*args, **kwargs)
