@@ -82,6 +82,26 @@ func TestHAProxyLimitsByTheClaimOfAToken(t *testing.T) {
 	}
 }
 
+func TestExamplesCountABearerKeyInEachField(t *testing.T) {
+	const policies = "domain: site\npolicies: [{name: key, key: [api_key], limits: [{algorithm: sliding_log, rate: 2/1h}]}]"
+	for name, start := range map[string]func(testing.TB, *site, map[string]string) string{
+		"nginx": nginxWith, "caddy": caddyWith, "haproxy": haproxyWith,
+	} {
+		t.Run(name, func(t *testing.T) {
+			program(t, name)
+			s := newSiteOf(t, 1, policies, func(http.ResponseWriter, *http.Request) {})
+			addr := start(t, s, map[string]string{"header.api_key=X-Api-Key": "bearer.api_key=Authorization,X-Api-Key"})
+			var got []int
+			for _, field := range [][]string{{"Authorization", "Bearer k"}, {"X-Api-Key", "k"}, {"Authorization", "k"}} {
+				got = append(got, s.get(t, addr, "/a", field...).status)
+			}
+			if want := []int{200, 200, 429}; !slices.Equal(got, want) {
+				t.Errorf("got %d, want %d", got, want)
+			}
+		})
+	}
+}
+
 // A page of another origin must be able to tell a bad token from a spent limit. Its preflights have no token.
 func TestExamplesLetAPageReadRefusals(t *testing.T) {
 	query := func() map[string]string {

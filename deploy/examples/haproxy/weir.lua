@@ -1,7 +1,7 @@
 -- Asks weir whether a request may pass; haproxy.cfg beside this file shows the use. HAProxy 2.6
 -- or later, with Lua. Load it with lua-load-per-thread, since only one thread can use a connection.
 --
--- http-request lua.weir QUERY asks /v1/decide?QUERY, with the fields that its header.NAME name,
+-- http-request lua.weir QUERY asks /v1/decide?QUERY, with the fields that its header.NAME and bearer.NAME name,
 -- and with Authorization if it has jwt.NAME or token. It removes aliases of those fields, such as X_Api_Key.
 -- It answers a denied request as the node did. For others it sets, in the transaction:
 --   txn.weir        "allowed", or "none" if no node answered or HAProxy's key was refused
@@ -172,10 +172,13 @@ end
 core.register_action("weir", { "http-req" }, function(txn, query)
 	txn:set_var("txn.weir", "none")
 	local sent = txn.http:req_get_headers()
-	removeAliases(txn, query, sent)
+	local needs = string.gsub(query, "bearer%.[^=&]+=([^&]+)", function(names) -- one parameter for each field of a list
+		return "header.key=" .. string.gsub(string.gsub(names, "%%2[Cc]", ","), ",", "&header.key=")
+	end)
+	removeAliases(txn, needs, sent)
 	-- With deny, no denial has a status of 500 or more, which would count as no answer.
 	local request = "GET /v1/decide?deny=429&header.weir.check_id=Weir-Check-Id&" .. query .. " HTTP/1.1\r\nHost: weir\r\n"
-		.. table.concat(describe(txn, query, sent), "\r\n") .. "\r\n\r\n"
+		.. table.concat(describe(txn, needs, sent), "\r\n") .. "\r\n\r\n"
 	local start = first -- other requests change first while this one waits for a node
 	for i = 0, #nodes - 1 do
 		local n = (start + i) % #nodes
