@@ -305,7 +305,7 @@ def test_limiters_that_are_made_while_serving_share_a_count_and_warn(fresh):
 
 
 @pytest.mark.parametrize("status", [200, 500])
-@pytest.mark.parametrize("use", [lambda result: result, lambda result: {"data": result.upper()}, lambda result: "other"])
+@pytest.mark.parametrize("use", [lambda result: result, lambda result: {"data": result.upper()}, lambda _: "other"])
 def test_a_denial_passes_the_decorators_of_a_flask_view(fresh, use, status):
     def catching(view):
         @functools.wraps(view)

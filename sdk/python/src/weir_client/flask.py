@@ -28,7 +28,7 @@ def _respond(visit: Visit, response: Response) -> Response:
 
 
 def _deny(view: Callable[..., Any], denial: Response) -> Response:
-    """Returns the denial of a route's view, so that its decorators can add fields. Other callers would take it for data."""
+    """Returns a denial to the decorators of a route, which may add fields. Raises it for any other caller."""
     routed = current_app.view_functions.get(request.endpoint or "")
     if routed is None or inspect.unwrap(routed) is not inspect.unwrap(view):
         abort(denial)
