@@ -29,7 +29,7 @@ var (
 
 // startSales starts three nodes of a binary, and waits until their replicas are in sync.
 func startSales(t *testing.T, binary string) []*node {
-	nodes := newCluster(t, 3)
+	nodes := newCluster(t, 3, "--bootstrap-expect", "3")
 	for _, n := range nodes {
 		n.Launch(binary)
 	}
@@ -78,11 +78,11 @@ func TestConfirmedCost(t *testing.T) {
 	for _, kind := range []string{"check", "keyed report", "reservation and settlement"} {
 		for _, callers := range []int{1, 64} {
 			var ratios []float64
-			for range 7 {
+			for range 15 {
 				ratios = append(ratios, meteredCalls(t, ours, kind, callers)/meteredCalls(t, theirs, kind, callers))
 			}
 			slices.Sort(ratios)
-			t.Logf("%s, %d callers: %.2f", kind, callers, ratios)
+			t.Logf("%s, %d callers: %.2f is the median of %.2f", kind, callers, ratios[len(ratios)/2], ratios)
 		}
 	}
 	for _, n := range ours {
@@ -90,11 +90,11 @@ func TestConfirmedCost(t *testing.T) {
 	}
 }
 
-// meteredCalls returns how many calls of a kind some callers complete in half a second.
+// meteredCalls returns how many calls of a kind some callers complete in a quarter of a second.
 func meteredCalls(t *testing.T, nodes []*node, kind string, callers int) float64 {
 	var calls atomic.Int64
 	var running sync.WaitGroup
-	end := time.Now().Add(time.Second / 2)
+	end := time.Now().Add(time.Second / 4)
 	for i := range callers {
 		running.Go(func() {
 			for n := nodes[i%len(nodes)]; time.Now().Before(end); calls.Add(1) {
