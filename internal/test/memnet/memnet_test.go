@@ -260,3 +260,22 @@ func TestDroppedDatagramsAreLost(t *testing.T) {
 		}
 	})
 }
+
+// grpc-go repeats a call without a pause between a failed write and the end of its reads. Virtual time would stop there.
+func TestNoWriteFailsBeforeTheCloseHasArrived(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := memnet.New()
+		l := must(n.Listen("tcp", "127.0.1.2:1"))
+		c := dial(t, n, hostA, "127.0.1.2:1")
+		must(0, l.Close())
+		for range 3 {
+			if _, err := c.Write([]byte("a")); err != nil {
+				t.Fatalf("before the close has arrived: %v", err)
+			}
+		}
+		time.Sleep(memnet.Latency)
+		if _, err := c.Write([]byte("a")); !errors.Is(err, syscall.EPIPE) {
+			t.Errorf("afterwards: got %v, want EPIPE", err)
+		}
+	})
+}

@@ -141,7 +141,7 @@ type stream struct {
 	peer *stream
 	// out is the flow of this end's writes.
 	out flow
-	// reset is set when a write has reached the closed peer. Later writes fail.
+	// reset is set when a write has reached the closed peer. Later writes fail once the close has arrived.
 	reset bool
 }
 
@@ -178,6 +178,11 @@ func (s *stream) Read(b []byte) (int, error) {
 	return size, nil
 }
 
+// underWay reports whether a message of the inbox cannot be read yet.
+func (s *stream) underWay(m message) bool {
+	return time.Now().Before(m.arrives) || s.net.blocks(s.peer.out, len(m.data))
+}
+
 func (s *stream) Write(b []byte) (int, error) {
 	s.net.mu.Lock()
 	defer s.net.mu.Unlock()
@@ -185,7 +190,7 @@ func (s *stream) Write(b []byte) (int, error) {
 		return 0, err
 	}
 	switch {
-	case s.reset:
+	case s.reset && !slices.ContainsFunc(s.inbox, s.underWay):
 		return 0, failed("write", TCP, syscall.EPIPE)
 	case s.peer.closed:
 		s.reset = !s.net.drops(s.out) && !s.net.drops(s.peer.out)
