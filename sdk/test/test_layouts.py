@@ -14,7 +14,6 @@ from fastapi import APIRouter, Depends, FastAPI, HTTPException, Request, routing
 from fastapi.middleware.cors import CORSMiddleware
 from fastapi.responses import PlainTextResponse
 from flask import Flask, copy_current_request_context, g
-from flask_cors import cross_origin
 from weir_client import AsyncClient, Client, Limit, address_key, asgi, fastapi, flask, wsgi
 from weir_client.testing import AsyncUnlimitedClient, UnlimitedClient
 from werkzeug import exceptions
@@ -307,6 +306,8 @@ def test_limiters_that_are_made_while_serving_share_a_count_and_warn(fresh):
 @pytest.mark.parametrize("status", [200, 500])
 @pytest.mark.parametrize("use", [lambda result: result, lambda result: {"data": result.upper()}, lambda _: "other"])
 def test_a_denial_passes_the_decorators_of_a_flask_view(fresh, use, status):
+    cross_origin = pytest.importorskip("flask_cors", reason="the oldest frameworks lack it").cross_origin
+
     def catching(view):
         @functools.wraps(view)
         def catch():
