@@ -163,7 +163,9 @@ func TestFleetIsReplacedAgainAndAgain(t *testing.T) {
 		if most > 7 || 1000*denied >= sent || 10_000*unanswered > sent {
 			f.t.Error("want at most 7 members, under 0.1 % denied and 99.99 % answered")
 		}
-		time.Sleep(2*time.Minute - 35*time.Second)
+		// WeirDegraded looks back two minutes, so those count from the end of the last failover and its evaluation.
+		const failover = 15 * time.Second
+		time.Sleep(failover + 2*time.Minute - 35*time.Second)
 		f.wantMembers(4)
 		f.verify()
 		must(f.t, wantText(f.run("doctor"), "all is well"))
