@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// lastRelease is the commit of v0.7.0.
-	lastRelease = "df887cfa"
+	// lastRelease is the commit of v0.6.0, the last release with another chart. Its pods read their settings from a ConfigMap.
+	lastRelease = "8b1ed109"
 	upgrade     = "helm upgrade --install weir deploy/helm/weir -n $NS --values values.yaml "
 	rolledOut   = " && kubectl -n $NS rollout status statefulset/weir"
 )
