@@ -108,6 +108,14 @@ func runLine(ctx context.Context, s *console.Streams, args []string) (err error)
 			}
 		}
 	}()
+	switch {
+	case len(args) == 0:
+		args = []string{"--help"}
+	case args[0] == "--version": // no flag of the parser: weir policy show has one of that name
+		args[0] = "version"
+	case args[0] == "help":
+		args = append(args[1:], "--help")
+	}
 	var c cli
 	file, env := &settings.File{}, &environment{}
 	parser, err := newParser(ctx, &c, s, file, env, withoutOtherCommands(args))
@@ -119,14 +127,6 @@ func runLine(ctx context.Context, s *console.Streams, args []string) (err error)
 	}
 	if os.Getenv("COMP_LINE") != "" { // a shell asks how its line could go on
 		kongplete.Complete(parser)
-	}
-	switch {
-	case len(args) == 0:
-		args = []string{"--help"}
-	case args[0] == "--version": // no flag of the parser: weir policy show has one of that name
-		args[0] = "version"
-	case args[0] == "help":
-		args = append(args[1:], "--help")
 	}
 	parsed, err := parser.Parse(settings.Gathered(args, parser.Model.Node))
 	if err != nil {
