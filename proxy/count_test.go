@@ -2,6 +2,7 @@ package proxy_test
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"path"
 	"strings"
@@ -65,6 +66,8 @@ func TestCountsByTheResponse(t *testing.T) {
 		if resp, err := s.client.Do(r); err == nil {
 			_ = resp.Body.Close()
 			t.Error("a cancelled request was answered")
+		} else if !errors.Is(err, context.Canceled) {
+			t.Errorf("got %v, want the request cancelled", err)
 		}
 	}
 	if err := s.stop(); err != nil { // it waits for the requests, and so for their settlements

@@ -271,6 +271,8 @@ func TestPermits(t *testing.T) {
 			if resp, err := s.client.Do(r); err == nil {
 				t.Errorf("status %d, want the client gone before its answer", resp.StatusCode)
 				_ = resp.Body.Close()
+			} else if !errors.Is(err, context.Canceled) {
+				t.Errorf("got %v, want the request cancelled", err)
 			}
 		})
 	}

@@ -200,15 +200,15 @@ func decode(text string) (list objects, _ error) {
 
 func TestDecodeIsStrict(t *testing.T) {
 	const service, rule = "apiVersion: v1\nkind: Service\n", "apiVersion: networking.istio.io/v1\nkind: DestinationRule\n"
-	for _, text := range []string{
-		service + "spec: {clusterIp: None}",
-		service + "spec: {type: a, type: b}",
-		service + "spec: {selector: {a: 1}}",
-		rule + "spec: {hosts: a}",
-		"apiVersion: v2\nkind: Service",
+	for text, want := range map[string]string{
+		service + "spec: {clusterIp: None}":  `unknown field "spec.clusterIp"`,
+		service + "spec: {type: a, type: b}": `key "type" already set`,
+		service + "spec: {selector: {a: 1}}": "cannot unmarshal number",
+		rule + "spec: {hosts: a}":            `unknown field "spec.hosts"`,
+		"apiVersion: v2\nkind: Service":      "unknown type",
 	} {
-		if _, err := decode(text); err == nil {
-			t.Errorf("%q is decoded", text)
+		if _, err := decode(text); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got %v, want an error with %q", text, err, want)
 		}
 	}
 }
