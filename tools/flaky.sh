@@ -1,14 +1,15 @@
 #!/usr/bin/env bash
-# Finds tests that fail only at times. It compiles the tests of some packages once, and repeats them beside a busy loop:
-# in shuffled order, with new seeds, and on 1, 2 and 8 threads in turn. At its end, or on Ctrl-C, it prints each test's
-# failures with their logs.
+# Finds tests that fail only at times. It compiles the tests of some packages once, and repeats them in shuffled order,
+# with new seeds, and on 1, 2 and 8 threads in turn. It runs more of them at once than there are processors, so each has
+# busy neighbours. At its end, or on Ctrl-C, it prints each test's failures with their logs.
 #
 #   tools/flaky.sh ./node ./bucket/...
 #
-# A package that starts nodes runs NODE_RUNS (30) times, and any other one RUNS (5) times. RUN selects tests.
+# A package that starts nodes runs NODE_RUNS (30) times, and any other one RUNS (5) times. RUN and SKIP select tests,
+# and TAGS has the build tags.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
-go=${GO:-go} node_runs=${NODE_RUNS:-30} other_runs=${RUNS:-5} threads=(1 2 8)
+go=${GO:-go} node_runs=${NODE_RUNS:-30} other_runs=${RUNS:-5}
 if ! [[ $node_runs,$other_runs =~ ^[0-9]+,[0-9]+$ ]]; then
 	echo "flaky.sh: NODE_RUNS is $node_runs and RUNS is $other_runs: give whole numbers" >&2
 	exit 2
@@ -16,11 +17,11 @@ fi
 mkdir -p dist/flaky
 logs=$(mktemp -d "$PWD/dist/flaky/run.XXXXXX")
 failures=$logs/failures.tsv # a test and its log in each line
-finished=0 busy=""
+touch "$logs/finished"     # a line for each run
 
 report() {
-	local code=$?
-	if [[ -n $busy ]]; then kill "$busy" 2>/dev/null || true; fi
+	local code=$? finished
+	finished=$(($(wc -l <"$logs/finished")))
 	rm -rf "$logs/tests"
 	if [[ ! -s $failures ]]; then
 		rm -rf "$logs"
@@ -36,17 +37,18 @@ trap 'exit 130' INT TERM
 
 # run_once runs the tests of a folder in a round, and keeps the log if they fail.
 run_once() {
-	local folder=$1 round=$2 seed=$((RANDOM * 32768 + RANDOM + 1))
+	local folder=$1 round=$2 seed=$3 threads=(1 2 8)
 	local log=$logs/${folder//\//-}.$round.log cpu=${threads[round % 3]} tests test
-	echo "the same cases: RAPID_SEED=$seed go test ./$folder -count=1 -shuffle=$seed -cpu=$cpu -run='${RUN:-}'" >"$log"
+	echo "the same cases: RAPID_SEED=$seed go test -tags='${TAGS:-}' ./$folder -count=1 -shuffle=$seed -cpu=$cpu" \
+		"-run='${RUN:-}' -skip='${SKIP:-}'" >"$log"
 	if (cd "$folder" && RAPID_SEED=$seed RAPID_NOFAILFILE=1 "$logs/tests/$folder.test" \
-		-test.shuffle="$seed" -test.cpu="$cpu" -test.run="${RUN:-}" -test.timeout=1h) >>"$log" 2>&1; then
+		-test.shuffle="$seed" -test.cpu="$cpu" -test.run="${RUN:-}" -test.skip="${SKIP:-}" -test.timeout=1h) >>"$log" 2>&1; then
 		rm "$log"
 	else
 		tests=$(awk '/^--- FAIL: / { print $3 }' "$log" | sort -u)
 		for test in ${tests:-TestMain}; do printf '%s %s\t%s\n' "$folder" "$test" "$log" | tee -a "$failures"; done
 	fi
-	finished=$((finished + 1))
+	echo "$folder" >>"$logs/finished"
 }
 
 folders=() runs=()
@@ -54,17 +56,17 @@ module=$("$go" list -m)
 packages=$("$go" list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' "${@:-./...}")
 for package in $packages; do
 	folder=${package#"$module"/}
-	"$go" test -c -vet=off -ldflags='-s -w' -o "$logs/tests/$folder.test" "$package"
+	"$go" test -c -tags="${TAGS:-}" -vet=off -ldflags='-s -w' -o "$logs/tests/$folder.test" "$package"
 	folders+=("$folder")
 	# Tests start nodes and their parts in a bubble, or by nodetest, which imports that package.
 	if [[ $("$go" list -test -deps "$package") == *internal/test/bubble* ]]; then runs+=("$node_runs"); else runs+=("$other_runs"); fi
 done
 
-while kill -0 $$ 2>/dev/null; do :; done &
-busy=$!
+echo "each finished run adds a line to $logs/finished"
+export logs failures
+export -f run_once
 for ((round = 1; round <= node_runs || round <= other_runs; round++)); do
-	echo "round $round"
 	for i in "${!folders[@]}"; do
-		if ((round <= runs[i])); then run_once "${folders[i]}" "$round"; fi
+		if ((round <= runs[i])); then echo "${folders[i]} $round $((RANDOM * 32768 + RANDOM + 1))"; fi
 	done
-done
+done | xargs -r -n 3 -P $(($(getconf _NPROCESSORS_ONLN) + 1)) "$BASH" -c 'run_once "$@"' flaky.sh
