@@ -73,12 +73,20 @@ ifeq ($(CC_FOUND),)
 endif
 	$(GO) test -tags slow $(RACE) $(if $(RACE),-parallel 2) $(PKG)
 
+# A command that lists the packages whose tests do more with the tag slow, and the tests in them that are run apart.
+SLOW_PACKAGES = $(GO) list -tags slow -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' $(PKG) | awk '/ .*internal\/test\/slow[] ]/ { print $$1 }'
+RUN_APART    := ^Test(Fleet|Swarm|FiguresOf)
+
+.PHONY: slow-test
+slow-test: ## Tests: the long repetitions that go test ./... skips or shortens
+	$(GO) test -tags slow -timeout=20m -skip='$(RUN_APART)' $$($(SLOW_PACKAGES))
+
 # Packages whose tests run real processes or proxies. With the race detector each of them needs the machine to itself.
 RACE_PROCESSES := ./chaos ./chaos/network ./deploy/examples ./examples/... ./internal/test/compat ./internal/test/examples
 
 # Packages and tests that only read files and help texts, or run other programs, which the race detector does
 # not see into. Plain go test or their own targets run them.
-RACE_NONE := /internal/test/(repo|monitoring|browser|drill|release)$$
+RACE_NONE := /internal/test/(repo|monitoring|browser|drill|envoy|release)$$
 RACE_SKIP := TestSurface|TestHelp
 
 # Of the packages that take minutes with the race detector, race-short runs the tests in which most goroutines meet.
@@ -97,13 +105,13 @@ race race-short: export GORACE = atexit_sleep_ms=0
 
 .PHONY: race
 race: ## Tests: the race detector on all packages that are not pure; needs a C compiler
-	@$(GO) test -race -vet=off -timeout=40m $$($(RACE_ALL))
+	@$(GO) test -race -vet=off -tags slow -timeout=40m -skip='$(RUN_APART)' $$($(RACE_ALL))
 	@$(GO) test -race -vet=off -tags slow -timeout=20m -p 1 -parallel 2 -skip='^($(RACE_SKIP))$$' $(RACE_PROCESSES)
 
 .PHONY: race-short
 race-short: ## Tests: the same as CI runs it: the packages that start goroutines, and some tests of whole nodes
-	@$(GO) test -race -vet=off $$($(RACE_SHORT))
-	@$(GO) test -race -vet=off -run='$(RACE_SAMPLE)' $(RACE_SAMPLED)
+	@$(GO) test -race -vet=off -tags slow -skip='$(RUN_APART)' $$($(RACE_SHORT))
+	@$(GO) test -race -vet=off -tags slow -run='$(RACE_SAMPLE)' $(RACE_SAMPLED)
 
 COUNT ?= 1
 
@@ -115,6 +123,10 @@ stalled: ## Tests: the tests of PKG, COUNT (1) times, while their processes are 
 flaky: ## Tests: repeat the tests of PKG in shuffled order with new seeds, and list those that fail; takes hours, NODE_RUNS=3 RUNS=1 for less
 	GO='$(GO)' tools/flaky.sh $(PKG)
 
+.PHONY: flaky-slow
+flaky-slow: ## Tests: the same for the tests of slow-test
+	GO='$(GO)' TAGS=slow SKIP='$(RUN_APART)' tools/flaky.sh $$($(SLOW_PACKAGES))
+
 .PHONY: root-test
 root-test: ## Tests: the tests of go test ./... that skip or do less without root
 	$(GO) test -count=1 -run='FileTrouble|FrozenFileSystem|OnlyWeirsOwnFiles|RecoverKeepsTheOwner' \
@@ -123,7 +135,7 @@ root-test: ## Tests: the tests of go test ./... that skip or do less without roo
 .PHONY: long
 long: export RAPID_SEED ?= 0
 long: ## Tests: the long runs of which CI has only a short one; run it after a change of the cluster, the ledger or a format
-	$(MAKE) -j1 race stalled fuzz sim mistakes lives crashes swarm-tours swarm fleets compat spellings
+	$(MAKE) -j1 slow-test race stalled fuzz sim mistakes lives crashes swarm-tours swarm fleets compat spellings
 	$(MAKE) swarm SWARM=21-25 HINTS=1
 
 # In the order in which the steps of .ci/run need them. Those steps report the errors. The tools go to a
@@ -135,7 +147,7 @@ ahead-download:
 ahead-build:
 	-$(GO) list -export -tags faultinject ./cmd/weir >/dev/null
 	-cd examples/frameworks && $(GO) list -export -test -deps . >/dev/null
-	-CGO_ENABLED=1 $(GO) list -race -export -test -deps $$($(RACE_SHORT)) $(RACE_SAMPLED) >/dev/null
+	-CGO_ENABLED=1 $(GO) list -race -tags slow -export -test -deps $$($(RACE_SHORT)) $(RACE_SAMPLED) >/dev/null
 	-$(GO) test -short -tags slow ./internal/test/compat -run=TestReleasesBuild -args -slow-builds
 	-$(MAKE) TOOLS=dist/ahead $(addprefix dist/ahead/,apidiff buf nfpm helm) lint-go
 
@@ -144,7 +156,7 @@ REGION_SEEDS ?= 2
 
 .PHONY: sim
 sim: ## Faults: the protocol in virtual time: SEEDS (20) seeds of each kind of run, and every rule broken once
-	$(GO) test ./chaos/sim -v -seeds=$(SEEDS) -region-seeds=$(REGION_SEEDS) -timeout=2h
+	$(GO) test -tags slow ./chaos/sim -v -seeds=$(SEEDS) -region-seeds=$(REGION_SEEDS) -timeout=2h
 
 SCENARIO ?=
 DRIVER   ?= proc
@@ -197,7 +209,7 @@ LIVES ?= 1000
 
 .PHONY: lives
 lives: ## Faults: a year of LIVES (1000) customers on a fake clock: bills and balances against their own books; SEED=7 for others
-	$(GO) test ./internal/test/integration -count=1 -run=TestLives -timeout=0 -args -lives=$(LIVES) -lives-seed=$(SEED)
+	$(GO) test -tags slow ./internal/test/integration -count=1 -run=TestLives -timeout=0 -args -lives=$(LIVES) -lives-seed=$(SEED)
 
 .PHONY: drill-doctor
 drill-doctor: build ## Faults: twelve faults at real processes, whose causes weir doctor must name; a frozen disk only as root
@@ -222,7 +234,7 @@ SEED     ?= 0
 
 .PHONY: mistakes
 mistakes: ## Faults: two clusters of the same ids, and 20 random operator mistakes
-	$(GO) test ./node/ -run TestMistakes -v -args -mistakes=$(MISTAKES) -mistakes-seed=$(SEED)
+	$(GO) test -tags slow ./node/ -run TestMistakes -v -args -mistakes=$(MISTAKES) -mistakes-seed=$(SEED)
 
 .PHONY: browser
 browser: ## Tests: the dashboard in Chromium: every page, live updates, the keyboard, WCAG; RUN=Pause for some

@@ -8,9 +8,11 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/weir-io/weir/internal/test/slow"
 )
 
-var historySteps = flag.Int("steps", 3, "the most steps of a history of a failover")
+var historySteps = flag.Int("steps", slow.Size(2, 3), "the most steps of a history of a failover")
 
 // A history is the steps of one key around a failover, a letter each. Three bars stand for the replica's last update, the
 // takeover, and the merge of the former owner's copy. The key has used 20 hits of a monthly quota before.

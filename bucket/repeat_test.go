@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/weir-io/weir/internal/test/slow"
 )
 
 // attempt returns a charge of 10 hits of check 5.
@@ -90,7 +92,7 @@ func TestAttemptsWithAndWithoutDigests(t *testing.T) {
 		{[]attempt{{1, 1}, {2, 1}, {3, 1}, {4, 1}, {5, 1}, {6, 1}, {7, 1}, {1, 1}}, 7, false},
 		{[]attempt{{1, 1}, {2, 1}, {3, 1}, {4, 1}, {5, 1}, {6, 1}, {7, 1}, {8, 1}, {1, 1}}, 9, true},
 	} {
-		for reports := range 1 << len(tt.attempts) { // each bit makes one attempt a late report
+		for reports := range 1 << min(len(tt.attempts), slow.Size(4, len(tt.attempts))) { // each bit makes one attempt a late report
 			b := newBooks(t).named()
 			b.TendLedger(b.now, true)
 			b.now += int64(time.Minute)

@@ -9,11 +9,13 @@ import (
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/memnet"
+	"github.com/weir-io/weir/internal/test/slow"
 )
 
 // A customer's first check asks the owner twice: for the hits, and to name the row. A stream carries no deadline, so both
 // must fit into the node's own timeout, which is as long as the client's.
 func TestFirstCheckIsAnsweredWhileItsOwnerIsSilent(t *testing.T) {
+	slow.Only(t)
 	bubble.Run(t, func(t *testing.T) {
 		c := startSlowCluster(t)
 		weir := dialWith(t, []string{c.Nodes[0].Addresses().GRPC}, client.WithSharedFrames())

@@ -9,6 +9,7 @@ import (
 
 	"github.com/weir-io/weir/bucket/limit"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/slow"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -62,6 +63,7 @@ func TestSlidingCount(t *testing.T) {
 }
 
 func TestAFloodOfNewCallersFreesNoKnownOne(t *testing.T) {
+	slow.Only(t)
 	bubble.Run(t, testAFloodOfNewCallersFreesNoKnownOne)
 }
 

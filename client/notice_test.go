@@ -12,6 +12,7 @@ import (
 
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/slow"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 )
@@ -66,6 +67,7 @@ func (s *slowReceiver) serve(t *testing.T) string {
 }
 
 func TestNoticeComesOnceIfItsKeyMovesBeforeTheReceiverAnswers(t *testing.T) {
+	slow.Only(t)
 	for name, tt := range map[string]struct {
 		nodes  int
 		change func(*nodetest.Cluster)

@@ -22,6 +22,7 @@ import (
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/memnet"
 	"github.com/weir-io/weir/internal/test/reallog"
+	"github.com/weir-io/weir/internal/test/slow"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 )
@@ -151,6 +152,7 @@ func TestChecksGoToTheirOwners(t *testing.T) {
 }
 
 func TestAFloodStaysAwayFromItsOwner(t *testing.T) {
+	slow.Only(t)
 	bubble.Run(t, func(t *testing.T) {
 		s, request := startOwners(t), under("narrow")
 		s.learn(request)
@@ -175,6 +177,7 @@ func TestAFloodStaysAwayFromItsOwner(t *testing.T) {
 }
 
 func TestAnOwnerThatOnlyTheClientCannotReach(t *testing.T) {
+	slow.Only(t)
 	for name, fault := range map[string]memnet.Fault{
 		"no packets": {Drop: true}, "no answers": {Drop: true, Direction: memnet.Responses}, "slow": {Delay: 40 * time.Millisecond},
 	} {
@@ -227,6 +230,7 @@ func TestHintsDoNotProlongTheLossOfAFrozenOwner(t *testing.T) {
 }
 
 func TestHintsFollowNodesThatSwapAddresses(t *testing.T) {
+	slow.Only(t)
 	bubble.Run(t, func(t *testing.T) {
 		s, request := startOwners(t), under("wide")
 		s.learn(request)

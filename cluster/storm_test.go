@@ -10,6 +10,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/charge"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/slow"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -53,7 +54,10 @@ func wantWhole(t *testing.T, b *charge.Batch) {
 
 // While tables and peers change faster than the nodes can follow, every item gets a whole answer,
 // and no state is left over at the end.
-func TestRapidTableChanges(t *testing.T) { bubble.Run(t, testRapidTableChanges) }
+func TestRapidTableChanges(t *testing.T) {
+	slow.Only(t)
+	bubble.Run(t, testRapidTableChanges)
+}
 
 func testRapidTableChanges(t *testing.T) {
 	members := startMembers(t, 3)

@@ -15,6 +15,7 @@ import (
 	"github.com/weir-io/weir/cluster/route"
 	"github.com/weir-io/weir/cluster/wire"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/slow"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -59,8 +60,8 @@ func TestRowsCountFromTheStart(t *testing.T) {
 			}
 		}
 	})
-	const rounds = 150
-	for epoch := ring.Epoch(1); epoch <= 2*rounds; epoch += 2 {
+	rounds := int64(slow.Size(20, 150))
+	for epoch := ring.Epoch(1); epoch <= ring.Epoch(2*rounds); epoch += 2 {
 		members[0].TableApplied(tableOf(epoch, members, func(int) int { return 0 }))
 		was := admitted.Load()
 		for began := time.Now(); admitted.Load() == was && time.Since(began) < time.Millisecond; {

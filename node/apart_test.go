@@ -18,6 +18,7 @@ import (
 	"github.com/weir-io/weir/internal/base/freeaddr"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/slow"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -233,6 +234,7 @@ func testFreshNodeBetweenTwoClusters(t *testing.T) {
 // A fresh node gets the addresses of a dead node of another cluster, which dials them while the cluster of the
 // node's seeds has no leader. The node waits for the cluster of its seeds.
 func TestFreshNodeAtAnAddressOfAnotherCluster(t *testing.T) {
+	slow.Only(t)
 	bubble.Run(t, testFreshNodeAtAnAddressOfAnotherCluster)
 }
 

@@ -24,6 +24,7 @@ import (
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/slow"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	"github.com/weir-io/weir/policystore"
@@ -64,7 +65,7 @@ func testAllNodesHaveOneChainAfterTheLeaderIsKilled(t *testing.T) {
 	leads := func(n *nodetest.Node) bool { return n.ID() == members.GetLeader() }
 	leader, others := c.Nodes[slices.IndexFunc(c.Nodes, leads)], slices.DeleteFunc(slices.Clone(c.Nodes), leads)
 
-	const changes = 500
+	changes := slow.Size(100, 500)
 	var next atomic.Int64
 	var made sync.Map
 	var wg sync.WaitGroup

@@ -13,6 +13,7 @@ import (
 	"github.com/weir-io/weir/internal/security/audit/chain"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/errtest"
+	"github.com/weir-io/weir/internal/test/slow"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -78,6 +79,7 @@ func refusesByHand(t *testing.T, n *nodetest.Node) {
 }
 
 func TestPoliciesFollowFilesAtNodesThatDoNotLead(t *testing.T) {
+	slow.Only(t)
 	bubble.Run(t, testPoliciesFollowFilesAtNodesThatDoNotLead)
 }
 

@@ -17,13 +17,17 @@ import (
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/slow"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
 // A fourth node joins and one leaves while clients are at work: every call is
 // answered by an owner, and all nodes soon route by the same table.
-func TestJoinAndLeaveUnderLoad(t *testing.T) { bubble.Run(t, testJoinAndLeaveUnderLoad) }
+func TestJoinAndLeaveUnderLoad(t *testing.T) {
+	slow.Only(t)
+	bubble.Run(t, testJoinAndLeaveUnderLoad)
+}
 
 func testJoinAndLeaveUnderLoad(t *testing.T) {
 	c := nodetest.Start(t, 3)

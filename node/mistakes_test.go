@@ -23,6 +23,7 @@ import (
 
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/slow"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/local"
 	"github.com/weir-io/weir/node/nodetest"
@@ -107,7 +108,10 @@ var allMistakes = []mistake{
 // Two clusters whose nodes have the same ids live on one network, and an operator starts nodes with
 // the wrong directory, id, seed or address. No policy, row, vote or count crosses, and each mistake that
 // is one is told in one line. By default it makes each mistake once, and `make mistakes` makes 20.
-func TestMistakes(t *testing.T) { bubble.Run(t, testMistakes) }
+func TestMistakes(t *testing.T) {
+	slow.Only(t)
+	bubble.Run(t, testMistakes)
+}
 
 func testMistakes(t *testing.T) {
 	clusters := [2]*nodetest.Cluster{nodetest.Start(t, 3), nodetest.Start(t, 3)}

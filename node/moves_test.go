@@ -12,6 +12,7 @@ import (
 
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/slow"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -185,6 +186,7 @@ func testGrowAndShrinkKeepCounts(t *testing.T) {
 
 // Every node is replaced by one of another name, as a deployment does it. Votes go along with the counts.
 func TestReplacedNodesKeepTheQuorum(t *testing.T) {
+	slow.Only(t)
 	for _, size := range []int{1, 3} {
 		bubble.Subtest(t, fmt.Sprint(size), func(t *testing.T) {
 			c := nodetest.Start(t, size)

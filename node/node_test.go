@@ -19,6 +19,7 @@ import (
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/slow"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -357,7 +358,7 @@ func testReadyWithPoliciesOnly(t *testing.T) {
 	c := nodetest.Start(t, 1)
 	var text strings.Builder
 	text.WriteString(threeADay)
-	for i := range 20_000 {
+	for i := range slow.Size(2000, 20_000) {
 		fmt.Fprintf(&text, "  - {name: p%d, match: {path: /v1/%d/*}, key: [client], limits: [{algorithm: fixed_window, rate: 1/s}]}\n", i, i)
 	}
 	c.Apply(c.Nodes[0], text.String())

@@ -16,6 +16,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/slow"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policystore/inforce"
 	"github.com/weir-io/weir/policystore/state"
@@ -27,9 +28,9 @@ import (
 func TestLeaderDiesAmidApplies(t *testing.T) { bubble.Run(t, testLeaderDiesAmidApplies) }
 
 func testLeaderDiesAmidApplies(t *testing.T) {
-	const writers, each = 10, 50
+	writers, each := 10, slow.Size(6, 50)
 	nodes := newTestCluster(t).voters(3)
-	var acknowledged [writers * each]bucket.PolicyVersion // 0 = the outcome is unknown
+	acknowledged := make([]bucket.PolicyVersion, writers*each) // 0 = the outcome is unknown
 	var wg sync.WaitGroup
 	for w := range writers {
 		wg.Go(func() {
@@ -62,7 +63,7 @@ func testLeaderDiesAmidApplies(t *testing.T) {
 			}
 		}
 	}
-	count := len(slices.DeleteFunc(acknowledged[:], func(v bucket.PolicyVersion) bool { return v == 0 }))
+	count := len(slices.DeleteFunc(acknowledged, func(v bucket.PolicyVersion) bool { return v == 0 }))
 	if t.Logf("%d of %d changes were acknowledged", count, writers*each); count == 0 {
 		t.Error("the test has shown nothing")
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/test/errtest"
+	"github.com/weir-io/weir/internal/test/slow"
 )
 
 // cases are limits that the traffic below exhausts on its hot key.
@@ -92,6 +93,7 @@ func TestReachableIsNarrow(t *testing.T) {
 
 // Every fault is found, with every algorithm.
 func TestMutantsAreCaught(t *testing.T) {
+	slow.Only(t)
 	for name, l := range cases {
 		for fault, mutate := range mutants {
 			if l.Count == 0 && fault != "one too many" {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/cluster/core/event"
+	"github.com/weir-io/weir/internal/test/slow"
 )
 
 var (
@@ -259,6 +260,7 @@ func TestMutantsAreCaught(t *testing.T) {
 
 // The same seed gives the same run, to the last event.
 func TestSeedsRepeat(t *testing.T) {
+	slow.Only(t)
 	hash := func() uint64 {
 		w := newWorld(config(7))
 		w.Disturb(mixedFaults)

@@ -14,6 +14,7 @@ import (
 	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/memnet"
+	"github.com/weir-io/weir/internal/test/slow"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -126,6 +127,7 @@ func (f halfFailure) begin(t *testing.T, faulty *nodetest.Node, all []*nodetest.
 
 func TestDoctorNamesTheNodeThatHalfWorks(t *testing.T) {
 	dropTCP, stallLarge := &memnet.Fault{Drop: true, Network: memnet.TCP}, &memnet.Fault{StallAbove: 1400}
+	playsAll := slow.Enabled || *doctorNodes > 0
 	for i, f := range []halfFailure{
 		{name: "peer-port", accepted: &memnet.Fault{Drop: true, Port: 7071}},
 		{name: "cannot-dial", dialled: dropTCP},
@@ -133,6 +135,9 @@ func TestDoctorNamesTheNodeThatHalfWorks(t *testing.T) {
 		{name: "short-stalls", accepted: dropTCP, dialled: dropTCP, on: 400 * time.Millisecond},
 		{name: "late-responses", accepted: &memnet.Fault{Delay: 400 * time.Millisecond, Direction: memnet.Responses, Network: memnet.TCP}},
 	} {
+		if i > 0 && !playsAll {
+			break
+		}
 		if *doctorNodes > 0 || i%2 == 0 {
 			bubble.Subtest(t, f.name+"-at-leader", func(t *testing.T) { testHalfFailure(t, f, true) })
 		}
@@ -170,6 +175,7 @@ func testHalfFailure(t *testing.T, f halfFailure, atLeader bool) {
 }
 
 func TestAllIsWellAfterARollingRestart(t *testing.T) {
+	slow.Only(t)
 	bubble.Run(t, testAllIsWellAfterARollingRestart)
 }
 
@@ -190,6 +196,7 @@ func testAllIsWellAfterARollingRestart(t *testing.T) {
 }
 
 func TestDoctorNamesANodeThatKeepsRestarting(t *testing.T) {
+	slow.Only(t)
 	bubble.Run(t, testDoctorNamesANodeThatKeepsRestarting)
 }
 
@@ -206,7 +213,10 @@ func testDoctorNamesANodeThatKeepsRestarting(t *testing.T) {
 	weir(t, "doctor", "--addr", addressesOf(asked)).want(t, exitOK, "all is well")
 }
 
-func TestDoctorNamesANodeThatRests(t *testing.T) { bubble.Run(t, testDoctorNamesANodeThatRests) }
+func TestDoctorNamesANodeThatRests(t *testing.T) {
+	slow.Only(t)
+	bubble.Run(t, testDoctorNamesANodeThatRests)
+}
 
 func testDoctorNamesANodeThatRests(t *testing.T) {
 	c := busyCluster(t, 3)

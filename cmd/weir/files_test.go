@@ -10,6 +10,7 @@ import (
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/errtest"
+	"github.com/weir-io/weir/internal/test/slow"
 	"github.com/weir-io/weir/policy/records"
 )
 
@@ -162,7 +163,10 @@ func testRefreshKeepsTheActionOfAList(t *testing.T) {
 	}
 }
 
-func TestListLargerThanAnAnswer(t *testing.T) { bubble.Run(t, testListLargerThanAnAnswer) }
+func TestListLargerThanAnAnswer(t *testing.T) {
+	slow.Only(t)
+	bubble.Run(t, testListLargerThanAnAnswer)
+}
 
 func testListLargerThanAnAnswer(t *testing.T) {
 	at := atNode(t)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/test/errtest"
+	"github.com/weir-io/weir/internal/test/slow"
 )
 
 const browser = "Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0"
@@ -162,6 +163,7 @@ func TestIncidentCountsItsAttackAndEnds(t *testing.T) {
 
 // On an API every client is a stranger, and some of the ordinary ones ask at the target too.
 func TestOrdinaryStrangersStayOutOfAFlood(t *testing.T) {
+	slow.Only(t)
 	paths := []string{"/search", "/cart", "/orders", "/account", "/offers", "/help"}
 	for _, targets := range []int{1, len(paths)} {
 		s := &site{Detector: New(Config{}), random: rand.New(rand.NewPCG(3, 4)), now: time.Unix(1_800_000_000, 0)}

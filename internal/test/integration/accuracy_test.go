@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/slow"
 	"github.com/weir-io/weir/internal/watch/accuracy"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -46,6 +47,7 @@ func askEveryAlgorithm(ctx context.Context, n *nodetest.Node) {
 
 // It changes accuracy.Round, so it runs alone.
 func TestDecisionsStayExactThroughJoinsAndADrain(t *testing.T) {
+	slow.Only(t)
 	bubble.Run(t, testDecisionsStayExactThroughJoinsAndADrain)
 }
 

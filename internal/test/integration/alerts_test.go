@@ -17,6 +17,7 @@ import (
 
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/slow"
 	"github.com/weir-io/weir/internal/watch/alert"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
@@ -190,6 +191,7 @@ func killANode(t *testing.T) {
 }
 
 func joinAndDrain(t *testing.T) {
+	slow.Only(t)
 	s := startAlertSite(t, 3, false)
 	first := s.Nodes[0]
 	s.skip(first, 15*time.Second)

@@ -14,6 +14,7 @@ import (
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/slow"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -153,6 +154,7 @@ func testALossOfCountsKeepsBalances(t *testing.T) {
 
 // A round of checkpoints holds 2,000 balances. If more change all the time, the next round goes on with the others.
 func TestEveryBusyBalanceGetsACheckpoint(t *testing.T) {
+	slow.Only(t)
 	bubble.Run(t, testEveryBusyBalanceGetsACheckpoint)
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/slow"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -93,6 +94,7 @@ func TestAnExportKnowsWhichDaysTheLedgerHas(t *testing.T) {
 }
 
 func TestAnExportWaitsForPartitionsWithoutACopy(t *testing.T) {
+	slow.Only(t)
 	bubble.Run(t, func(t *testing.T) {
 		const export, customers = "/v1/billing?domain=api&format=csv&since=2031-01-25", 60
 		s := &seller{policySite: policySite{T: t}}

@@ -18,6 +18,7 @@ import (
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/memnet"
 	"github.com/weir-io/weir/internal/test/sales"
+	"github.com/weir-io/weir/internal/test/slow"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -99,6 +100,7 @@ func TestConfirmedCallsOutlastACrash(t *testing.T) {
 
 // A new replica refuses a partition until it has the new table, so calls may be answered without it during a move.
 func TestCallsCountOnceWhilePartitionsMove(t *testing.T) {
+	slow.Only(t)
 	bubble.Run(t, func(t *testing.T) {
 		c, books := startSales(t)
 		stop := books.Start(t.Context(), 1, 10, 50*time.Millisecond)
@@ -204,6 +206,7 @@ func TestTheGoClientsChecksDoNotWaitForItsReservations(t *testing.T) {
 }
 
 func TestAKeyOutlastsAChangeOfPlanAndACrash(t *testing.T) {
+	slow.Only(t)
 	for _, mode := range []string{"partition_mode: balanced", "partition_mode: strict"} {
 		bubble.Subtest(t, mode, func(t *testing.T) { repeatAfterAChangeOfPlanAndACrash(t, mode) })
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/slow"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -73,6 +74,7 @@ func testAFailoverKeepsTheUseOfTheDayAndTheMonth(t *testing.T) {
 // A node crashes before its replicas have heard of any metered hit, and never returns to report that. The hits are gone,
 // so the ledger must say at all times that it may lack them.
 func TestAnEarlyCrashIsMarkedIfTheNodeNeverReturns(t *testing.T) {
+	slow.Only(t)
 	bubble.Subtest(t, "before the replicas are filled", func(t *testing.T) { testAnEarlyCrash(t, 0, "no-copy") })
 	bubble.Subtest(t, "just after metering begins", func(t *testing.T) { testAnEarlyCrash(t, time.Minute, "removal") })
 }

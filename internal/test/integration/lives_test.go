@@ -15,6 +15,7 @@ import (
 
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/slow"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -121,6 +122,7 @@ func (c *company) newID(kind string) string {
 // A year and more in the lives of customers: each hit is billed once, a row never changes, quota and bill agree on the
 // period, and a balance is its grants less withdrawals and use. make lives plays many more.
 func TestLives(t *testing.T) {
+	slow.Only(t)
 	for n := range (*lives + livesPerCompany - 1) / livesPerCompany {
 		seed := *livesSeed + uint64(n)
 		bubble.Subtest(t, fmt.Sprint(seed), func(t *testing.T) {
