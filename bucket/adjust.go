@@ -24,6 +24,7 @@ func (s *Store) adjust(status *Status, p *partition, now int64, c *Charge, take 
 		s.pause(status, p, p.Time(now), c, take)
 		return
 	}
+	metered := take && c.Day != 0 && c.Hits > 0
 	take = take && p.applies(p.Time(now), c)
 	if take && c.identified() {
 		_, counted := s.takes.Find(c.takeKey(), true)
@@ -44,6 +45,8 @@ func (s *Store) adjust(status *Status, p *partition, now int64, c *Charge, take 
 	}
 	if take {
 		p.bookApplied(status, p.Time(now), c)
+	} else if metered { // it is a repeat, and the node that was asked first may never send the bucket's name
+		status.Unnamed = p.books.LacksName(p.Time(now), new(c.booking()))
 	}
 	if take && c.identified() { // an attempt of the check may still be on its way
 		s.remember(&Status{Allowed: true}, p, now, c)

@@ -70,6 +70,32 @@ func TestAttemptsOfACheckCountOnce(t *testing.T) {
 	}
 }
 
+// The node that was asked first may fail before it sends the key's name. The row would then have no payer.
+func TestEveryRepeatAsksForAMissingName(t *testing.T) {
+	calls := map[string]func(*testBooks) []Charge{
+		"check":        func(b *testBooks) []Charge { return b.attempt(Ask, time.Second, nil) },
+		"late report":  func(b *testBooks) []Charge { return b.attempt(Report, time.Second, &Extra{Once: 1, Age: time.Second}) },
+		"keyed report": func(b *testBooks) []Charge { return []Charge{*b.chargeOf(Report, 10, &Extra{Once: 1})} },
+		"reservation":  func(b *testBooks) []Charge { return []Charge{*b.chargeOf(Ask, 10, &Extra{Reservation: 3})} },
+	}
+	for first := range calls {
+		for second := range calls {
+			for _, named := range []bool{false, true} {
+				b := newBooks(t)
+				var status [1]Status
+				b.Take(b.now, calls[first](b), status[:])
+				if named {
+					b.do(Report, 0, &Extra{Name: "acme"})
+				}
+				b.Take(b.now, calls[second](b), status[:])
+				if status[0].Unnamed == named {
+					t.Errorf("%s, then %s: the name is asked for: %v, want %v", first, second, named, !named)
+				}
+			}
+		}
+	}
+}
+
 // An attempt without a digest has come through a node of release v0.7.0.
 func TestAttemptsWithAndWithoutDigests(t *testing.T) {
 	type attempt struct {

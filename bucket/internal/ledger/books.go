@@ -102,6 +102,9 @@ func (b *Books) Taken(status *limit.Status, now int64, k *Booking, hits int64) {
 	}
 }
 
+// LacksName reports whether the ledger wants the name of a booking's bucket.
+func (b *Books) LacksName(now int64, k *Booking) bool { return b.book(now, k, record.Used, 0) }
+
 // Returned books hits that were given back without a receipt, up to what this month and the last one have used. The
 // hits of a global limit may be in another region's ledger, so all of them are booked, and the sum is right. It reports
 // whether they want the bucket's name.
