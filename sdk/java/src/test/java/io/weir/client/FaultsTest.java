@@ -250,10 +250,7 @@ class FaultsTest {
         return row.text("used").isEmpty() ? row.number("used") : Double.parseDouble(row.text("used"));
     }
 
-    /**
-     * A mark excuses one hit for each call that the fault has met, and one for each of the user's threads. These may
-     * have a call under way when the key changes its owner, which a client does not see.
-     */
+    /** A mark excuses one hit for each call that the fault has met. */
     private List<String> wrongBills(String phase) throws IOException {
         List<Json> rows = ledger(phase);
         List<String> wrong = new ArrayList<>();
@@ -264,7 +261,7 @@ class FaultsTest {
                     .toList();
             double billed = own.stream().mapToDouble(FaultsTest::used).sum();
             long excused =
-                    own.stream().anyMatch(FaultsTest::isMarked) ? atRisk(user).sum() + THREADS / USERS : 0;
+                    own.stream().anyMatch(FaultsTest::isMarked) ? atRisk(user).sum() : 0;
             if (Math.abs(billed - served(user).sum()) > excused) {
                 wrong.add("%s was served %s and billed %.0f, and its marks %s excuse %d"
                         .formatted(
