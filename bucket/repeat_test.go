@@ -96,6 +96,26 @@ func TestEveryRepeatAsksForAMissingName(t *testing.T) {
 	}
 }
 
+// A repeat adds no hits, so it must neither bring back a name that was erased, nor name a key without a row.
+func TestARepeatAsksForNoOtherName(t *testing.T) {
+	for day := range 100 { // a counter holds several days or months
+		for _, tt := range []struct {
+			intent Intent
+			name   string
+			asks   bool
+		}{{Report, "", true}, {Report, "erased", false}, {Return, "", false}} {
+			b := newBooks(t)
+			b.now += int64(day) * int64(24*time.Hour)
+			b.do(tt.intent, 10, &Extra{Once: 1})
+			b.do(Report, 0, &Extra{Name: tt.name})
+			b.now += int64(24*time.Hour - time.Minute)
+			if got := b.do(tt.intent, 10, &Extra{Once: 1}).Unnamed; got != tt.asks {
+				t.Fatalf("day %d, %+v: the name is asked for: %v", day, tt, got)
+			}
+		}
+	}
+}
+
 // An attempt without a digest has come through a node of release v0.7.0.
 func TestAttemptsWithAndWithoutDigests(t *testing.T) {
 	type attempt struct {

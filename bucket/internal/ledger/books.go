@@ -102,8 +102,15 @@ func (b *Books) Taken(status *limit.Status, now int64, k *Booking, hits int64) {
 	}
 }
 
-// LacksName reports whether the ledger wants the name of a booking's bucket.
-func (b *Books) LacksName(now int64, k *Booking) bool { return b.book(now, k, record.Used, 0) }
+// LacksName reports whether the account of a repeated booking has hits and no name. The first attempt may have been booked a
+// day earlier. A name whose key was erased counts as a name.
+func (b *Books) LacksName(now int64, k *Booking) bool {
+	a := b.accountOf(now, k)
+	name := record.NameOf(b.table, a)
+	month := record.CounterOf(b.table, a, record.Used, record.MonthOf(k.Day))
+	earlier := record.CounterOf(b.table, a, record.Used, record.MonthOf(k.Day-1))
+	return !name.Holds(now) && (month.Holds(now) || earlier.Holds(now))
+}
 
 // Returned books hits that were given back without a receipt, up to what this month and the last one have used. The
 // hits of a global limit may be in another region's ledger, so all of them are booked, and the sum is right. It reports
