@@ -14,6 +14,9 @@ import (
 // shortLimit is the longest time in which a limit forgets its hits if a second count of them is tolerated.
 const shortLimit = time.Minute
 
+// changeTime is how long a change of policies or clients takes to reach all nodes.
+const changeTime = time.Second
+
 // A checkID is the CheckID, the CheckAge and the CheckDigest of a request's charges.
 type checkID struct {
 	id     uint64
@@ -23,20 +26,34 @@ type checkID struct {
 
 // identify returns the id that the charges of a request carry. They all have it or none has, because a repeat that one
 // limit denied for its first attempt would be denied and billed.
-func (b *Batch) identify(l *Limiter, r *Request) checkID {
+func (b *Batch) identify(l *Limiter, snapshot *policy.Snapshot, r *Request) checkID {
 	if r.CheckID == 0 || r.Peek || (r.MaxWait == 0 && !b.meetsLastingLimit()) {
 		return checkID{}
 	}
 	check := checkID{id: r.CheckID, digest: r.digest()}
 	seconds := min(max(r.CheckAge, r.Age), maxAge.Seconds())
+	age := time.Duration(seconds * float64(time.Second))
 	switch {
 	case seconds == 0:
 	case !l.greetedMembers.speak(format.CheckIDs, b.At): // an older member may have dropped the id of the first attempt
 		check.age = maxAge
+	case r.Inline == nil && b.mayHaveOtherBuckets(l, snapshot, r, age): // an owner that lacks the first attempt marks the row
+		check.age = maxAge
 	default:
-		check.age = max(time.Duration(seconds*float64(time.Second)), time.Microsecond)
+		check.age = max(age, time.Microsecond)
 	}
 	return check
+}
+
+// mayHaveOtherBuckets reports whether an edit of the policies, or a change of the client's plan, may have led the first
+// attempt of a repeated check to other buckets. age is the time since that attempt.
+func (b *Batch) mayHaveOtherBuckets(l *Limiter, snapshot *policy.Snapshot, r *Request, age time.Duration) bool {
+	if l.editedSince != nil && l.editedSince(r.Domain, b.At-int64(age+changeTime)) {
+		return true
+	}
+	f := b.facts
+	f.Served = f.Now - int64(r.age()) // a late report goes to the plan of its time
+	return len(snapshot.OtherPlans(f, r.Domain, r.Attributes, age-r.age()+changeTime)) > 0
 }
 
 // digest returns a hash of the domain, the hits and the attributes of a valid request, which is never 0. Owners compare

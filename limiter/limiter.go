@@ -37,6 +37,8 @@ type Keys interface {
 // Config is what a Limiter is made of.
 type Config struct {
 	Policies func() *policy.Snapshot // those in force; never nil
+	// EditedSince reports whether the policies that apply in a domain have changed since a time; nil = they never do.
+	EditedSince func(domain string, since int64) bool
 	// Records returns what is known of clients and lists; nil = nothing.
 	Records func() policy.Records
 	// Geography says where clients are; nil = requests say so themselves.
@@ -102,6 +104,7 @@ type Limiter struct {
 	greetedMembers members
 	greeted        func() uint32
 	namer          Namer
+	editedSince    func(domain string, since int64) bool
 	limitNames     atomic.Pointer[limitNames]
 
 	inlineAllowed bool
@@ -122,6 +125,7 @@ func New(cfg Config) *Limiter {
 		l.clock = clock.NewSystem()
 	}
 	l.metrics.shed, l.greeted, l.namer = cfg.Shed, cfg.GreetedProtocol, cfg.Namer
+	l.editedSince = cfg.EditedSince
 	l.now, l.members.protocol, l.greetedMembers.protocol = l.clock.Now, cfg.Protocol, cfg.GreetedProtocol
 	l.unknownLog.log, l.overriddenLog.log = cfg.Logger, cfg.Logger
 	return l
@@ -290,7 +294,7 @@ func (b *Batch) choose(l *Limiter, snapshot *policy.Snapshot, i int, join bool) 
 		case b.choice.Exempt || b.choice.Access == policy.Allow:
 			v.Reason = Exempt
 		}
-		v.Err = b.charge(r, b.extra(l, op, &v.issuer), b.identify(l, r), r.Peek, join)
+		v.Err = b.charge(r, b.extra(l, op, &v.issuer), b.identify(l, snapshot, r), r.Peek, join)
 	}
 	if v.Err == nil && r.MaxWait > 0 {
 		b.allowWait(issuer{snapshot: snapshot, request: r, issued: b.At}, v)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"runtime"
+	"slices"
 
 	"github.com/weir-io/weir/api/admin"
 	"github.com/weir-io/weir/api/admission"
@@ -25,6 +26,7 @@ import (
 	"github.com/weir-io/weir/internal/watch/label"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
+	"github.com/weir-io/weir/policy/document"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/rollout"
 	"github.com/weir-io/weir/snapshot"
@@ -92,6 +94,7 @@ func (n *Node) makeLimiter() {
 		Decider: m.Cluster, Keys: m.Cluster, Protocol: m.Cluster.Protocol, Distance: m.Cluster.CheckTime,
 		CheckTimeout: c.CheckTimeout, InlineLimits: c.InlineLimits, Recorder: n.security.Recorder, Regions: n.regions.Links,
 		Clock: c.Clock, Metrics: c.Registry, Logger: n.log, Shed: &n.shed, GreetedProtocol: m.Cluster.GreetedProtocol,
+		EditedSince: n.editedSince,
 	}))
 }
 
@@ -166,6 +169,22 @@ func (n *Node) records() policy.Records {
 		return nil
 	}
 	return table
+}
+
+// editedSince reports whether the document of a domain, or that of all domains, has changed since a time.
+func (n *Node) editedSince(domain string, since int64) bool {
+	for _, r := range slices.Backward(n.member.Store.State().History) {
+		if r.Time < since {
+			break
+		}
+		isEdit := r.Kind == weirv1.ChangeKind_CHANGE_KIND_POLICIES || r.Kind == weirv1.ChangeKind_CHANGE_KIND_ROLLBACK ||
+			r.Kind == weirv1.ChangeKind_CHANGE_KIND_ROLLOUT
+		applies := slices.Contains(r.Domains, domain) || slices.Contains(r.Domains, document.Global)
+		if isEdit && applies {
+			return true
+		}
+	}
+	return false
 }
 
 // served records why a server of clients stopped by itself.
