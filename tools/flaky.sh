@@ -10,17 +10,19 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 go=${GO:-go} node_runs=${NODE_RUNS:-30} other_runs=${RUNS:-5}
-if ! [[ $node_runs,$other_runs =~ ^[0-9]+,[0-9]+$ ]]; then
-	echo "flaky.sh: NODE_RUNS is $node_runs and RUNS is $other_runs: give whole numbers" >&2
+if ! [[ $node_runs,$other_runs =~ ^(0|[1-9][0-9]*),(0|[1-9][0-9]*)$ ]]; then
+	echo "flaky.sh: NODE_RUNS is $node_runs and RUNS is $other_runs: give whole numbers without leading zeros" >&2
 	exit 2
 fi
 mkdir -p dist/flaky
 logs=$(mktemp -d "$PWD/dist/flaky/run.XXXXXX")
 failures=$logs/failures.tsv # a test and its log in each line
 touch "$logs/finished"     # a line for each run
+running=""                 # the process group of the runs
 
 report() {
 	local code=$? finished
+	if [[ -n $running ]]; then kill -- "-$running" 2>/dev/null || true; fi
 	finished=$(($(wc -l <"$logs/finished")))
 	rm -rf "$logs/tests"
 	if [[ ! -s $failures ]]; then
@@ -33,7 +35,7 @@ report() {
 	exit 1
 }
 trap report EXIT
-trap 'exit 130' INT TERM
+trap 'exit 130' HUP INT TERM
 
 # run_once runs the tests of a folder in a round, and keeps the log if they fail.
 run_once() {
@@ -69,4 +71,9 @@ for ((round = 1; round <= node_runs || round <= other_runs; round++)); do
 	for i in "${!folders[@]}"; do
 		if ((round <= runs[i])); then echo "${folders[i]} $round $((RANDOM * 32768 + RANDOM + 1))"; fi
 	done
-done | xargs -r -n 3 -P $(($(getconf _NPROCESSORS_ONLN) + 1)) "$BASH" -c 'run_once "$@"' flaky.sh
+done >"$logs/planned"
+set -m # the runs get a process group, so that report can end them all
+xargs -r -n 3 -P $(($(getconf _NPROCESSORS_ONLN) + 1)) "$BASH" -c 'run_once "$@"' flaky.sh <"$logs/planned" &
+running=$!
+set +m
+wait "$running"
