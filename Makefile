@@ -74,12 +74,13 @@ endif
 	$(GO) test -tags slow $(RACE) $(if $(RACE),-parallel 2) $(PKG)
 
 # A command that lists the packages whose tests do more with the tag slow, and the tests in them that are run apart.
-SLOW_PACKAGES = $(GO) list -tags slow -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' $(PKG) | awk '/ .*internal\/test\/slow[] ]/ { print $$1 }'
+SLOW_PACKAGES = $(GO) list -tags slow -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' $(PKG) | \
+	awk '/ .*internal\/test\/slow[] ]/ { print $$1 }' | grep . || { echo 'no test of $(PKG) imports internal/test/slow' >&2; false; }
 RUN_APART    := ^Test(Fleet|Swarm|FiguresOf)
 
 .PHONY: slow-test
 slow-test: ## Tests: the long repetitions that go test ./... skips or shortens
-	$(GO) test -tags slow -timeout=20m -skip='$(RUN_APART)' $$($(SLOW_PACKAGES))
+	@packages=$$($(SLOW_PACKAGES)) && $(GO) test -tags slow -timeout=20m -skip='$(RUN_APART)' $(FLAGS) $$packages
 
 # Packages whose tests run real processes or proxies. With the race detector each of them needs the machine to itself.
 RACE_PROCESSES := ./chaos ./chaos/network ./deploy/examples ./examples/... ./internal/test/compat ./internal/test/examples
@@ -114,10 +115,15 @@ race-short: ## Tests: the same as CI runs it: the packages that start goroutines
 	@$(GO) test -race -vet=off -tags slow -run='$(RACE_SAMPLE)' $(RACE_SAMPLED)
 
 COUNT ?= 1
+STALLED = -count=$(COUNT) -timeout=0 -exec='$(CURDIR)/tools/stall.sh'
 
 .PHONY: stalled
 stalled: ## Tests: the tests of PKG, COUNT (1) times, while their processes are stopped for up to 5 s; needs Unix
-	$(GO) test -count=$(COUNT) -timeout=0 -exec='$(CURDIR)/tools/stall.sh' $(PKG)
+	$(GO) test $(STALLED) $(PKG)
+
+.PHONY: stalled-slow
+stalled-slow: ## Tests: the same for the tests of slow-test
+	$(MAKE) slow-test FLAGS="$(STALLED)"
 
 .PHONY: flaky
 flaky: ## Tests: repeat the tests of PKG in shuffled order with new seeds, and list those that fail; takes hours, NODE_RUNS=3 RUNS=1 for less
@@ -125,7 +131,7 @@ flaky: ## Tests: repeat the tests of PKG in shuffled order with new seeds, and l
 
 .PHONY: flaky-slow
 flaky-slow: ## Tests: the same for the tests of slow-test
-	GO='$(GO)' TAGS=slow SKIP='$(RUN_APART)' tools/flaky.sh $$($(SLOW_PACKAGES))
+	@packages=$$($(SLOW_PACKAGES)) && GO='$(GO)' TAGS=slow SKIP='$(RUN_APART)' tools/flaky.sh $$packages
 
 .PHONY: root-test
 root-test: ## Tests: the tests of go test ./... that skip or do less without root
@@ -135,7 +141,7 @@ root-test: ## Tests: the tests of go test ./... that skip or do less without roo
 .PHONY: long
 long: export RAPID_SEED ?= 0
 long: ## Tests: the long runs of which CI has only a short one; run it after a change of the cluster, the ledger or a format
-	$(MAKE) -j1 slow-test race stalled fuzz sim mistakes lives crashes swarm-tours swarm fleets compat spellings
+	$(MAKE) -j1 race stalled stalled-slow fuzz sim mistakes lives crashes swarm-tours swarm fleets compat spellings
 	$(MAKE) swarm SWARM=21-25 HINTS=1
 
 # In the order in which the steps of .ci/run need them. Those steps report the errors. The tools go to a

@@ -196,7 +196,6 @@ func testAllIsWellAfterARollingRestart(t *testing.T) {
 }
 
 func TestDoctorNamesANodeThatKeepsRestarting(t *testing.T) {
-	slow.Only(t)
 	bubble.Run(t, testDoctorNamesANodeThatKeepsRestarting)
 }
 
@@ -214,7 +213,6 @@ func testDoctorNamesANodeThatKeepsRestarting(t *testing.T) {
 }
 
 func TestDoctorNamesANodeThatRests(t *testing.T) {
-	slow.Only(t)
 	bubble.Run(t, testDoctorNamesANodeThatRests)
 }
 

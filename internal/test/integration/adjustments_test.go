@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/test/bubble"
-	"github.com/weir-io/weir/internal/test/slow"
 )
 
 const plansWithAFreeOne = `domain: api
@@ -53,10 +52,7 @@ func (s *seller) blockByList(ids []string) {
 }
 
 // Each client uses 500 hits under the plan pro, and reserves 400. Then its record changes, and it makes one call twice.
-func TestAnAdjustmentFollowsItsUse(t *testing.T) {
-	slow.Only(t)
-	bubble.Run(t, testAnAdjustmentFollowsItsUse)
-}
+func TestAnAdjustmentFollowsItsUse(t *testing.T) { bubble.Run(t, testAnAdjustmentFollowsItsUse) }
 
 func testAnAdjustmentFollowsItsUse(t *testing.T) {
 	const reserve = `"hits":400,"reserve":true,"reservation_id":"r"`

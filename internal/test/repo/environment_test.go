@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/weir-io/weir/internal/test/slow"
 )
 
 const testenvPath = module + "/internal/test/testenv"
@@ -17,7 +15,6 @@ var usesEnvironment = regexp.MustCompile(`\bos\.(Getenv|LookupEnv|Environ|User\w
 
 // Without package testenv, a test would follow the user's WEIR_ADDR to a real node, or draw other cases in each run.
 func TestTestsDoNotUseTheUsersEnvironment(t *testing.T) {
-	slow.Only(t)
 	t.Parallel()
 	all := list(t, "-e", "-tags=slow", "-test", "./...")
 	users := map[string]string{} // a file that uses the environment, by the import path of its package

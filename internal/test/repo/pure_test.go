@@ -14,8 +14,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-
-	"github.com/weir-io/weir/internal/test/slow"
 )
 
 // timeCalls are the functions of package time that read the clock or wait on it.
@@ -147,7 +145,6 @@ func TestPureSeen(t *testing.T) {
 // TestMachinesDoNotDependOnMapOrder holds that a machine gives the same effects for the same
 // events in every process: it ranges over no map. slices.Sorted(maps.Keys(m)) has an order.
 func TestMachinesDoNotDependOnMapOrder(t *testing.T) {
-	slow.Only(t)
 	t.Parallel()
 	var folders []string
 	for _, r := range rows(t) {

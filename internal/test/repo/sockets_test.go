@@ -8,8 +8,6 @@ import (
 	"regexp"
 	"slices"
 	"testing"
-
-	"github.com/weir-io/weir/internal/test/slow"
 )
 
 // opensSockets matches the names of libraries that open sockets or describe the machine without package netstack.
@@ -24,7 +22,6 @@ var withOwnSockets = []string{
 
 // A socket that is opened in another way would reach the machine's real ports from a test in virtual time.
 func TestSocketsAreOpenedByNetstack(t *testing.T) {
-	slow.Only(t)
 	t.Parallel()
 	for _, p := range packages(t) {
 		if slices.ContainsFunc(withOwnSockets, func(dir string) bool { return below(dir, p.folder()) }) {

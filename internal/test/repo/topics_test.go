@@ -13,8 +13,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/weir-io/weir/internal/test/slow"
 )
 
 // legacyTopics are the questions between members that a release sends in another encoding than protobuf.
@@ -26,7 +24,6 @@ var legacyTopics = strings.Fields(`
 	watch.accuracy.notes watch.accuracy.totals watch.cost watch.forget watch.stats.1`)
 
 func TestNewTopicsAreProtobuf(t *testing.T) {
-	slow.Only(t)
 	t.Parallel()
 	exports := map[string]string{} // import path → compiled form
 	for _, p := range list(t, "-export", "-deps", "./node") {

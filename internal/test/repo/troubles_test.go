@@ -10,8 +10,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/weir-io/weir/internal/test/slow"
 )
 
 // outsideNodes are the folders and files whose logs are not a node's.
@@ -29,7 +27,6 @@ var (
 
 // A warning that does not say how long its state lasts could be missing from the doctor's output, or stay in it.
 func TestWarningsSayHowLongTheyLast(t *testing.T) {
-	slow.Only(t)
 	t.Parallel()
 	rules, err := os.ReadFile("deploy/prometheus/rules.yaml")
 	if err != nil {
