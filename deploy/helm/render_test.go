@@ -204,7 +204,7 @@ func TestDecodeIsStrict(t *testing.T) {
 		service + "spec: {clusterIp: None}":  `unknown field "spec.clusterIp"`,
 		service + "spec: {type: a, type: b}": `key "type" already set`,
 		service + "spec: {selector: {a: 1}}": "cannot unmarshal number",
-		rule + "spec: {hosts: a}":            `unknown field "spec.hosts"`,
+		rule + "spec: {hosts: a}":            `unknown field "hosts"`,
 		"apiVersion: v2\nkind: Service":      "unknown type",
 	} {
 		if _, err := decode(text); err == nil || !strings.Contains(err.Error(), want) {
