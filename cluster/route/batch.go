@@ -191,7 +191,7 @@ func (b *Batch) decideHere(p *portion) {
 }
 
 // confirm withholds what this node decided on a lease or on loans that have ended since: another
-// node may have decided meanwhile. What was taken stays taken.
+// node may have decided meanwhile.
 func (b *Batch) confirm() {
 	if !b.unconfirmed {
 		return
@@ -200,6 +200,7 @@ func (b *Batch) confirm() {
 	for i := range b.portions {
 		p := &b.portions[i]
 		if p.basis != (basis{}) && !p.basis.holds(&b.m, b.chargesOf(p)) {
+			b.cfg.undoWithheld(&b.m, p.basis, b.chargesOf(p), b.receipts[p.first:p.end])
 			p.on(withheld)
 			p.here = false
 			b.doubt(p)

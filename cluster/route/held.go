@@ -62,6 +62,7 @@ func (r *Receiver) answerOrHold(m *Moment, place uint32, d *decision) {
 		h.part, h.most = wire.AppendPart(nil, r.frame.Number, r.epoch), most
 	}
 	d.Place = place
+	from := len(h.part)
 	h.part, h.most = wire.AppendAnswer(h.part, &d.Answer), min(h.most, most)
-	r.answered = append(r.answered, answered{place, d.basis})
+	r.answered = append(r.answered, answered{place: place, basis: d.basis, held: true, from: from, to: len(h.part)})
 }

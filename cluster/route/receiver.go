@@ -34,8 +34,10 @@ type Receiver struct {
 }
 
 type answered struct {
-	place uint32
-	basis basis
+	place    uint32
+	basis    basis
+	held     bool // the answer is in the held part
+	from, to int  // its bytes in its part
 }
 
 // Begin takes a frame that arrived at came, and took age longer than the quickest one. Without mayWait
@@ -229,25 +231,19 @@ func (r *Receiver) answer(place uint32, a *wire.Answer, on basis) {
 		return
 	}
 	a.Place = place
-	r.part, r.answered = wire.AppendAnswer(r.part, a), append(r.answered, answered{place, on})
+	from := len(r.part)
+	r.part = wire.AppendAnswer(r.part, a)
+	r.answered = append(r.answered, answered{place: place, basis: on, from: from, to: len(r.part)})
 }
 
 // Confirm returns the round's part to send, and what to do before the next round. m is read after
 // Decide has returned. If a lease or a loan has ended by then, another node may have decided
-// meanwhile, and every answer of the part is Silent.
+// meanwhile, and the answers that rest on it are Silent.
 //
 // The first part is sent even without answers, since it lets the sender's next frame go. A later one
 // is nil then.
 func (r *Receiver) Confirm(m *Moment) (part []byte, todo Todo) {
-	f := r.frame
-	if slices.ContainsFunc(r.answered, func(a answered) bool {
-		return !a.basis.holds(m, f.Charges[f.Items[a.place].First:f.Items[a.place].End])
-	}) {
-		r.part, r.held = wire.AppendPart(r.part[:0], f.Number, r.epoch), heldPart{}
-		for _, a := range r.answered {
-			r.part = wire.AppendAnswer(r.part, &wire.Answer{Place: a.place, Outcome: wire.Silent})
-		}
-	}
+	r.withholdEnded(m)
 	if r.first || len(r.answered) > 0 {
 		part = r.part
 	}

@@ -1,6 +1,8 @@
 package route
 
 import (
+	"slices"
+
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/bucket/limit"
 	"github.com/weir-io/weir/cluster/wire"
@@ -49,7 +51,8 @@ func refuse(charges []bucket.Charge, statuses []bucket.Status) (allowed bool) {
 }
 
 // onRights takes all enforcing charges of a request in the overlay or none, or peeks. The outcome is
-// NoRight if only the lack of a right stands in the way: another node may have one.
+// NoRight if only the lack of a right stands in the way: another node may have one. A take whose answer
+// can be withheld leaves its receipts in the request.
 func (s *Stores) onRights(m *Moment, r *request) (d decision) {
 	take := r.kind == wire.Take
 	single := len(r.charges) == 1
@@ -63,14 +66,27 @@ func (s *Stores) onRights(m *Moment, r *request) (d decision) {
 	if lacking && !denied {
 		return decision{Answer: wire.Answer{Outcome: wire.NoRight}}
 	}
+	// Reports and shadows are allowed without a right, so their answer is never withheld. A retry would count them twice.
+	if !slices.ContainsFunc(r.charges, needsRoom) {
+		d.basis.rights = 0
+	}
 	d.basis.failing = r.failing && d.basis.rights > 0
 	allowed := !denied && (!take || single || s.takeRights(m, r))
 	if take && !s.deferAll(m, r, allowed) {
 		return decision{Answer: wire.Answer{Outcome: wire.NoRight}}
 	}
+	if take && allowed && d.basis.rights > 0 {
+		d.basis.tookRights = true
+		for i := range r.receipts {
+			r.receipts[i] = r.statuses[i].Receipt
+		}
+	}
 	d.Answer = wire.Answer{Outcome: wire.Decided, Allowed: allowed, Statuses: r.statuses}
 	return d
 }
+
+// needsRoom reports whether a charge can deny its item.
+func needsRoom(c bucket.Charge) bool { return c.Intent == bucket.Ask && !c.Shadow }
 
 // deferAll leaves to the owners what only they can do for a take: to book it, and to apply a charge once. It reports
 // false if memory has no room for the latter.
@@ -111,7 +127,7 @@ func isDeferred(c *bucket.Charge) bool {
 func (s *Stores) takeRights(m *Moment, r *request) (allowed bool) {
 	for _, refusable := range [...]bool{true, false} {
 		for i := range r.charges {
-			if c := &r.charges[i]; refusable != (c.Intent == bucket.Ask && !c.Shadow) {
+			if refusable != needsRoom(r.charges[i]) {
 				continue
 			}
 			if s.chargeRights(m, r, i, true); refusable && !r.statuses[i].Allowed {
@@ -123,6 +139,25 @@ func (s *Stores) takeRights(m *Moment, r *request) (allowed bool) {
 		}
 	}
 	return true
+}
+
+// withdrawAll undoes an allowed take on rights, with its bookings and its reservation. It reports false if a limit still
+// counts some of the hits.
+func (s *Stores) withdrawAll(m *Moment, r *request) (allBack bool) {
+	allBack = true
+	for i := range r.charges {
+		c, taken := &r.charges[i], r.receipts[i] != 0
+		back := s.withdraw(m, r, i, r.receipts[i])
+		booked := taken || c.Intent == bucket.Ask // hits that fail open, or exceed a shadow, have no receipt
+		if booked {
+			s.Overlay.DeferReservation(c, -c.Hits, taken && back)
+		}
+		if booked && c.Day != 0 {
+			s.Overlay.Defer(m.Now, c, -c.Hits, 0)
+		}
+		allBack = allBack && back
+	}
+	return allBack
 }
 
 // withdraw gives back what the i-th charge took on rights, and renews its status. It reports false

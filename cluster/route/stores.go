@@ -80,10 +80,11 @@ type decision struct {
 
 // A basis is what a take or a peek was decided on. The zero basis always holds.
 type basis struct {
-	lease   bool
-	failing bool         // with rights: the fail modes applied
-	tenure  lease.Tenure // of that lease
-	rights  int64        // summed over the charges
+	lease      bool
+	failing    bool         // with rights: the fail modes applied
+	tookRights bool         // with rights: hits were taken, and the request has their receipts
+	tenure     lease.Tenure // of that lease
+	rights     int64        // summed over the charges
 }
 
 // holds reports whether this process still has what it decided charges on.
@@ -110,18 +111,8 @@ func (s *Stores) decide(m *Moment, r request) (d decision) {
 		d.Outcome = wire.Decided
 	case r.kind == wire.Withdraw && (owns || r.via != wire.PassOn):
 		d.Outcome, d.Statuses = wire.Decided, r.statuses
-		for i := range r.charges {
-			c, taken := &r.charges[i], r.receipts[i] != 0
-			back := s.withdraw(m, &r, i, r.receipts[i])
-			if taken {
-				s.Overlay.DeferReservation(c, -c.Hits, back)
-			}
-			if taken && c.Day != 0 {
-				s.Overlay.Defer(m.Now, c, -c.Hits, 0)
-			}
-			if !back {
-				d.Answer = wire.Answer{Outcome: wire.Silent}
-			}
+		if back := s.withdrawAll(m, &r); !back {
+			d.Answer = wire.Answer{Outcome: wire.Silent}
 		}
 	case owns && m.Leased:
 		if d = s.asOwner(m, &r); d.wait && r.failing && checks {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/cockroachdb/datadriven"
+	"pgregory.net/rapid"
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/bucket/overlay"
@@ -396,7 +397,7 @@ func (w *world) send(t *testing.T, c *Call) {
 	w.out.WriteString("\n")
 }
 
-func answersOf(t *testing.T, b []byte) (answers []wire.Answer) {
+func answersOf(t rapid.TB, b []byte) (answers []wire.Answer) {
 	t.Helper()
 	part, err := wire.ReadPart(b)
 	for more := true; more && err == nil; {

@@ -102,7 +102,7 @@ type Frame struct {
 	Header
 	Items    []Item // each has at least one charge
 	Charges  []bucket.Charge
-	Receipts []bucket.Receipt // one a charge: of refunds and releases, what the answer that took said
+	Receipts []bucket.Receipt // one a charge: what a refund or a release gives back, or what a take on rights got
 	Cancels  int              // how many items are cancels that were not looked up yet
 	Traces   []Trace          // in the order of their items
 
