@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/weir-io/weir/internal/base/clustersecret"
 	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/policystore/raftnet"
 	"github.com/weir-io/weir/policystore/state"
@@ -149,7 +150,7 @@ func nameCluster() ([]byte, error) {
 		return nil, fmt.Errorf("make a cluster id: %w", err)
 	}
 	identity := state.Identity{Cluster: hex.EncodeToString(id[:])}
-	if _, err := rand.Read(identity.Secret[:]); err != nil {
+	if err := clustersecret.Draw(identity.Secret[:]); err != nil {
 		return nil, fmt.Errorf("make the cluster's secret: %w", err)
 	}
 	return identity.Entry()

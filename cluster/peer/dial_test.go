@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/internal/test/bubble"
+	_ "github.com/weir-io/weir/internal/test/testenv"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

@@ -29,6 +29,7 @@ import (
 	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/internal/test/oidctest"
 	"github.com/weir-io/weir/internal/test/poll"
+	_ "github.com/weir-io/weir/internal/test/testenv"
 )
 
 const (

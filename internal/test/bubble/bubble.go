@@ -44,6 +44,7 @@ func Run(t *testing.T, test func(*testing.T)) {
 		defer runtime.GOMAXPROCS(procs)
 	}
 	defer replaceNetwork(memnet.New())()
+	defer seedSecrets(t.Name())()
 	emptyPools()
 	defer emptyPools()
 	defer watchClock()()

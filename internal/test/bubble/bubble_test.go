@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/base/netstack"
+	_ "github.com/weir-io/weir/internal/test/testenv"
 )
 
 func TestDialsReachNoRealPort(t *testing.T) {

@@ -241,8 +241,9 @@ func TestManyCallsThatWaitForASlowReplicaCountOnce(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		const calls, clients = 400, 20
 		c, _ := startSales(t)
+		names := clientsElsewhere(t, c.Nodes[0], clients) // so that every call needs the slow link
 		report := func(ctx context.Context, i int) error {
-			in := apitest.Request("sales", "client", fmt.Sprint(i%clients))
+			in := apitest.Request("sales", "client", names[i%clients])
 			in.Report, in.IdempotencyKey = true, fmt.Sprint(i)
 			_, err := c.Nodes[0].Limiter.Check(ctx, in)
 			return err
