@@ -10,30 +10,41 @@ import (
 	"github.com/weir-io/weir/ring"
 )
 
-// A node that reaches neither owner nor replica decides the limits that fail open apart from the others.
-func TestADeniedItemIsNotBilledInAnyFailMode(t *testing.T) {
+// A node that does not reach an owner decides the limits of one item apart, by their replicas and their modes. It then
+// has to undo the bookings of those that allowed the item, also of those that counted nothing.
+func TestAnItemIsBilledOnlyIfItIsAllowed(t *testing.T) {
+	failMode := rapid.SampledFrom([]bucket.FailMode{bucket.FailLocal, bucket.FailOpen, bucket.FailClosed})
+	partitionMode := rapid.SampledFrom([]bucket.PartitionMode{bucket.PartitionBalanced, bucket.PartitionOpen, bucket.PartitionStrict})
 	rapid.Check(t, func(t *rapid.T) {
 		cfg, m := beforeALoanEnds()
-		m.View.Table.Rows[borrowed].Replica = ring.None
-		mode := rapid.SampledFrom([]bucket.FailMode{bucket.FailLocal, bucket.FailOpen, bucket.FailClosed})
-		charges := drawItems(t, m.Now)[0]
-		denies := charges[0]
-		denies.Hash, denies.Hits = bucket.Hash{Lo: borrowed}, denies.Rule.Limit.Count+1
+		m.View.Table.Rows[unreplicated] = ring.Row{Owner: 1, Replica: ring.None}
+		first := drawItems(t, m.Now)[0][0]
+		first.Intent = bucket.Ask // a report is never given back
+		charges := make([]bucket.Charge, rapid.IntRange(2, 4).Draw(t, "limits"))
 		for i := range charges {
-			charges[i].Rule = new(*charges[i].Rule)
-			charges[i].Rule.FailMode = mode.Draw(t, "fail mode")
+			c := first
+			c.Hash = bucket.Hash{Hi: uint64(i), Lo: rapid.Uint64Range(borrowed, unreplicated).Draw(t, "partition")}
+			c.Rule = new(*c.Rule)
+			c.Rule.FailMode, c.Rule.PartitionMode = failMode.Draw(t, "fail mode"), partitionMode.Draw(t, "partition mode")
+			c.Shadow = rapid.Bool().Draw(t, "shadow")
+			if rapid.Bool().Draw(t, "exceeds") {
+				c.Hits = c.Rule.Limit.Count + 1
+			}
+			charges[i] = c
 		}
-		charges = rapid.Permutation(append(charges, denies)).Draw(t, "order")
-		for i := range charges {
-			charges[i].Intent = bucket.Ask
-		}
-		batch := charge.Batch{Charges: charges, Statuses: make([]bucket.Status, len(charges)), Items: []charge.Item{{End: int32(len(charges))}}}
+		items := []charge.Item{{End: int32(len(charges))}}
+		batch := charge.Batch{Charges: charges, Statuses: make([]bucket.Status, len(charges)), Items: items}
 		var b Batch
 		for todo := b.Take(cfg, m, &batch, []int32{0}); !todo.Done; {
 			todo = b.Step(m)
 		}
-		if got := owedBy(cfg, m.Now); got != (owed{}) || batch.Items[0].Allowed {
-			t.Errorf("the verdict is %+v, and the owner gets %+v", batch.Items[0], got)
+		got, want := owedBy(cfg, m.Now), owed{}
+		if items[0].Allowed {
+			want.add(charges)
+			want.counted = got.counted // that depends on the modes
+		}
+		if got != want {
+			t.Errorf("the verdict is %+v with %+v, and the owner gets %+v, want %+v", items[0], batch.Statuses, got, want)
 		}
 	})
 }

@@ -109,6 +109,7 @@ func (b *Batch) merge() {
 			p := &b.portions[end]
 			if p.state == failed && p.shadow { // it denies nothing
 				p.on(noneLeft)
+				p.allowed = false
 				refuse(b.chargesOf(p), b.statusesOf(p))
 				unbooked = append(unbooked, p)
 			}
@@ -122,7 +123,7 @@ func (b *Batch) merge() {
 			continue
 		}
 		for i := first; i < end; i++ {
-			if p := &b.portions[i]; p.kind == wire.Take && p.state == decided && p.allowed {
+			if p := &b.portions[i]; p.took() {
 				b.refund(p)
 			}
 		}

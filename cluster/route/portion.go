@@ -93,6 +93,11 @@ func (p *portion) on(e portionEvent) {
 	}
 }
 
+// took reports whether a node has allowed the take of a portion. Shadows are also allowed if no node is left to decide them.
+func (p *portion) took() bool {
+	return p.kind == wire.Take && p.state == decided && p.allowed && p.step != exhausted
+}
+
 // overdraw has a portion go on to another member's share, and keeps the denial in case none has room.
 func (p *portion) overdraw() {
 	p.on(overdrawn)

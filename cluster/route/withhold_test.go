@@ -16,8 +16,9 @@ import (
 
 // The partitions of beforeALoanEnds.
 const (
-	owned    = 0
-	borrowed = 1
+	owned        = 0
+	borrowed     = 1
+	unreplicated = 2
 )
 
 // beforeALoanEnds returns a node with a lease that also decides on a loan for a silent owner. The loan ends after a second.
@@ -79,7 +80,7 @@ func (o *owed) add(charges []bucket.Charge) {
 }
 
 func owedBy(cfg *Config, now int64) (o owed) {
-	for _, tally := range cfg.Overlay.Close(now, borrowed) {
+	for _, tally := range append(cfg.Overlay.Close(now, borrowed), cfg.Overlay.Close(now, unreplicated)...) {
 		for _, cell := range tally.Cells {
 			o.counted += int64(cell.Val)
 		}

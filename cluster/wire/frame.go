@@ -44,13 +44,10 @@ func Undo(statuses []bucket.Status, receipts []bucket.Receipt) (k Kind) {
 	for i := range statuses {
 		s := &statuses[i]
 		switch receipts[i] = s.Receipt; {
-		case s.Degraded == bucket.Open: // the hits have no receipt, but they may be booked
+		case s.Degraded != 0 && s.Degraded != bucket.Memory: // hits without a receipt may still be booked
 			k = Withdraw
-		case s.Receipt == 0:
-		case s.Degraded == 0 || s.Degraded == bucket.Memory:
+		case s.Receipt != 0 && k == 0:
 			k = Refund
-		default:
-			k = Withdraw
 		}
 	}
 	return k
