@@ -43,8 +43,9 @@ func Run(t *testing.T, test func(*testing.T)) {
 		procs := runtime.GOMAXPROCS(1)
 		defer runtime.GOMAXPROCS(procs)
 	}
-	defer replaceNetwork(memnet.New())()
-	defer seedSecrets(t.Name())()
+	network := memnet.New()
+	defer replaceNetwork(network)()
+	defer seed(t.Name(), network)()
 	emptyPools()
 	defer emptyPools()
 	defer watchClock()()
