@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"log"
 	"net"
 	"net/http"
@@ -261,8 +262,8 @@ func testRefusalsAreLoudAndFollowTheFailMode(t *testing.T) {
 			plain, moded := dialWith(t, []string{g.addr}, opts...), dialWith(t, []string{g.addr}, append(opts, client.WithNoAnswer(mode))...)
 			async := client.NewAsync(plain, client.AsyncOptions{OnError: func(error) {}})
 			poll.Eventually(t, "the refusal of a report", func() error {
-				if _, err := async.Check(t.Context(), client.Request{Domain: "site"}); err == nil {
-					return errors.New("allowed")
+				if _, err := async.Check(t.Context(), client.Request{Domain: "site"}); !errtest.Contains(err, want) {
+					return fmt.Errorf("got %w, want %q", err, want)
 				}
 				return nil
 			})

@@ -120,8 +120,8 @@ func TestNeighboursOfABadItem(t *testing.T) {
 	for i, want := range []int64{4, -1, 3, -1, 2} {
 		v := &b.Verdicts[i]
 		switch {
-		case want < 0 && v.Err == nil:
-			t.Errorf("item %d: decided, want an error", i)
+		case want < 0 && (v.Err == nil || v.Err.Code != limiter.InvalidArgument):
+			t.Errorf("item %d: %v, want an invalid argument", i, v.Err)
 		case want >= 0 && (v.Err != nil || v.Limits[v.Deciding].Remaining != want):
 			t.Errorf("item %d: %+v, want %d remaining", i, v, want)
 		}

@@ -258,8 +258,8 @@ func testGossipAloneFoundsNoCluster(t *testing.T) {
 	c := startChanged(t, "c", joining(b.Addresses().Gossip), certifiedBy(ca))
 	nodetest.Eventually(t, "b to found a cluster with c", b.Ready)
 	nodetest.Eventually(t, "c to be ready", c.Ready)
-	if a.Ready() == nil {
-		t.Error("a is ready")
+	if err := a.Ready(); !errtest.Contains(err, "no address of --join") {
+		t.Errorf("a says %v, want it to wait for a cluster", err)
 	}
 }
 

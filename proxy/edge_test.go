@@ -29,6 +29,7 @@ import (
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/internal/security/certs"
 	"github.com/weir-io/weir/internal/test/certstest"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/proxy"
 )
@@ -171,7 +172,9 @@ func TestStalledClients(t *testing.T) {
 			}
 			body, more := io.Pipe()
 			defer func() { _ = more.Close() }()
-			if resp, err := e.client(version).Post("https://"+e.addr, "", body); err == nil || os.IsTimeout(err) {
+			// After a stall of the machine, the proxy may close the whole connection.
+			resp, err := e.client(version).Post("https://"+e.addr, "", body)
+			if !errtest.Contains(err, "stream error", "EOF", "connection reset", "broken pipe") {
 				t.Errorf("got %+v, %v; want the stream to be reset", resp, err)
 			}
 		})

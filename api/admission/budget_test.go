@@ -19,7 +19,7 @@ func TestAwait(t *testing.T) {
 		await := func(what string, wait time.Duration, refused bool) Hold {
 			began := time.Now()
 			h, err := c.Await(t.Context(), 60)
-			if took := time.Since(began); took != wait || (err != nil) != refused {
+			if took := time.Since(began); took != wait || (err == errNoMemory) != refused || (h.client == nil) != refused {
 				t.Errorf("%s: %v after %v, want refused %t after %v", what, err, took, refused, wait)
 			}
 			return h

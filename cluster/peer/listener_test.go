@@ -392,7 +392,11 @@ func testClustersAreComparedAgain(t *testing.T) {
 		}
 		read, readErr := joiner.Read(make([]byte, 1))
 		_, writeErr := io.WriteString(joiner, "vote")
-		if same := tt.joins == "c1"; (read == 1) != same || (readErr == nil) != same || (writeErr == nil) != same {
+		wantRead, wantErr := 0, net.ErrClosed
+		if tt.joins == "c1" {
+			wantRead, wantErr = 1, nil
+		}
+		if read != wantRead || !errors.Is(readErr, wantErr) || !errors.Is(writeErr, wantErr) {
 			t.Errorf("%+v: read %d bytes, %v; write: %v", tt, read, readErr, writeErr)
 		}
 		_, _, _ = member.Close(), joiner.Close(), l.Close()

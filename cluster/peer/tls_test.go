@@ -12,6 +12,7 @@ import (
 	"github.com/weir-io/weir/cluster/core/event"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/certstest"
+	"github.com/weir-io/weir/internal/test/errtest"
 )
 
 // listenSecurely returns the listener of a node with the certificate of certified.
@@ -90,7 +91,7 @@ func testRequestsOfRaftNameTheirSender(t *testing.T) {
 			go func() { done <- send(raft.RPCHeader{ID: []byte(id)}) }()
 			select {
 			case err := <-done:
-				if id == "n1" || err == nil {
+				if id == "n1" || !errtest.Contains(err, "EOF", "connection reset", "broken pipe") {
 					t.Errorf("%s as %q did not arrive: %v", name, id, err)
 				}
 			case rpc := <-to.Consumer():

@@ -93,12 +93,13 @@ func TestClientCertificate(t *testing.T) {
 	snapshottest.StartRedis(t, "--tls-port", port(addr), "--tls-cert-file", cert, "--tls-key-file", key,
 		"--tls-ca-cert-file", known)
 	place := "rediss://" + addr + "?ca=" + cert
-	if write(t, open(t, place))() == nil {
-		t.Error("a write without a certificate succeeded")
+	const reset, brokenPipe = "connection reset", "broken pipe" // these can arrive before the alert of TLS
+	if err := write(t, open(t, place))(); !errtest.Contains(err, "certificate required", reset, brokenPipe) {
+		t.Errorf("a write without a certificate: %v", err)
 	}
 	store := open(t, place+"&cert="+mine+"&key="+myKey)
-	if write(t, store)() == nil {
-		t.Error("a write with an unknown certificate succeeded")
+	if err := write(t, store)(); !errtest.Contains(err, "unknown certificate authority", reset, brokenPipe) {
+		t.Errorf("a write with an unknown certificate: %v", err)
 	}
 	must(t, os.Rename(known, mine))
 	must(t, os.Rename(knownKey, myKey))

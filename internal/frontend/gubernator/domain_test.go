@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/internal/security/auth"
+	"github.com/weir-io/weir/limiter"
 )
 
 func TestDomainOfACaller(t *testing.T) {
@@ -17,7 +18,9 @@ func TestDomainOfACaller(t *testing.T) {
 		{&auth.Caller{Scope: auth.Scope{Domain, "shop"}}, Domain},
 		{&auth.Caller{Scope: auth.Scope{"blog", "shop"}}, ""},
 	} {
-		if got, err := domainOf(c.caller); got != c.want || (err != nil) != (c.want == "") {
+		got, err := domainOf(c.caller)
+		denied := err != nil && err.Code == limiter.PermissionDenied
+		if got != c.want || denied != (c.want == "") {
 			t.Errorf("domainOf(%+v) = %q, %v; want %q", c.caller, got, err, c.want)
 		}
 	}

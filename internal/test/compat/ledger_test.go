@@ -11,6 +11,8 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+
+	"github.com/weir-io/weir/internal/test/errtest"
 )
 
 // A ledgerExport has the rows of one export by what [rowName] calls them. A row of CSV has its cells by the number and the
@@ -138,18 +140,19 @@ func TestLedgerExportsMayOnlyGrow(t *testing.T) {
 	)
 	for _, tt := range []struct {
 		what, format, released, later string
-		accepted                      bool
+		// refusal is a part of the error, or empty if the later export is accepted.
+		refusal string
 	}{
-		{"a column at the end", "csv", inCSV, "period,used,id,mark,price\n2026-12,70,a1,,3\n", true},
-		{"a column in the middle", "csv", inCSV, "period,price,used,id,mark\n2026-12,3,70,a1,\n", false},
-		{"a renamed column", "csv", inCSV, "period,hits,id,mark\n2026-12,70,a1,\n", false},
-		{"another figure", "csv", inCSV, "period,used,id,mark\n2026-12,71,a1,\n", false},
-		{"a mark", "csv", inCSV, "period,used,id,mark\n2026-12,70,a1,lost\n", false},
-		{"no row", "csv", inCSV, "period,used,id,mark\n", false},
-		{"a second row", "csv", inCSV, inCSV + "2026-12,1,b2,\n", false},
-		{"a new field", "json", inJSON, `{"rows": [{"period": "2026-12", "used": 70, "id": "a1", "price": 3}]}`, true},
-		{"a number as text", "json", inJSON, `{"rows": [{"period": "2026-12", "used": "70", "id": "a1"}]}`, false},
-		{"a missing field", "json", inJSON, `{"rows": [{"period": "2026-12", "id": "a1"}]}`, false},
+		{"a column at the end", "csv", inCSV, "period,used,id,mark,price\n2026-12,70,a1,,3\n", ""},
+		{"a column in the middle", "csv", inCSV, "period,price,used,id,mark\n2026-12,3,70,a1,\n", "is <nil>"},
+		{"a renamed column", "csv", inCSV, "period,hits,id,mark\n2026-12,70,a1,\n", "used is <nil>"},
+		{"another figure", "csv", inCSV, "period,used,id,mark\n2026-12,71,a1,\n", "used is 71"},
+		{"a mark", "csv", inCSV, "period,used,id,mark\n2026-12,70,a1,lost\n", "mark is lost"},
+		{"no row", "csv", inCSV, "period,used,id,mark\n", "it has 0 rows"},
+		{"a second row", "csv", inCSV, inCSV + "2026-12,1,b2,\n", "it has 2 rows"},
+		{"a new field", "json", inJSON, `{"rows": [{"period": "2026-12", "used": 70, "id": "a1", "price": 3}]}`, ""},
+		{"a number as text", "json", inJSON, `{"rows": [{"period": "2026-12", "used": "70", "id": "a1"}]}`, "used is 70"},
+		{"a missing field", "json", inJSON, `{"rows": [{"period": "2026-12", "id": "a1"}]}`, "used is <nil>"},
 	} {
 		read := func(text string) ledgerExport {
 			export := ledgerExport{}
@@ -157,8 +160,8 @@ func TestLedgerExportsMayOnlyGrow(t *testing.T) {
 			must(t, err)
 			return export
 		}
-		if err := read(tt.later).continues(read(tt.released), true); (err == nil) != tt.accepted {
-			t.Errorf("%s in %s: got %v, want accepted = %t", tt.what, tt.format, err, tt.accepted)
+		if err := read(tt.later).continues(read(tt.released), true); !errtest.ContainsIf(tt.refusal != "", err, tt.refusal) {
+			t.Errorf("%s in %s: got %v, want %q", tt.what, tt.format, err, tt.refusal)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/internal/test/process"
 	"github.com/weir-io/weir/internal/test/volume"
@@ -146,8 +147,8 @@ func TestCountsComeBackAfterAPause(t *testing.T) {
 		must(t, n.Signal(syscall.SIGSTOP))
 	}
 	sharing(nodes[:3]...)
-	if exact(nodes[0]) == nil {
-		t.Fatal("no partition has started cold")
+	if err := exact(nodes[0]); !errtest.Contains(err, "has used") {
+		t.Fatalf("got %v, want a wrong or degraded count of a partition that has started cold", err)
 	}
 	for _, n := range nodes[3:] {
 		must(t, n.Signal(syscall.SIGCONT))

@@ -83,8 +83,8 @@ func diskOfAVoter(t *testing.T, state string, fault func(*volume.Volume) (repair
 	began := time.Now()
 	err := victim.apply(document)
 	t.Logf("after %v a change is answered: %v", time.Since(began), err)
-	if err == nil || status.Code(err) == codes.InvalidArgument {
-		t.Fatal("want an error: the node cannot write the change")
+	if code := status.Code(err); code != codes.Unavailable && code != codes.DeadlineExceeded {
+		t.Fatalf("got %v, want Unavailable or DeadlineExceeded: the node cannot write the change", code)
 	}
 	others[0].applied(bulky())
 	t.Logf("after %v another node has made a change", time.Since(began))

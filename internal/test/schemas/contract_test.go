@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/api/openapi"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/internal/test/incidentstest"
 	_ "github.com/weir-io/weir/internal/test/testenv"
 	"github.com/weir-io/weir/node"
@@ -274,19 +275,19 @@ func TestContract(t *testing.T) {
 	for _, call := range []string{"GET /v1/factors", "GET /v1/policies/none"} {
 		resp, text := s.do(t, call, "")
 		resp.Body = io.NopCloser(strings.NewReader(`{"undescribed":1,` + string(text[1:])))
-		if d.checkResponse(resp.Request, resp) == nil {
-			t.Errorf("%s: a field that is not described passes", call)
+		if err := d.checkResponse(resp.Request, resp); !errtest.Contains(err, `"undescribed" is unsupported`) {
+			t.Errorf("%s with a field that is not described: %v", call, err)
 		}
 	}
-	for call, body := range map[string]string{
-		"POST /v1/check":           `{"domain":7}`,
-		"PUT /v1/clients/shop/a":   `{"expires":"tomorrow"}`,
-		"GET /v1/history?limit=a":  "",
-		"GET /v1/decide?hits=1":    "",
-		"POST /v1/policies/a/diff": "",
+	for _, tt := range []struct{ call, body, want string }{
+		{"POST /v1/check", `{"domain":7}`, "must be a string"},
+		{"PUT /v1/clients/shop/a", `{"expires":"tomorrow"}`, "date-time"},
+		{"GET /v1/history?limit=a", "", "invalid integer"},
+		{"GET /v1/decide?hits=1", "", "required but missing"},
+		{"POST /v1/policies/a/diff", "", "is not described"},
 	} {
-		if d.checkRequest(s.request(t, call, body)) == nil {
-			t.Errorf("%s with %q passes, though it departs from the description", call, body)
+		if err := d.checkRequest(s.request(t, tt.call, tt.body)); !errtest.Contains(err, tt.want) {
+			t.Errorf("%s with %q: got %v, want an error with %q", tt.call, tt.body, err, tt.want)
 		}
 	}
 }

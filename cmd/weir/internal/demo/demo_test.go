@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -60,7 +61,8 @@ func testDemoOfTwoOwners(t *testing.T) {
 	if bad := json.Unmarshal([]byte(out), &r); bad != nil {
 		t.Fatal(bad)
 	}
-	if err == nil || r.Exact || len(r.Findings) == 0 || len(r.Policies) != len(streams) {
+	exit, exits := errors.AsType[*console.Exit](err)
+	if !exits || exit.Code != console.ExitError || r.Exact || len(r.Findings) == 0 || len(r.Policies) != len(streams) {
 		t.Errorf("error %v; report %+v", err, r)
 	}
 }
