@@ -144,6 +144,9 @@ func (b *Batch) bookShadows(portions []*portion) {
 // goes on without the caller.
 func (b *Batch) refund(p *portion) {
 	kind := wire.Undo(b.statusesOf(p), b.receipts[p.first:p.end])
+	if kind == 0 && b.bookedWithoutMemory(p) {
+		kind = wire.Withdraw
+	}
 	if kind == 0 {
 		return
 	}
@@ -155,6 +158,13 @@ func (b *Batch) refund(p *portion) {
 	} else if kind == wire.Refund {
 		p.via = wire.PassOn // its partition may be handed over meanwhile
 	}
+}
+
+// bookedWithoutMemory reports whether a portion was allowed on rights by a full overlay. That books the hits, but gives no
+// receipt. Its statuses do not say that it was decided on rights, because those of a full owner look the same.
+func (b *Batch) bookedWithoutMemory(p *portion) bool {
+	onRights := p.via == wire.OnRights || (p.here && !b.m.Leased)
+	return onRights && slices.ContainsFunc(b.statusesOf(p), func(s bucket.Status) bool { return s.Degraded == bucket.Memory })
 }
 
 // markRows has the owners of metered charges mark their rows, which may have hits that no verdict rests on.
