@@ -41,7 +41,7 @@ func TestAnItemIsBilledOnlyIfItIsAllowed(t *testing.T) {
 		for i := range charges {
 			c := first
 			c.Hash = bucket.Hash{Hi: uint64(i), Lo: rapid.Uint64Range(borrowed, unreplicated).Draw(t, "partition")}
-			c.Rule = new(*c.Rule)
+			c.Rule = &bucket.Rule{Limit: first.Rule.Limit, Version: first.Rule.Version, Meter: first.Rule.Meter}
 			c.Rule.FailMode, c.Rule.PartitionMode = failMode.Draw(t, "fail mode"), partitionMode.Draw(t, "partition mode")
 			c.Shadow = rapid.Bool().Draw(t, "shadow")
 			if rapid.Bool().Draw(t, "exceeds") {
