@@ -4,19 +4,20 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/weir-io/weir/internal/base/freeaddr"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
-	"github.com/weir-io/weir/internal/test/testenv"
 )
 
 // The commands and the proxy, which is the Go client, against a node that has TLS and credentials.
-func TestCommandsReachASecureNode(t *testing.T) {
+func TestCommandsReachASecureNode(t *testing.T) { bubble.Run(t, testCommandsReachASecureNode) }
+
+func testCommandsReachASecureNode(t *testing.T) {
 	dir, other := t.TempDir(), t.TempDir()
 	in := func(name string) string { return filepath.Join(dir, name) }
 	for _, d := range []string{dir, other} {
@@ -72,7 +73,7 @@ func TestCommandsReachASecureNode(t *testing.T) {
 		{"check demo --tls-cert " + in("app.crt"), exitUsage, "--tls-key"},
 		{"check demo --tls-ca " + in("ca.key"), exitError, "has no certificate"},
 	} {
-		t.Run("", func(t *testing.T) { with(tt.line).want(t, tt.code, tt.want) })
+		bubble.Step(t, tt.line, func(t *testing.T) { with(tt.line).want(t, tt.code, tt.want) })
 	}
 
 	type printed struct{ Key string }
@@ -81,7 +82,7 @@ func TestCommandsReachASecureNode(t *testing.T) {
 		t.Errorf("with WEIR_KEY: %s", r.err)
 	}
 
-	service := httptest.NewServer(http.NotFoundHandler())
+	service := bubble.NewServer(http.NotFoundHandler())
 	defer service.Close()
 	for _, tt := range []struct {
 		flags, path string
@@ -95,10 +96,10 @@ func TestCommandsReachASecureNode(t *testing.T) {
 		{"--no-answer closed --key-file " + foreign, "/readyz", 503, "does not allow"},
 	} {
 		ctx, stop := context.WithCancel(t.Context())
-		status, done := filepath.Join(testenv.SocketDir(t), "s"), make(chan result, 1)
+		status, done := freeaddr.Free(t), make(chan result, 1)
 		go func() {
 			done <- weirIn(ctx, "", append(splitArgs("proxy --listen 127.0.0.1:0 --domain demo "+tt.flags),
-				"--status-listen", "unix:"+status, "--upstream", service.URL, "--config", config)...)
+				"--status-listen", status, "--upstream", service.URL, "--config", config)...)
 		}()
 		poll.Eventually(t, tt.flags+tt.path, func() error { return socketAnswers(status, tt.path, tt.code, tt.want) })
 		stop()

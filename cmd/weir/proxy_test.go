@@ -6,35 +6,38 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/weir-io/weir/internal/base/freeaddr"
+	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
-	"github.com/weir-io/weir/internal/test/testenv"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-func TestProxy(t *testing.T) {
+func TestProxy(t *testing.T) { bubble.Run(t, testProxy) }
+
+func testProxy(t *testing.T) {
 	node := startFake(t)
 	asked := make(chan *weirv1.CheckRequest, 8)
 	node.check = func(r *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
 		asked <- r
 		return &weirv1.CheckResponse{Allowed: len(asked) == 1, Reason: weirv1.Reason_REASON_LIMITED, Policy: "p", LimitName: "1", Limit: 1, RetryAfter: 2.5}, nil
 	}
-	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "served") }))
+	service := bubble.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "served") }))
 	defer service.Close()
-	socket := filepath.Join(testenv.SocketDir(t), "s")
+	front := freeaddr.Free(t)
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	done := make(chan result, 1)
 	go func() {
-		done <- weirIn(ctx, "", "proxy", "--listen", "unix:"+socket, "--upstream", service.URL, "--domain", "site", "--addr", node.addr,
+		done <- weirIn(ctx, "", "proxy", "--listen", front, "--upstream", service.URL, "--domain", "site", "--addr", node.addr,
 			"--attribute", "api_key=header:x-api-key", "--attribute", "plan=gold", "--deny-body", file(t, "busy.html", "<p>slow down</p>"))
 	}()
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "unix", socket)
+		return netstack.Dial(ctx, "tcp", front)
 	}
 	client := &http.Client{Transport: &http.Transport{DialContext: dial}}
 	defer client.CloseIdleConnections()
@@ -74,13 +77,15 @@ func TestProxy(t *testing.T) {
 }
 
 // Each flag changes the answer to the first request.
-func TestProxyFlags(t *testing.T) {
+func TestProxyFlags(t *testing.T) { bubble.Run(t, testProxyFlags) }
+
+func testProxyFlags(t *testing.T) {
 	const forwarded = "203.0.113.7" // the one client that the node allows
 	node := startFake(t)
 	node.check = func(r *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
 		return &weirv1.CheckResponse{Allowed: r.GetAttributes()[0].GetValue() == forwarded}, nil
 	}
-	service := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	service := bubble.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer service.Close()
 	for flags, want := range map[string]int{
 		"--addr " + node.addr:                            429,
@@ -89,14 +94,14 @@ func TestProxyFlags(t *testing.T) {
 		"--addr 127.0.0.1:1":                             200,
 		"--no-answer closed --addr 127.0.0.1:1":          503,
 	} {
-		socket := filepath.Join(testenv.SocketDir(t), "s")
-		args := append([]string{"proxy", "--listen", "unix:" + socket, "--upstream", service.URL, "--domain", "site", "--timeout", "1m"}, splitArgs(flags)...)
+		front := freeaddr.Free(t)
+		args := append([]string{"proxy", "--listen", front, "--upstream", service.URL, "--domain", "site"}, splitArgs(flags)...)
 		ctx, stop := context.WithCancel(t.Context())
 		done := make(chan result, 1)
 		go func() { done <- weirIn(ctx, "", args...) }()
 		var conn net.Conn
 		poll.Eventually(t, "the proxy's listener", func() (err error) {
-			conn, err = net.Dial("unix", socket)
+			conn, err = netstack.Dial(ctx, "tcp", front)
 			return err
 		})
 		_, _ = io.WriteString(conn, "GET / HTTP/1.0\r\nX-Forwarded-For: "+forwarded+"\r\n\r\n") // an error shows in the answer

@@ -5,37 +5,37 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"os"
-	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/weir-io/weir/internal/base/freeaddr"
+	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/security/certs"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/certstest"
 	"github.com/weir-io/weir/internal/test/poll"
-	"github.com/weir-io/weir/internal/test/testenv"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-func TestProxyServesTLS(t *testing.T) {
-	t.Parallel()
+func TestProxyServesTLS(t *testing.T) { bubble.Run(t, testProxyServesTLS) }
+
+func testProxyServesTLS(t *testing.T) {
 	node := startFake(t)
 	node.check = func(*weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
 		return &weirv1.CheckResponse{Allowed: true}, nil
 	}
-	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	service := bubble.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(w, r.Header.Get("X-Forwarded-Proto"))
 	}))
 	defer service.Close()
 	ca := certstest.New(t)
-	files, front, status := ca.Node("www"), freeaddr.Free(t), filepath.Join(testenv.SocketDir(t), "s")
+	files, front, status := ca.Node("www"), freeaddr.Free(t), freeaddr.Free(t)
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	done := make(chan result, 1)
 	go func() {
-		done <- weirIn(ctx, "", "proxy", "--listen", front, "--status-listen", "unix:"+status, "--upstream", service.URL,
+		done <- weirIn(ctx, "", "proxy", "--listen", front, "--status-listen", status, "--upstream", service.URL,
 			"--domain", "site", "--addr", node.addr, "--public-cert", files.Cert, "--public-key", files.Key)
 	}()
 	shows := func(metric string, value float64) {
@@ -43,7 +43,7 @@ func TestProxyServesTLS(t *testing.T) {
 		line := fmt.Sprintf("\nweir_proxy_%s %g\n", metric, value)
 		poll.Eventually(t, line, func() error { return socketAnswers(status, "/metrics", 200, line) })
 	}
-	transport := &http.Transport{TLSClientConfig: ca.Dialler(certs.Files{}), ForceAttemptHTTP2: true, DisableKeepAlives: true}
+	transport := &http.Transport{DialContext: netstack.Dial, TLSClientConfig: ca.Dialler(certs.Files{}), ForceAttemptHTTP2: true, DisableKeepAlives: true}
 	answers := func(scheme, want string) {
 		t.Helper()
 		resp, err := (&http.Client{Transport: transport}).Get(scheme + "://" + front)

@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -15,9 +14,11 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/weir-io/weir/internal/base/freeaddr"
+	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/oidctest"
 	"github.com/weir-io/weir/internal/test/poll"
-	"github.com/weir-io/weir/internal/test/testenv"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 )
@@ -26,7 +27,7 @@ import (
 type recipeProxy struct {
 	t        *testing.T
 	client   *http.Client
-	status   string // the socket of --status-listen
+	status   string // the address of --status-listen
 	document string
 	cluster  *nodetest.Cluster
 	sent     int
@@ -41,15 +42,14 @@ func runRecipe(t *testing.T, file, title string, replace ...string) *recipeProxy
 		t.Fatal(err)
 	}
 	recipe := regexp.MustCompile("(?s)# " + title + "\n.*?```yaml\n(.*?)```.*?\nweir (proxy .*?)(?: &\n|```)").FindStringSubmatch(string(page))
-	dir := testenv.SocketDir(t)
-	p := &recipeProxy{t: t, document: strings.NewReplacer(replace...).Replace(recipe[1]), status: filepath.Join(dir, "s")}
-	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	p := &recipeProxy{t: t, document: strings.NewReplacer(replace...).Replace(recipe[1]), status: freeaddr.Free(t)}
+	service := bubble.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		p.served.Add(1)
 		body, _ := io.ReadAll(r.Body) // an error shows in the answer
 		_, _ = fmt.Fprintf(w, "%d %s", r.ContentLength, body)
 	}))
 	t.Cleanup(service.Close)
-	if p.nodeLog, err = os.Create(filepath.Join(dir, "log")); err != nil {
+	if p.nodeLog, err = os.Create(filepath.Join(t.TempDir(), "log")); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = p.nodeLog.Close() })
@@ -60,14 +60,14 @@ func runRecipe(t *testing.T, file, title string, replace ...string) *recipeProxy
 	for _, word := range regexp.MustCompile(`'[^']*'|\S+`).FindAllString(command, -1) {
 		args = append(args, strings.Trim(word, "'"))
 	}
-	front := filepath.Join(dir, "f")
-	args = append(args, "--listen", "unix:"+front, "--status-listen", "unix:"+p.status, "--timeout", "1m",
+	front := freeaddr.Free(t)
+	args = append(args, "--listen", front, "--status-listen", p.status,
 		"--trusted-proxies", "loopback", "--addr", p.cluster.Nodes[0].Addresses().GRPC)
 	done := make(chan result, 1)
 	go func() { done <- weirIn(t.Context(), "", args...) }()
 	t.Cleanup(func() { (<-done).want(t, exitOK) })
 	p.client = &http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "unix", front)
+		return netstack.Dial(ctx, "tcp", front)
 	}}}
 	t.Cleanup(p.client.CloseIdleConnections)
 	p.await("/healthz", 200, "ok")
@@ -104,7 +104,9 @@ func (p *recipeProxy) want(status int, line string, body io.Reader, fields ...st
 	return resp.Header, string(text)
 }
 
-func TestRecipeUserFromToken(t *testing.T) {
+func TestRecipeUserFromToken(t *testing.T) { bubble.Run(t, testRecipeUserFromToken) }
+
+func testRecipeUserFromToken(t *testing.T) {
 	provider, forger := oidctest.New(t), oidctest.New(t)
 	provider.Start()
 	p := runRecipe(t, "recipes.md", "The user of a token", "https://id.example.com", provider.URL, "shop-api", "weir")
@@ -150,7 +152,9 @@ func TestRecipeUserFromToken(t *testing.T) {
 	})
 }
 
-func TestRecipeWithUsualTokens(t *testing.T) {
+func TestRecipeWithUsualTokens(t *testing.T) { bubble.Run(t, testRecipeWithUsualTokens) }
+
+func testRecipeWithUsualTokens(t *testing.T) {
 	provider := oidctest.New(t)
 	provider.Start()
 	p := runRecipe(t, "recipes.md", "The user of a token", "https://id.example.com", provider.URL,
@@ -168,7 +172,9 @@ func TestRepeatedTokenFlagsAreNoted(t *testing.T) {
 	}
 }
 
-func TestProxyWithoutTheKeysOfTokens(t *testing.T) {
+func TestProxyWithoutTheKeysOfTokens(t *testing.T) { bubble.Run(t, testProxyWithoutTheKeysOfTokens) }
+
+func testProxyWithoutTheKeysOfTokens(t *testing.T) {
 	provider := oidctest.New(t)
 	provider.Bearer = "which the proxy lacks"
 	provider.Start()
@@ -179,7 +185,9 @@ func TestProxyWithoutTheKeysOfTokens(t *testing.T) {
 	p.want(200, "GET /home", nil, "Authorization", "Bearer "+provider.Token())
 }
 
-func TestRecipeLoginBehindTheProxy(t *testing.T) {
+func TestRecipeLoginBehindTheProxy(t *testing.T) { bubble.Run(t, testRecipeLoginBehindTheProxy) }
+
+func testRecipeLoginBehindTheProxy(t *testing.T) {
 	p := runRecipe(t, "login.md", "Protecting a login")
 	const form, json = "application/x-www-form-urlencoded", "application/json"
 	for i := range 20 {
@@ -224,7 +232,11 @@ func TestRecipeLoginBehindTheProxy(t *testing.T) {
 
 // Each spelling is one that Rails, Symfony, Express, Django or Spring serves as the same login.
 func TestRecipeLoginHoldsForEverySpelling(t *testing.T) {
-	p := runRecipe(t, "login.md", "Protecting a login", "1m}]", "1h}]") // so that no try expires on a slow machine
+	bubble.Run(t, testRecipeLoginHoldsForEverySpelling)
+}
+
+func testRecipeLoginHoldsForEverySpelling(t *testing.T) {
+	p := runRecipe(t, "login.md", "Protecting a login")
 	const form = "application/x-www-form-urlencoded"
 	for i, line := range []string{
 		"POST /login", "POST /login/", "POST /LOGIN", "POST /login;v=1", "POST /%6cogin", "POST /Login/", "POST /login.json",

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -13,15 +12,22 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/internal/base/freeaddr"
+	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/internal/test/testenv"
+	"github.com/weir-io/weir/listen"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-// socketAnswers returns nil if the answer to a path at a unix socket has a status and a text.
-func socketAnswers(socket, path string, status int, text string) error {
-	conn, err := net.Dial("unix", socket)
+// socketAnswers returns nil if the answer to a path has a status and a text. addr is host:port or unix:PATH.
+func socketAnswers(addr, path string, status int, text string) error {
+	network := "tcp"
+	if socket, ok := listen.Socket(addr); ok {
+		network, addr = "unix", socket
+	}
+	conn, err := netstack.Dial(context.Background(), network, addr)
 	if err != nil {
 		return err
 	}
@@ -34,10 +40,11 @@ func socketAnswers(socket, path string, status int, text string) error {
 	return nil
 }
 
+// This test uses Unix sockets, which the network in memory lacks. Their callers have the address 127.0.0.1.
 func TestProxyStatus(t *testing.T) {
 	node := startFake(t)
-	node.check = func(*weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
-		return &weirv1.CheckResponse{Allowed: true}, nil
+	node.check = func(r *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
+		return &weirv1.CheckResponse{Allowed: r.GetAttributes()[0].GetValue() == "127.0.0.1"}, nil
 	}
 	slow, release := context.WithCancel(t.Context())
 	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -49,12 +56,12 @@ func TestProxyStatus(t *testing.T) {
 	defer service.Close()
 	defer release()
 	dir := testenv.SocketDir(t)
-	front, status, log := filepath.Join(dir, "f"), filepath.Join(dir, "s"), filepath.Join(dir, "log")
+	front, status, log := "unix:"+filepath.Join(dir, "f"), "unix:"+filepath.Join(dir, "s"), filepath.Join(dir, "log")
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	done := make(chan result, 1)
 	go func() {
-		done <- weirIn(ctx, "", "proxy", "--listen", "unix:"+front, "--status-listen", "unix:"+status, "--access-log", log,
+		done <- weirIn(ctx, "", "proxy", "--listen", front, "--status-listen", status, "--access-log", log,
 			"--upstream", service.URL, "--domain", "site", "--addr", node.addr, "--timeout", "1m", "--max-connections", "1")
 	}()
 	answers := func(socket, path string, code int, text string) {
@@ -94,13 +101,16 @@ func TestProxyStatus(t *testing.T) {
 }
 
 func TestReadinessSaysWhatHappensWithoutAnAnswer(t *testing.T) {
+	bubble.Run(t, testReadinessSaysWhatHappensWithoutAnAnswer)
+}
+
+func testReadinessSaysWhatHappensWithoutAnAnswer(t *testing.T) {
 	for mode, want := range map[string]string{"open": "pass unlimited", "local": "limits by its last verdicts"} {
-		dir := testenv.SocketDir(t)
-		status := filepath.Join(dir, "s")
+		status := freeaddr.Free(t)
 		ctx, stop := context.WithCancel(t.Context())
 		done := make(chan result, 1)
 		go func() {
-			done <- weirIn(ctx, "", "proxy", "--listen", "unix:"+filepath.Join(dir, "f"), "--status-listen", "unix:"+status,
+			done <- weirIn(ctx, "", "proxy", "--listen", "127.0.0.1:0", "--status-listen", status,
 				"--upstream", "http://"+freeaddr.Free(t), "--domain", "site", "--addr", freeaddr.Free(t), "--no-answer", mode)
 		}()
 		poll.Eventually(t, mode, func() error { return socketAnswers(status, "/readyz", http.StatusOK, want) })

@@ -2,7 +2,6 @@ package main
 
 import (
 	"io"
-	"net"
 	"os"
 	"os/exec"
 	"reflect"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/settings"
+	"github.com/weir-io/weir/internal/test/bubble"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -139,8 +139,9 @@ func TestEverySettingHasAGroup(t *testing.T) {
 
 // Errors have the exit code that the documentation says, in one line of JSON on standard
 // error if JSON is wanted, and nothing stands on standard output then.
-func TestErrorsAreAlikeEverywhere(t *testing.T) {
-	t.Parallel()
+func TestErrorsAreAlikeEverywhere(t *testing.T) { bubble.Run(t, testErrorsAreAlikeEverywhere) }
+
+func testErrorsAreAlikeEverywhere(t *testing.T) {
 	gone := deadAddr(t)
 	bad := file(t, "bad.yaml", "domain: shop\npolicies:\n  - {name: a}\n")
 	good := file(t, "good.yaml", "domain: shop\npolicies: []\n")
@@ -188,7 +189,9 @@ func TestErrorsAreAlikeEverywhere(t *testing.T) {
 }
 
 // A command whose output cannot be written fails.
-func TestLostOutputIsAnError(t *testing.T) {
+func TestLostOutputIsAnError(t *testing.T) { bubble.Run(t, testLostOutputIsAnError) }
+
+func testLostOutputIsAnError(t *testing.T) {
 	full, err := os.OpenFile("/dev/full", os.O_WRONLY, 0)
 	if err != nil {
 		t.Skipf("no device that is always full here: %v", err)
@@ -209,7 +212,9 @@ func TestLostOutputIsAnError(t *testing.T) {
 	}
 }
 
-func TestDurationsOfBothKinds(t *testing.T) {
+func TestDurationsOfBothKinds(t *testing.T) { bubble.Run(t, testDurationsOfBothKinds) }
+
+func testDurationsOfBothKinds(t *testing.T) {
 	f := startFake(t)
 	for _, d := range []string{"5s", "1m30s", "1.5s", "1h", "1d", "500ms"} {
 		weir(t, "check", "shop", "--addr", f.addr, "--timeout", d).want(t, exitOK)
@@ -220,12 +225,13 @@ func TestDurationsOfBothKinds(t *testing.T) {
 // A container has its settings in the environment and in a file; every command finds the
 // node there, wherever it listens.
 func TestCommandsFindTheNodeOfTheSettings(t *testing.T) {
-	f := startFake(t)
-	_, port, err := net.SplitHostPort(f.addr)
-	if err != nil {
-		t.Fatal(err)
+	start := func(t *testing.T) (addr, port string) {
+		addr = startFake(t).addr
+		_, port, _ = strings.Cut(addr, ":")
+		return addr, port
 	}
-	t.Run("file", func(t *testing.T) {
+	bubble.Subtest(t, "file", func(t *testing.T) {
+		_, port := start(t)
 		t.Setenv("WEIR_CONFIG", file(t, "weir.yaml", "grpc_addr: 0.0.0.0:"+port+"\nhttp_addr: 127.0.0.1:1\nnode_id: a\n"))
 		weir(t, "check", "shop").want(t, exitOK)
 		weir(t, "cluster", "members").want(t, exitOK)
@@ -235,19 +241,22 @@ func TestCommandsFindTheNodeOfTheSettings(t *testing.T) {
 		weir(t, "check", "shop").want(t, exitError, "127.0.0.1:3")
 		weir(t, "check", "shop", "--addr", ":"+port).want(t, exitOK)
 	})
-	t.Run("file with a mistake", func(t *testing.T) {
+	bubble.Subtest(t, "file with a mistake", func(t *testing.T) {
+		addr, port := start(t)
 		t.Setenv("WEIR_CONFIG", file(t, "weir.yaml", "grcp_addr: 0.0.0.0:"+port+"\n"))
 		weir(t, "check", "shop").want(t, exitUsage, "weir.yaml:1:1", "did you mean grpc_addr?")
 		weir(t, "version").want(t, exitOK) // needs nothing of it
 		weir(t, "policy", "validate", file(t, "a.yaml", "domain: a\npolicies: []\n")).want(t, exitOK)
-		weir(t, "check", "shop", "--addr", f.addr).want(t, exitOK)
+		weir(t, "check", "shop", "--addr", addr).want(t, exitOK)
 	})
-	t.Run("environment", func(t *testing.T) {
+	bubble.Subtest(t, "environment", func(t *testing.T) {
+		_, port := start(t)
 		t.Setenv("WEIR_GRPC_ADDR", ":"+port)
 		weir(t, "check", "shop").want(t, exitOK)
 	})
-	t.Run("several addresses", func(t *testing.T) {
-		t.Setenv("WEIR_ADDR", deadAddr(t)+","+f.addr)
+	bubble.Subtest(t, "several addresses", func(t *testing.T) {
+		addr, _ := start(t)
+		t.Setenv("WEIR_ADDR", deadAddr(t)+","+addr)
 		for _, args := range [][]string{{"check", "shop"}, {"cluster", "members"}, {"policy", "get"}} {
 			weir(t, args...).want(t, exitOK)
 		}
@@ -290,7 +299,9 @@ func TestCompletion(t *testing.T) {
 }
 
 // Flags may stand between arguments.
-func TestFlagsBetweenArguments(t *testing.T) {
+func TestFlagsBetweenArguments(t *testing.T) { bubble.Run(t, testFlagsBetweenArguments) }
+
+func testFlagsBetweenArguments(t *testing.T) {
 	f := startFake(t)
 	f.check = func(r *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
 		if len(r.GetAttributes()) != 2 || r.GetDomain() != "shop" || r.GetHits() != 3 || !r.GetPeek() {
