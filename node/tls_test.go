@@ -216,8 +216,11 @@ func testThePeerPortKnowsItsCallers(t *testing.T) {
 	awaitLogged(t, foreignLog, "unknown authority", 1)
 	awaitLogged(t, log, "peer=plain addr="+plain.Addresses().Peer+` reason="the peer closed the connection in the TLS handshake`, 1)
 	awaitLogged(t, log, "peer=foreign addr="+foreign.Addresses().Peer+` reason="certificate refused`, 1)
-	if after := raftIndex(); after != before || plain.Ready() == nil || foreign.Ready() == nil {
-		t.Errorf("raft's log went from %s to %s; the others wait for: %v; %v", before, after, plain.Ready(), foreign.Ready())
+	if after := raftIndex(); after != before {
+		t.Errorf("raft's log went from %s to %s", before, after)
+	}
+	if !errtest.Contains(plain.Ready(), "asked n1 to join") || !errtest.Contains(foreign.Ready(), "asked n1 to join") {
+		t.Errorf("the two say %v and %v, want both to have failed to join", plain.Ready(), foreign.Ready())
 	}
 }
 
