@@ -55,14 +55,17 @@ run_once() {
 
 folders=() runs=()
 module=$("$go" list -m)
-packages=$("$go" list -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' "${@:-./...}")
-for package in $packages; do
-	folder=${package#"$module"/}
-	"$go" test -c -tags="${TAGS:-}" -vet=off -ldflags='-s -w' -o "$logs/tests/$folder.test" "$package"
-	folders+=("$folder")
+"$go" list -test -tags="${TAGS:-}" -f '{{.ImportPath}} {{.Deps}}' "${@:-./...}" >"$logs/packages"
+while read -r package imports; do
+	if [[ $package != *.test ]]; then continue; fi # only a test's binary has that suffix
+	package=${package%.test}
+	folders+=("${package#"$module"/}")
 	# Tests start nodes and their parts in a bubble, or by nodetest, which imports that package.
-	if [[ $("$go" list -test -deps "$package") == *internal/test/bubble* ]]; then runs+=("$node_runs"); else runs+=("$other_runs"); fi
-done
+	if [[ $imports == *internal/test/bubble* ]]; then runs+=("$node_runs"); else runs+=("$other_runs"); fi
+done <"$logs/packages"
+processors=$(getconf _NPROCESSORS_ONLN)
+for folder in "${folders[@]}"; do echo "$folder"; done |
+	xargs -r -P "$processors" -I FOLDER "$go" test -c -tags="${TAGS:-}" -vet=off -ldflags='-s -w' -o "$logs/tests/FOLDER.test" ./FOLDER
 
 echo "each finished run adds a line to $logs/finished"
 export logs failures
@@ -73,7 +76,7 @@ for ((round = 1; round <= node_runs || round <= other_runs; round++)); do
 	done
 done >"$logs/planned"
 set -m # the runs get a process group, so that report can end them all
-xargs -r -n 3 -P $(($(getconf _NPROCESSORS_ONLN) + 1)) "$BASH" -c 'run_once "$@"' flaky.sh <"$logs/planned" &
+xargs -r -n 3 -P $((processors + 1)) "$BASH" -c 'run_once "$@"' flaky.sh <"$logs/planned" &
 running=$!
 set +m
 wait "$running"
