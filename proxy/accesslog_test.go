@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -16,6 +15,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/proxy"
 )
 
@@ -26,10 +27,10 @@ type observed struct {
 	path    string
 }
 
-func startObserved(t *testing.T, service http.HandlerFunc, change func(*proxy.Config)) *observed {
+func startObserved(t *testing.T, nodes int, service http.HandlerFunc, change func(*proxy.Config)) *observed {
 	t.Helper()
 	o := &observed{metrics: prometheus.NewRegistry(), path: filepath.Join(t.TempDir(), "access.jsonl")}
-	o.stage = start(t, 1, service, func(cfg *proxy.Config) {
+	o.stage = start(t, nodes, service, func(cfg *proxy.Config) {
 		cfg.Metrics, cfg.AccessLog = o.metrics, o.path
 		change(cfg)
 	})
@@ -86,7 +87,7 @@ func (o *observed) counted(t *testing.T) (all []string) {
 // send sends the head of a request on a connection of its own, and returns all that comes back.
 func (s *stage) send(t *testing.T, target, fields string) string {
 	t.Helper()
-	conn, err := net.Dial("tcp", s.addr)
+	conn, err := netstack.Dial(t.Context(), "tcp", s.addr)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -106,8 +107,11 @@ func wantAll(t *testing.T, what string, got []string, want ...string) {
 }
 
 func TestRequestsAreCountedAndLogged(t *testing.T) {
-	t.Parallel()
-	o := startObserved(t, func(w http.ResponseWriter, r *http.Request) {
+	bubble.Run(t, testRequestsAreCountedAndLogged)
+}
+
+func testRequestsAreCountedAndLogged(t *testing.T) {
+	o := startObserved(t, 1, func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case "/away":
 			panic(http.ErrAbortHandler)
@@ -165,9 +169,12 @@ func TestRequestsAreCountedAndLogged(t *testing.T) {
 }
 
 func TestRequestsWithoutAVerdictAreUndecided(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testRequestsWithoutAVerdictAreUndecided)
+}
+
+func testRequestsWithoutAVerdictAreUndecided(t *testing.T) {
 	for mode, status := range map[client.FailMode]int{client.FailOpen: 200, client.FailClosed: 503} {
-		o := startObserved(t, func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "served") },
+		o := startObserved(t, 1, func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "served") },
 			func(cfg *proxy.Config) {
 				cfg.NoAnswer = mode
 				_ = cfg.Checker.(*client.Client).Close() // every check fails

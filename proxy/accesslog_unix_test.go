@@ -13,10 +13,11 @@ import (
 	"github.com/weir-io/weir/proxy"
 )
 
+// A named pipe needs the real clock, so this test also has real sockets. It starts no node, whose deadlines could pass.
 func TestAnAccessLogThatNobodyReadsHoldsNoRequestUp(t *testing.T) {
 	t.Parallel()
 	var reader *os.File
-	o := startObserved(t, func(http.ResponseWriter, *http.Request) {}, func(cfg *proxy.Config) {
+	o := startObserved(t, 0, func(http.ResponseWriter, *http.Request) {}, func(cfg *proxy.Config) {
 		err := syscall.Mkfifo(cfg.AccessLog, 0o600)
 		if err == nil {
 			reader, err = os.OpenFile(cfg.AccessLog, os.O_RDONLY|syscall.O_NONBLOCK, 0)

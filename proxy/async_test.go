@@ -19,14 +19,16 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/proxy"
 )
 
 // With an Async the limit passes, and then nothing.
-func TestAsync(t *testing.T) {
-	t.Parallel()
+func TestAsync(t *testing.T) { bubble.Run(t, testAsync) }
+
+func testAsync(t *testing.T) {
 	s := start(t, 1, func(http.ResponseWriter, *http.Request) {}, func(cfg *proxy.Config) {
 		async := client.NewAsync(cfg.Checker.(*client.Client), client.AsyncOptions{})
 		t.Cleanup(func() { _ = async.Close() }) // it has no error

@@ -8,12 +8,14 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/proxy"
 )
 
-func TestLongValuesCountByTheirHash(t *testing.T) {
-	t.Parallel()
+func TestLongValuesCountByTheirHash(t *testing.T) { bubble.Run(t, testLongValuesCountByTheirHash) }
+
+func testLongValuesCountByTheirHash(t *testing.T) {
 	s := start(t, 1, echoTarget, nil)
 	long := strings.Repeat("x", 4000)
 	for _, key := range []string{long, long + "y", "caf\xe9"} {
@@ -26,8 +28,9 @@ func TestLongValuesCountByTheirHash(t *testing.T) {
 	}
 }
 
-func TestClientFromANamedField(t *testing.T) {
-	t.Parallel()
+func TestClientFromANamedField(t *testing.T) { bubble.Run(t, testClientFromANamedField) }
+
+func testClientFromANamedField(t *testing.T) {
 	for _, c := range []struct {
 		trusted httpattr.Proxies
 		want    string // for each request, what remains and the field that the service gets
@@ -54,7 +57,10 @@ func TestClientFromANamedField(t *testing.T) {
 
 // X-Forwarded-For does not say who the client is then, so no part of it is dropped.
 func TestForwardedForBesideANamedField(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testForwardedForBesideANamedField)
+}
+
+func testForwardedForBesideANamedField(t *testing.T) {
 	s := start(t, 1, func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(w, r.Header.Get("X-Forwarded-For"))
 	}, func(cfg *proxy.Config) {
@@ -67,7 +73,10 @@ func TestForwardedForBesideANamedField(t *testing.T) {
 }
 
 func TestOnlyTrustedProxiesNameThePath(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testOnlyTrustedProxiesNameThePath)
+}
+
+func testOnlyTrustedProxiesNameThePath(t *testing.T) {
 	for want, trusted := range map[int]httpattr.Proxies{200: httpattr.Loopback, 429: httpattr.Private} {
 		s := start(t, 1, echoTarget, func(cfg *proxy.Config) {
 			cfg.Proxies, cfg.Attributes = trusted, []proxy.Attribute{{Name: "path", Header: "X-Original-Uri"}}
@@ -92,7 +101,10 @@ func TestAttributesThatCannotWork(t *testing.T) {
 }
 
 func TestAttributesFromTheQueryAndCookies(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testAttributesFromTheQueryAndCookies)
+}
+
+func testAttributesFromTheQueryAndCookies(t *testing.T) {
 	s := start(t, 1, echoTarget, func(cfg *proxy.Config) {
 		cfg.Attributes = []proxy.Attribute{
 			{Name: "api_key", Query: "key"}, {Name: "api_key", Cookie: "sid"}, {Name: "plan", Value: "gold"},

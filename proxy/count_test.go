@@ -12,12 +12,14 @@ import (
 
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/internal/base/freeaddr"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/proxy"
 )
 
 // sdk/test/cases.json has more cases, for all middleware.
-func TestCountsByTheResponse(t *testing.T) {
-	t.Parallel()
+func TestCountsByTheResponse(t *testing.T) { bubble.Run(t, testCountsByTheResponse) }
+
+func testCountsByTheResponse(t *testing.T) {
 	leaving, leave := context.WithCancel(t.Context())
 	defer leave()
 	var weir client.Checker
@@ -85,7 +87,10 @@ func TestCountsByTheResponse(t *testing.T) {
 }
 
 func TestARequestThatReachesNoServiceIsFree(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testARequestThatReachesNoServiceIsFree)
+}
+
+func testARequestThatReachesNoServiceIsFree(t *testing.T) {
 	s := start(t, 1, func(http.ResponseWriter, *http.Request) {}, func(cfg *proxy.Config) {
 		cfg.Upstream.Host, cfg.CostFields = freeaddr.Free(t), map[string]string{"": "X-Cost"}
 		cfg.Attributes[0] = proxy.Attribute{Name: "api_key", Query: "key"}

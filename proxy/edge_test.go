@@ -4,18 +4,15 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"crypto/tls"
 	"fmt"
 	"io"
 	"log/slog"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"net/url"
 	"os"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -27,7 +24,9 @@ import (
 
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/security/certs"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/certstest"
 	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/internal/test/poll"
@@ -51,13 +50,26 @@ func (byPath) Check(_ context.Context, r client.Request) (client.Verdict, error)
 
 // An edge is a proxy that serves TLS before a service.
 type edge struct {
-	t    *testing.T
-	addr string
-	ca   *certstest.Authority
+	t       *testing.T
+	addr    string
+	ca      *certstest.Authority
+	connect func(ctx context.Context, network, addr string) (net.Conn, error) // for the HTTP clients
 }
 
 func startEdge(t *testing.T, stall time.Duration, service http.HandlerFunc) *edge {
-	upstream := httptest.NewServer(service)
+	return startEdgeOn(t, must(netstack.Listen("tcp", "127.0.0.1:0")), stall, service)
+}
+
+// startEdgeOnPipes returns an edge whose writes wait for the reader. Those of a bubble's network never do.
+func startEdgeOnPipes(t *testing.T, stall time.Duration, service http.HandlerFunc) *edge {
+	pipes := newPipeListener()
+	e := startEdgeOn(t, pipes, stall, service)
+	e.addr, e.connect = "localhost", pipes.dial
+	return e
+}
+
+func startEdgeOn(t *testing.T, raw net.Listener, stall time.Duration, service http.HandlerFunc) *edge {
+	upstream := bubble.NewServer(service)
 	t.Cleanup(upstream.Close)
 	p := must(proxy.New(proxy.Config{
 		Upstream: must(url.Parse(upstream.URL)), Checker: byPath{}, Domain: "site", StallTimeout: stall,
@@ -65,19 +77,19 @@ func startEdge(t *testing.T, stall time.Duration, service http.HandlerFunc) *edg
 	}))
 	ca := certstest.New(t)
 	site := must(certs.OpenSite(ca.Node("www"), clock.NewSystem(), slog.New(slog.DiscardHandler)))
-	l := site.Listen(must(net.Listen("tcp", "127.0.0.1:0")), func() {})
+	l := site.Listen(raw, func() {})
 	served := make(chan struct{})
 	go func() {
 		defer close(served)
 		_ = p.Serve(t.Context(), l, 0) // without a grace period, stopping may be an error
 	}()
 	t.Cleanup(func() { <-served })
-	return &edge{t, l.Addr().String(), ca}
+	return &edge{t, l.Addr().String(), ca, netstack.Dial}
 }
 
 // client returns a client of one major version of HTTP.
 func (e *edge) client(version int) *http.Client {
-	transport := &http.Transport{TLSClientConfig: e.ca.Dialler(certs.Files{}), ForceAttemptHTTP2: version == 2}
+	transport := &http.Transport{DialContext: e.connect, TLSClientConfig: e.ca.Dialler(certs.Files{}), ForceAttemptHTTP2: version == 2}
 	e.t.Cleanup(transport.CloseIdleConnections)
 	return &http.Client{Transport: transport, Timeout: poll.Patience}
 }
@@ -85,14 +97,15 @@ func (e *edge) client(version int) *http.Client {
 func (e *edge) dial(protocol string) net.Conn {
 	config := e.ca.Dialler(certs.Files{})
 	config.NextProtos = []string{protocol}
-	conn := must(tls.Dial("tcp", e.addr, config))
+	conn := must(bubble.DialTLS(e.t.Context(), e.addr, config))
 	e.t.Cleanup(func() { _ = conn.Close() })
 	_ = conn.SetDeadline(time.Now().Add(poll.Patience)) // an error shows in the next call
 	return conn
 }
 
-func TestBothVersionsOverTLS(t *testing.T) {
-	t.Parallel()
+func TestBothVersionsOverTLS(t *testing.T) { bubble.Run(t, testBothVersionsOverTLS) }
+
+func testBothVersionsOverTLS(t *testing.T) {
 	e := startEdge(t, time.Minute, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Trailer", "Sum")
 		body := must(io.ReadAll(r.Body))
@@ -113,8 +126,9 @@ func TestBothVersionsOverTLS(t *testing.T) {
 }
 
 // HTTP/2 can carry what HTTP/1 cannot. The service would read another request than the policies did.
-func TestWhatOnlyHTTP2CanSpell(t *testing.T) {
-	t.Parallel()
+func TestWhatOnlyHTTP2CanSpell(t *testing.T) { bubble.Run(t, testWhatOnlyHTTP2CanSpell) }
+
+func testWhatOnlyHTTP2CanSpell(t *testing.T) {
 	e := startEdge(t, 0, func(http.ResponseWriter, *http.Request) {})
 	for _, c := range []struct{ method, host, path, key, want string }{
 		{"GET", "shop.example", "/a?b", "k 1", "200"},
@@ -151,14 +165,12 @@ func TestWhatOnlyHTTP2CanSpell(t *testing.T) {
 	}
 }
 
-func TestStalledClients(t *testing.T) {
-	t.Parallel()
+func TestStalledClients(t *testing.T) { bubble.Run(t, testStalledClients) }
+
+func testStalledClients(t *testing.T) {
 	const stall = 500 * time.Millisecond
-	var cases sync.WaitGroup // they mostly wait, so they run at once however few processors there are
-	defer cases.Wait()
-	run := func(name string, f func(*testing.T)) { cases.Go(func() { t.Run(name, f) }) }
 	for _, version := range []int{1, 2} {
-		run(fmt.Sprint("a body that stops/", version), func(t *testing.T) {
+		bubble.Step(t, fmt.Sprint("a body that stops/", version), func(t *testing.T) {
 			e := startEdge(t, stall, func(_ http.ResponseWriter, r *http.Request) { _, _ = io.Copy(io.Discard, r.Body) })
 			if version == 1 {
 				for _, path := range []string{"/", "/none"} {
@@ -172,16 +184,21 @@ func TestStalledClients(t *testing.T) {
 			}
 			body, more := io.Pipe()
 			defer func() { _ = more.Close() }()
-			// After a stall of the machine, the proxy may close the whole connection.
 			resp, err := e.client(version).Post("https://"+e.addr, "", body)
-			if !errtest.Contains(err, "stream error", "EOF", "connection reset", "broken pipe") {
+			if !errtest.Contains(err, "stream error") {
 				t.Errorf("got %+v, %v; want the stream to be reset", resp, err)
 			}
 		})
-		run(fmt.Sprint("an answer that is not read/", version), func(t *testing.T) {
+		bubble.Step(t, fmt.Sprint("an answer that is not read/", version), func(t *testing.T) {
 			var ended atomic.Bool
-			e := startEdge(t, stall, func(w http.ResponseWriter, _ *http.Request) {
-				for part, err := make([]byte, 1<<20), error(nil); err == nil; {
+			begin := startEdge // HTTP/2 has a flow control of its own
+			if version == 1 {
+				begin = startEdgeOnPipes
+			}
+			e := begin(t, stall, func(w http.ResponseWriter, _ *http.Request) {
+				w.(http.Flusher).Flush() // or the proxy's flush of the head may wait for a mutex behind the first write
+				for part, err := make([]byte, 256<<10), error(nil); err == nil; {
+					time.Sleep(stall / 2) // writes to the proxy never wait, and would stop the clock
 					_, err = w.Write(part)
 				}
 				ended.Store(true)
@@ -192,7 +209,7 @@ func TestStalledClients(t *testing.T) {
 			defer func() { _ = resp.Body.Close() }()
 			poll.Eventually(t, "the service to be freed", poll.True(ended.Load))
 		})
-		run(fmt.Sprint("a service that pauses/", version), func(t *testing.T) {
+		bubble.Step(t, fmt.Sprint("a service that pauses/", version), func(t *testing.T) {
 			e := startEdge(t, stall, func(w http.ResponseWriter, r *http.Request) {
 				must(w.Write(must(io.ReadAll(r.Body))))
 				w.(http.Flusher).Flush()
@@ -205,7 +222,7 @@ func TestStalledClients(t *testing.T) {
 			}
 		})
 	}
-	run("a quiet WebSocket", func(t *testing.T) {
+	bubble.Step(t, "a quiet WebSocket", func(t *testing.T) {
 		e := startEdge(t, stall, websocket.Server{Handler: func(c *websocket.Conn) { _, _ = io.Copy(c, c) }}.ServeHTTP)
 		c := must(websocket.NewClient(must(websocket.NewConfig("wss://"+e.addr, "https://"+e.addr)), e.dial("http/1.1")))
 		time.Sleep(2 * stall)

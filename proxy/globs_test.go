@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -18,12 +17,17 @@ import (
 	"github.com/weir-io/weir/api/resp"
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/proxy"
 )
 
 // A client must not get around a glob by a value that counts by its hash, at any front end.
 func TestGlobsFitValuesThatCountByTheirHash(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testGlobsFitValuesThatCountByTheirHash)
+}
+
+func testGlobsFitValuesThatCountByTheirHash(t *testing.T) {
 	long := strings.Repeat("ü", 2000)
 	const closed = "key: [], limits: [{algorithm: fixed_window, rate: 0/h}]}\n"
 	document := "domain: site\npolicies:\n" +
@@ -74,7 +78,7 @@ func frontEnds(t *testing.T, n *apitest.Node) map[string]func(path, agent string
 	must(err)
 	t.Cleanup(func() { _ = weir.Close() })
 	service := http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})
-	upstream := httptest.NewServer(service)
+	upstream := bubble.NewServer(service)
 	t.Cleanup(upstream.Close)
 	p, err := proxy.New(proxy.Config{
 		Upstream: &url.URL{Scheme: "http", Host: upstream.Listener.Addr().String()}, Checker: weir, Domain: "site",
@@ -98,11 +102,11 @@ func frontEnds(t *testing.T, n *apitest.Node) map[string]func(path, agent string
 		return client.Middleware(weir, client.HTTPRequest("site", e...), client.MiddlewareOptions{})(service)
 	}
 	redis := resp.New(resp.Config{Limiter: n.Limiter, Domain: "redis"})
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := netstack.Listen("tcp", "127.0.0.1:0")
 	must(err)
 	served := make(chan error, 1)
 	go func() { served <- redis.Serve(l) }()
-	conn, err := net.Dial("tcp", l.Addr().String())
+	conn, err := netstack.Dial(t.Context(), "tcp", l.Addr().String())
 	must(err)
 	t.Cleanup(func() { must(cmp.Or(conn.Close(), redis.Shutdown(context.Background()), <-served)) })
 	replies := bufio.NewScanner(conn)

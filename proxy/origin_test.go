@@ -5,11 +5,15 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/proxy"
 )
 
 func TestPagesCanReadOnlyTheProxysOwnResponses(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testPagesCanReadOnlyTheProxysOwnResponses)
+}
+
+func testPagesCanReadOnlyTheProxysOwnResponses(t *testing.T) {
 	service := func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/broken" {
 			panic(http.ErrAbortHandler)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -57,20 +56,21 @@ policies:
 // A stage is a cluster, a service and a proxy between them and a client.
 type stage struct {
 	cluster *nodetest.Cluster
+	proxy   *proxy.Proxy
 	addr    string // of the proxy
 	client  *http.Client
 	stop    func() error // ends the proxy as SIGTERM does
 }
 
-// start puts a proxy before a handler.
-func start(t *testing.T, nodes int, service http.HandlerFunc, change func(*proxy.Config)) *stage {
+// startCluster returns a cluster that has the policies, and a client of all its nodes.
+func startCluster(t *testing.T, nodes int) (*nodetest.Cluster, *client.Client) {
 	t.Helper()
-	s := &stage{cluster: nodetest.Start(t, nodes)}
-	if _, err := s.cluster.Nodes[0].Admin.ApplyPolicies(t.Context(), &weirv1.ApplyPoliciesRequest{Documents: []*weirv1.Document{{Text: policies}}}); err != nil {
+	cluster := nodetest.Start(t, nodes)
+	if _, err := cluster.Nodes[0].Admin.ApplyPolicies(t.Context(), &weirv1.ApplyPoliciesRequest{Documents: []*weirv1.Document{{Text: policies}}}); err != nil {
 		t.Fatal(err)
 	}
 	var addrs []string
-	for _, n := range s.cluster.Nodes {
+	for _, n := range cluster.Nodes {
 		addrs = append(addrs, n.Addresses().GRPC)
 	}
 	weir, err := client.New(addrs, client.WithTimeout(5*time.Second))
@@ -78,6 +78,16 @@ func start(t *testing.T, nodes int, service http.HandlerFunc, change func(*proxy
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = weir.Close() })
+	return cluster, weir
+}
+
+// start puts a proxy before a handler. Without nodes, the proxy allows every request.
+func start(t *testing.T, nodes int, service http.HandlerFunc, change func(*proxy.Config)) *stage {
+	t.Helper()
+	s, weir := new(stage), client.Checker(unlimited{})
+	if nodes > 0 {
+		s.cluster, weir = startCluster(t, nodes)
+	}
 	upstream := bubble.NewServer(service)
 	t.Cleanup(upstream.Close)
 	target, err := url.Parse(upstream.URL)
@@ -96,7 +106,7 @@ func start(t *testing.T, nodes int, service http.HandlerFunc, change func(*proxy
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.addr = l.Addr().String()
+	s.proxy, s.addr = p, l.Addr().String()
 	ctx, cancel := context.WithCancel(context.Background())
 	served := make(chan error, 1)
 	go func() { served <- p.Serve(ctx, l, 2*time.Second) }()
@@ -140,8 +150,9 @@ func (s *stage) get(t *testing.T, target string, headers ...string) (*http.Respo
 	return resp, string(body)
 }
 
-func TestLimits(t *testing.T) {
-	t.Parallel()
+func TestLimits(t *testing.T) { bubble.Run(t, testLimits) }
+
+func testLimits(t *testing.T) {
 	s := start(t, 1, func(w http.ResponseWriter, r *http.Request) {
 		_, _ = fmt.Fprintf(w, "%s %s from %s, method %q", r.Host, r.URL.Path, r.Header.Get("X-Forwarded-For"), r.Header.Get("X-Forwarded-Method")+r.Header.Get("X_Forwarded_Method"))
 	}, nil)
@@ -172,8 +183,9 @@ func TestLimits(t *testing.T) {
 }
 
 // Malformed requests are refused and take no hits from a limit.
-func TestHostileRequests(t *testing.T) {
-	t.Parallel()
+func TestHostileRequests(t *testing.T) { bubble.Run(t, testHostileRequests) }
+
+func testHostileRequests(t *testing.T) {
 	served := make(chan string, 16)
 	s := start(t, 1, func(_ http.ResponseWriter, r *http.Request) { served <- r.RequestURI }, nil)
 	const key = "X-Api-Key: k\r\n"
@@ -190,7 +202,7 @@ func TestHostileRequests(t *testing.T) {
 		{"a scheme and one slash", "GET http:/none HTTP/1.1\r\nHost: x\r\n\r\n", "429"},
 		{"no HTTP", "\x16\x03\x01\x02\x00\x01\r\n\r\n", "400"},
 	} {
-		conn, err := net.Dial("tcp", s.addr)
+		conn, err := netstack.Dial(t.Context(), "tcp", s.addr)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -209,8 +221,9 @@ func TestHostileRequests(t *testing.T) {
 	}
 }
 
-func TestTrustedProxies(t *testing.T) {
-	t.Parallel()
+func TestTrustedProxies(t *testing.T) { bubble.Run(t, testTrustedProxies) }
+
+func testTrustedProxies(t *testing.T) {
 	s := start(t, 1, func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(w, r.Header.Get("X-Forwarded-For")+" "+r.Header.Get("X-Forwarded-Proto"))
 	}, func(cfg *proxy.Config) {
@@ -229,8 +242,9 @@ func TestTrustedProxies(t *testing.T) {
 }
 
 // Requests of a leaky bucket wait for their turn in the proxy.
-func TestShapes(t *testing.T) {
-	t.Parallel()
+func TestShapes(t *testing.T) { bubble.Run(t, testShapes) }
+
+func testShapes(t *testing.T) {
 	s := start(t, 1, func(http.ResponseWriter, *http.Request) {}, nil)
 	began := time.Now()
 	var wg sync.WaitGroup
@@ -248,8 +262,9 @@ func TestShapes(t *testing.T) {
 }
 
 // Permits are held while a request is served, and given back when its client leaves.
-func TestPermits(t *testing.T) {
-	t.Parallel()
+func TestPermits(t *testing.T) { bubble.Run(t, testPermits) }
+
+func testPermits(t *testing.T) {
 	inside, gone, leave := make(chan struct{}, 8), make(chan struct{}, 8), make(chan struct{})
 	s := start(t, 1, func(_ http.ResponseWriter, r *http.Request) {
 		inside <- struct{}{}
@@ -295,8 +310,9 @@ func TestPermits(t *testing.T) {
 }
 
 // A stream's first bytes arrive before its last are written.
-func TestStreams(t *testing.T) {
-	t.Parallel()
+func TestStreams(t *testing.T) { bubble.Run(t, testStreams) }
+
+func testStreams(t *testing.T) {
 	next := make(chan struct{})
 	s := start(t, 1, func(w http.ResponseWriter, _ *http.Request) {
 		for _, part := range []string{"first\n", "second\n"} {
@@ -320,8 +336,9 @@ func TestStreams(t *testing.T) {
 }
 
 // An upgraded connection carries bytes both ways, and ends when the proxy stops.
-func TestUpgrade(t *testing.T) {
-	t.Parallel()
+func TestUpgrade(t *testing.T) { bubble.Run(t, testUpgrade) }
+
+func testUpgrade(t *testing.T) {
 	s := start(t, 1, func(w http.ResponseWriter, _ *http.Request) {
 		conn, rw, err := http.NewResponseController(w).Hijack()
 		if err != nil {
@@ -333,7 +350,7 @@ func TestUpgrade(t *testing.T) {
 		_ = rw.Flush()
 		_, _ = io.Copy(conn, rw)
 	}, nil)
-	conn, err := net.Dial("tcp", s.addr)
+	conn, err := netstack.Dial(t.Context(), "tcp", s.addr)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -363,8 +380,9 @@ func TestUpgrade(t *testing.T) {
 }
 
 // While nodes die, others decide. The proxy fails closed, so a request without a verdict shows.
-func TestNodesDie(t *testing.T) {
-	t.Parallel()
+func TestNodesDie(t *testing.T) { bubble.Run(t, testNodesDie) }
+
+func testNodesDie(t *testing.T) {
 	s := start(t, 3, func(http.ResponseWriter, *http.Request) {}, func(cfg *proxy.Config) { cfg.NoAnswer = client.FailClosed })
 	stop := make(chan struct{})
 	statuses := make(chan int, 1<<16)
@@ -405,8 +423,9 @@ func TestNodesDie(t *testing.T) {
 	}
 }
 
-func TestNoNode(t *testing.T) {
-	t.Parallel()
+func TestNoNode(t *testing.T) { bubble.Run(t, testNoNode) }
+
+func testNoNode(t *testing.T) {
 	for mode, want := range map[client.FailMode]int{client.FailOpen: http.StatusOK, client.FailClosed: http.StatusServiceUnavailable} {
 		s := start(t, 1, func(http.ResponseWriter, *http.Request) {}, func(cfg *proxy.Config) { cfg.NoAnswer = mode })
 		s.cluster.Nodes[0].Kill()
@@ -416,8 +435,9 @@ func TestNoNode(t *testing.T) {
 	}
 }
 
-func TestServiceAway(t *testing.T) {
-	t.Parallel()
+func TestServiceAway(t *testing.T) { bubble.Run(t, testServiceAway) }
+
+func testServiceAway(t *testing.T) {
 	s := start(t, 1, nil, func(cfg *proxy.Config) { cfg.Upstream = &url.URL{Scheme: "http", Host: "127.0.0.1:1"} })
 	if resp, _ := s.get(t, "/"); resp.StatusCode != http.StatusBadGateway {
 		t.Errorf("status %d, want 502", resp.StatusCode)

@@ -1,6 +1,7 @@
 package proxy_test
 
 import (
+	"bufio"
 	"crypto/x509"
 	"fmt"
 	"io"
@@ -9,6 +10,7 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -97,11 +99,36 @@ func TestMessagesOfMCP(t *testing.T) {
 	})
 }
 
+// servePipes lets the proxy also serve connections whose writes wait for the reader. Those of a bubble's network never do.
+func (s *stage) servePipes(t *testing.T) (dial func() *wire) {
+	pipes := newPipeListener()
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	running.Go(func() {
+		if err := s.proxy.Serve(t.Context(), pipes, 2*time.Second); err != nil {
+			t.Errorf("serve: %v", err)
+		}
+	})
+	return func() *wire {
+		conn := must(pipes.dial(t.Context(), "", ""))
+		in, out := io.Pipe()
+		t.Cleanup(func() { _, _ = conn.Close(), in.Close() })
+		running.Go(func() { // its buffer holds a response while the client still sends, as that of a socket does
+			_, err := io.Copy(out, conn)
+			out.CloseWithError(err)
+		})
+		return &wire{t, conn, bufio.NewReader(in)}
+	}
+}
+
 func TestARefusalReachesAClientThatFirstSendsItsWholeBody(t *testing.T) {
-	t.Parallel()
-	s, body := start(t, 1, echoTarget, nil), strings.Repeat("a", 16<<20)
+	bubble.Run(t, testARefusalReachesAClientThatFirstSendsItsWholeBody)
+}
+
+func testARefusalReachesAClientThatFirstSendsItsWholeBody(t *testing.T) {
+	dial, body := start(t, 1, echoTarget, nil).servePipes(t), strings.Repeat("a", 16<<20)
 	for _, format := range []string{"Content-Length: %d\r\n\r\n%s", "Transfer-Encoding: chunked\r\n\r\n%x\r\n%s\r\n0\r\n\r\n"} {
-		resp, text := s.dial(t).send(fmt.Sprintf("POST /none HTTP/1.1\r\nHost: a\r\n"+format, len(body), body)).answer()
+		resp, text := dial().send(fmt.Sprintf("POST /none HTTP/1.1\r\nHost: a\r\n"+format, len(body), body)).answer()
 		if resp.StatusCode != http.StatusTooManyRequests || !strings.Contains(text, `"error":{"message":"requests like`) {
 			t.Errorf("got %d %s", resp.StatusCode, text)
 		}
@@ -110,12 +137,16 @@ func TestARefusalReachesAClientThatFirstSendsItsWholeBody(t *testing.T) {
 
 // The eviction of a body interrupts its read, and a chunked body cannot be read after that.
 func TestARefusalReachesAClientWhoseChunkedBodyWasEvicted(t *testing.T) {
-	s := start(t, 1, echoTarget, func(cfg *proxy.Config) { cfg.API = "mcp" })
+	bubble.Run(t, testARefusalReachesAClientWhoseChunkedBodyWasEvicted)
+}
+
+func testARefusalReachesAClientWhoseChunkedBodyWasEvicted(t *testing.T) {
+	dial := start(t, 1, echoTarget, func(cfg *proxy.Config) { cfg.API = "mcp" }).servePipes(t)
 	half := strings.Repeat(" ", 16<<20)
-	evicted := s.dial(t).send("POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n2000000\r\n" + half)
+	evicted := dial().send("POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n2000000\r\n" + half)
 	head := "POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 65536\r\nCookie: " + strings.Repeat("a", 60_000) + "\r\n\r\n"
 	for range 110 { // these fill the budget
-		s.dial(t).send(head)
+		dial().send(head)
 	}
 	if resp, text := evicted.answer(); resp.StatusCode != http.StatusServiceUnavailable {
 		t.Errorf("got %d %s, want 503", resp.StatusCode, text)
@@ -124,7 +155,12 @@ func TestARefusalReachesAClientWhoseChunkedBodyWasEvicted(t *testing.T) {
 }
 
 func TestAServiceWithAPrivateCAAndItsOwnHost(t *testing.T) {
-	service := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, r.Host) }))
+	bubble.Run(t, testAServiceWithAPrivateCAAndItsOwnHost)
+}
+
+func testAServiceWithAPrivateCAAndItsOwnHost(t *testing.T) {
+	service := bubble.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, r.Host) }))
+	service.StartTLS()
 	defer service.Close()
 	cfg := proxy.Config{Upstream: must(url.Parse(service.URL)), Checker: unlimited{}, RootCAs: x509.NewCertPool(), UpstreamHost: true}
 	cfg.RootCAs.AddCert(service.Certificate())
@@ -136,7 +172,11 @@ func TestAServiceWithAPrivateCAAndItsOwnHost(t *testing.T) {
 }
 
 func TestResponsesWithoutTheCostFieldAreLogged(t *testing.T) {
-	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("X-Cost", "1") }))
+	bubble.Run(t, testResponsesWithoutTheCostFieldAreLogged)
+}
+
+func testResponsesWithoutTheCostFieldAreLogged(t *testing.T) {
+	service := bubble.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("X-Cost", "1") }))
 	defer service.Close()
 	for want, field := range []string{"x-cost", "usage.total_tokens"} {
 		var log strings.Builder

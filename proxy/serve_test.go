@@ -4,7 +4,6 @@ import (
 	"context"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"net/url"
 	"strings"
 	"testing"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/proxy"
 )
@@ -43,12 +43,13 @@ func (unlimited) Check(context.Context, client.Request) (client.Verdict, error) 
 }
 
 // A proxy that stops accepts no more connections, and answers the requests in flight.
-func TestDrains(t *testing.T) {
-	t.Parallel()
+func TestDrains(t *testing.T) { bubble.Run(t, testDrains) }
+
+func testDrains(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	finish, release := context.WithCancel(t.Context())
-	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	service := bubble.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		stop()
 		<-finish.Done()
 		_, _ = io.WriteString(w, "served")

@@ -7,12 +7,16 @@ import (
 
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/proxy"
 )
 
 // Services disagree on what these paths name, so none may reach one.
 func TestAmbiguousPathsReachNoService(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testAmbiguousPathsReachNoService)
+}
+
+func testAmbiguousPathsReachNoService(t *testing.T) {
 	service := func(_ http.ResponseWriter, r *http.Request) { t.Errorf("the service got %s", r.RequestURI) }
 	for name, change := range map[string]func(*proxy.Config){
 		"the path of the request": nil,
@@ -34,8 +38,9 @@ func TestAmbiguousPathsReachNoService(t *testing.T) {
 }
 
 // A client must not get around a limit by path parameters, at any front end.
-func TestPathParametersAvoidNoLimit(t *testing.T) {
-	t.Parallel()
+func TestPathParametersAvoidNoLimit(t *testing.T) { bubble.Run(t, testPathParametersAvoidNoLimit) }
+
+func testPathParametersAvoidNoLimit(t *testing.T) {
 	long := strings.Repeat("x", 3000)
 	const closed = "key: [], limits: [{algorithm: fixed_window, rate: 0/h}]}\n"
 	node := apitest.Open(t, "domain: site\npolicies:\n"+
@@ -59,7 +64,10 @@ func TestPathParametersAvoidNoLimit(t *testing.T) {
 
 // PHP reads X.Forwarded.For as X-Forwarded-For, and gunicorn removes SCRIPT_NAME from the front of the path.
 func TestAliasesOfFieldsReachNoService(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testAliasesOfFieldsReachNoService)
+}
+
+func testAliasesOfFieldsReachNoService(t *testing.T) {
 	s := start(t, 1, func(_ http.ResponseWriter, r *http.Request) {
 		for name, values := range r.Header {
 			if values[0] == "forged" {

@@ -7,12 +7,13 @@ import (
 	"maps"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/proxy"
 )
 
@@ -25,7 +26,7 @@ type wire struct {
 
 func (s *stage) dial(t *testing.T) *wire {
 	t.Helper()
-	conn, err := net.Dial("tcp", s.addr)
+	conn, err := netstack.Dial(t.Context(), "tcp", s.addr)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,8 +65,9 @@ func (w *wire) answer() (*http.Response, string) {
 
 func echoTarget(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, r.RequestURI) }
 
-func TestTargetArrivesAsSent(t *testing.T) {
-	t.Parallel()
+func TestTargetArrivesAsSent(t *testing.T) { bubble.Run(t, testTargetArrivesAsSent) }
+
+func testTargetArrivesAsSent(t *testing.T) {
 	for _, prefix := range []string{"", "/in%2Fner"} {
 		s := start(t, 1, echoTarget, func(cfg *proxy.Config) {
 			cfg.Upstream.Path = "/"
@@ -89,8 +91,11 @@ func TestTargetArrivesAsSent(t *testing.T) {
 }
 
 func TestOptionsOfTheServerReachTheService(t *testing.T) {
-	t.Parallel()
-	service := httptest.NewUnstartedServer(http.HandlerFunc(echoTarget))
+	bubble.Run(t, testOptionsOfTheServerReachTheService)
+}
+
+func testOptionsOfTheServerReachTheService(t *testing.T) {
+	service := bubble.NewUnstartedServer(http.HandlerFunc(echoTarget))
 	service.Config.DisableGeneralOptionsHandler = true
 	service.Start()
 	defer service.Close()
@@ -102,7 +107,10 @@ func TestOptionsOfTheServerReachTheService(t *testing.T) {
 
 // With a path in the service's URL, "/../inner/none" would be "/none" for the service and not for policies.
 func TestTargetStaysBelowTheUpstreamPath(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testTargetStaysBelowTheUpstreamPath)
+}
+
+func testTargetStaysBelowTheUpstreamPath(t *testing.T) {
 	s := start(t, 1, echoTarget, func(cfg *proxy.Config) { cfg.Upstream.Path = "/inner" })
 	for target, want := range map[string]int{"/../inner/none": 400, "/a/../../x": 400, "/none": 429, "/b": 200} {
 		if resp, _ := s.get(t, target); resp.StatusCode != want {
@@ -111,8 +119,9 @@ func TestTargetStaysBelowTheUpstreamPath(t *testing.T) {
 	}
 }
 
-func TestBodiesStreamBothWays(t *testing.T) {
-	t.Parallel()
+func TestBodiesStreamBothWays(t *testing.T) { bubble.Run(t, testBodiesStreamBothWays) }
+
+func testBodiesStreamBothWays(t *testing.T) {
 	s := start(t, 1, func(w http.ResponseWriter, r *http.Request) {
 		control := http.NewResponseController(w)
 		if err := control.EnableFullDuplex(); err != nil {
@@ -142,7 +151,10 @@ func TestBodiesStreamBothWays(t *testing.T) {
 
 // If the answer begins before the body has ended, the rest of the body must not be read as a request.
 func TestEarlyAnswerEndsTheConnection(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testEarlyAnswerEndsTheConnection)
+}
+
+func testEarlyAnswerEndsTheConnection(t *testing.T) {
 	s := start(t, 1, func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/early" {
 			w.Header().Set("Connection", "close")
@@ -163,8 +175,9 @@ func TestEarlyAnswerEndsTheConnection(t *testing.T) {
 	}
 }
 
-func TestInterimAnswers(t *testing.T) {
-	t.Parallel()
+func TestInterimAnswers(t *testing.T) { bubble.Run(t, testInterimAnswers) }
+
+func testInterimAnswers(t *testing.T) {
 	s := start(t, 1, func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
 		w.Header().Set("Link", "</a.css>; rel=preload")
@@ -199,8 +212,9 @@ func TestInterimAnswers(t *testing.T) {
 	}
 }
 
-func TestContentTypeIsNotGuessed(t *testing.T) {
-	t.Parallel()
+func TestContentTypeIsNotGuessed(t *testing.T) { bubble.Run(t, testContentTypeIsNotGuessed) }
+
+func testContentTypeIsNotGuessed(t *testing.T) {
 	s := start(t, 1, func(w http.ResponseWriter, r *http.Request) {
 		w.Header()["Content-Type"] = r.URL.Query()["type"]
 		_, _ = io.WriteString(w, "<html>")
@@ -213,8 +227,9 @@ func TestContentTypeIsNotGuessed(t *testing.T) {
 }
 
 // The requests of a connection that has switched to HTTP/2 would reach the service uncounted.
-func TestNoUpgradeToHTTP2(t *testing.T) {
-	t.Parallel()
+func TestNoUpgradeToHTTP2(t *testing.T) { bubble.Run(t, testNoUpgradeToHTTP2) }
+
+func testNoUpgradeToHTTP2(t *testing.T) {
 	s := start(t, 1, func(w http.ResponseWriter, r *http.Request) { _, _ = io.WriteString(w, r.Header.Get("Upgrade")) }, nil)
 	for _, protocols := range []string{"h2c", "websocket, H2C"} {
 		resp, got := s.dial(t).send("GET / HTTP/1.1\nHost: x\nConnection: Upgrade\nUpgrade: " + protocols + "\n\n").answer()
@@ -224,8 +239,9 @@ func TestNoUpgradeToHTTP2(t *testing.T) {
 	}
 }
 
-func TestForwardedFields(t *testing.T) {
-	t.Parallel()
+func TestForwardedFields(t *testing.T) { bubble.Run(t, testForwardedFields) }
+
+func testForwardedFields(t *testing.T) {
 	const sent = `Forwarded: for=203.0.113.7;proto=https
 Forwarded: for=127.0.0.9
 X-Forwarded-For: 203.0.113.7, 127.0.0.9
@@ -254,8 +270,9 @@ X-Real-Ip: 203.0.113.7
 	}
 }
 
-func TestRareFieldsArriveAsSent(t *testing.T) {
-	t.Parallel()
+func TestRareFieldsArriveAsSent(t *testing.T) { bubble.Run(t, testRareFieldsArriveAsSent) }
+
+func testRareFieldsArriveAsSent(t *testing.T) {
 	s := start(t, 1, func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/cached" { // net/http drops these fields of a 304 under their usual spelling
 			w.Header()["content-type"], w.Header()["content-length"] = []string{"a/b"}, []string{"7"}
@@ -290,8 +307,9 @@ func TestRareFieldsArriveAsSent(t *testing.T) {
 	}
 }
 
-func TestARedirectHasNoQuota(t *testing.T) {
-	t.Parallel()
+func TestARedirectHasNoQuota(t *testing.T) { bubble.Run(t, testARedirectHasNoQuota) }
+
+func testARedirectHasNoQuota(t *testing.T) {
 	s := start(t, 1, func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, "/next", http.StatusFound) }, nil)
 	s.client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	resp, _ := s.get(t, "/async")

@@ -8,11 +8,13 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/proxy"
 )
 
-func TestUntrustedProxyIsLoggedOnce(t *testing.T) {
-	t.Parallel()
+func TestUntrustedProxyIsLoggedOnce(t *testing.T) { bubble.Run(t, testUntrustedProxyIsLoggedOnce) }
+
+func testUntrustedProxyIsLoggedOnce(t *testing.T) {
 	for want, trusted := range []httpattr.Proxies{httpattr.Loopback, httpattr.Private} {
 		var log bytes.Buffer
 		s := start(t, 1, echoTarget, func(cfg *proxy.Config) {
@@ -31,7 +33,10 @@ func TestUntrustedProxyIsLoggedOnce(t *testing.T) {
 }
 
 func TestMissingClientFieldIsLoggedOnce(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testMissingClientFieldIsLoggedOnce)
+}
+
+func testMissingClientFieldIsLoggedOnce(t *testing.T) {
 	var log bytes.Buffer
 	s := start(t, 1, echoTarget, func(cfg *proxy.Config) {
 		cfg.Proxies, cfg.Logger = httpattr.Loopback, slog.New(slog.NewTextHandler(&log, nil))
@@ -48,7 +53,10 @@ func TestMissingClientFieldIsLoggedOnce(t *testing.T) {
 }
 
 func TestBodiesWithoutTheFieldAreLogged(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testBodiesWithoutTheFieldAreLogged)
+}
+
+func testBodiesWithoutTheFieldAreLogged(t *testing.T) {
 	var log bytes.Buffer
 	s := start(t, 1, echoTarget, func(cfg *proxy.Config) {
 		cfg.Logger, cfg.ReadBody = slog.New(slog.NewTextHandler(&log, nil)), []string{"POST /login", "POST /reset"}
@@ -67,7 +75,10 @@ func TestBodiesWithoutTheFieldAreLogged(t *testing.T) {
 }
 
 func TestAFormAndJSONAreNoRivalSources(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testAFormAndJSONAreNoRivalSources)
+}
+
+func testAFormAndJSONAreNoRivalSources(t *testing.T) {
 	for second, warns := range map[proxy.Attribute]bool{{Name: "account", JSON: "/user"}: false, {Name: "account", Form: "email"}: true} {
 		var log bytes.Buffer
 		s := start(t, 1, echoTarget, func(cfg *proxy.Config) {
