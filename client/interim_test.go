@@ -4,12 +4,14 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
 // abilities names the optional interfaces of a writer.
@@ -24,8 +26,12 @@ func abilities(w http.ResponseWriter) string {
 }
 
 func TestFieldsOutlastInterimAnswers(t *testing.T) {
+	bubble.Run(t, testFieldsOutlastInterimAnswers)
+}
+
+func testFieldsOutlastInterimAnswers(t *testing.T) {
 	hints := func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusEarlyHints) }
-	service := httptest.NewServer(http.HandlerFunc(hints))
+	service := bubble.NewServer(http.HandlerFunc(hints))
 	defer service.Close()
 	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: service.Listener.Addr().String()})
 	forward.Transport = service.Client().Transport
@@ -51,12 +57,13 @@ func TestFieldsOutlastInterimAnswers(t *testing.T) {
 	})
 	limited := limitOf("outer", 2)(limitOf("inner", 9)(mux))
 	for _, http2 := range []bool{false, true} {
-		front := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		front := bubble.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			given = abilities(w)
 			limited.ServeHTTP(w, r)
 		}))
 		front.EnableHTTP2 = http2
 		front.StartTLS()
+		front.Client().Transport.(*http.Transport).DialContext = netstack.Dial
 		for _, path := range []string{"/proxy", "/hints", "/return", "/write", "/text", "/copy", "/flush"} {
 			resp, err := front.Client().Get(front.URL + path)
 			if err != nil {

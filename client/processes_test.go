@@ -55,7 +55,7 @@ func TestProcessesShareALimit(t *testing.T) {
 			t.Errorf("%s: %d passed at a limit of %d", mode, passed.Load(), sharedLimit)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), poll.Patience)
-		v, err := dialWith(t, []string{addr}, patient).Check(ctx, ask(mode, "/"))
+		v, err := dialWith(t, []string{addr}, connectPatiently()...).Check(ctx, ask(mode, "/"))
 		cancel()
 		const day = 24 * time.Hour
 		if want := time.Duration(excess+1) * day; err != nil || v.RetryAfter.Round(day) != want {
@@ -67,7 +67,7 @@ func TestProcessesShareALimit(t *testing.T) {
 // runCaller asks for a third of ten times the limit, and returns how many requests were allowed.
 func runCaller(settings string) (passed int, err error) {
 	mode, addr, _ := strings.Cut(settings, " ")
-	c, err := client.New([]string{addr}, client.WithTimeout(poll.Patience))
+	c, err := client.New([]string{addr}, connectPatiently()...)
 	if err != nil {
 		return 0, err
 	}

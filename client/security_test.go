@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/metadata"
@@ -127,11 +128,39 @@ func (g *guarded) trust(name string) *tls.Config {
 
 var patient = client.WithTimeout(poll.Patience)
 
-func TestTLSAndKeyCoverEveryPath(t *testing.T) {
+// connectPatiently returns the options of a client on real sockets. By default, it has a second to connect.
+func connectPatiently() []client.Option {
+	params := grpc.ConnectParams{Backoff: backoff.DefaultConfig, MinConnectTimeout: poll.Patience}
+	return []client.Option{patient, client.WithGRPC(grpc.WithConnectParams(params)), client.WithSharedFrames()}
+}
+
+// wantOnEveryPath makes each kind of call, and wants some words in its error. No words stand for no error.
+func wantOnEveryPath(t *testing.T, name string, c *client.Client, want string) {
+	t.Helper()
+	_, check := c.Check(t.Context(), client.Request{})
+	_, batch := c.CheckBatch(t.Context(), []client.Request{{}})
+	_, stub := weirv1.NewLimiterClient(c.Conn()).Check(t.Context(), &weirv1.CheckRequest{})
+	_, refund := c.Refund(t.Context(), client.Request{Hits: 1})
+	for i, err := range []error{check, batch, stub, refund} {
+		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%s, call %d: error %v, want %q", name, i, err, want)
+		}
+	}
+}
+
+// A Unix socket carries the key without TLS. The network of a bubble has no such sockets.
+func TestKeyCoversEveryPathOfAUnixSocket(t *testing.T) {
 	t.Parallel()
-	g := startGuarded(t, listenLocally(), "weir.test")
 	socket := filepath.Join(testenv.SocketDir(t), "s")
-	startGuarded(t, must(net.Listen("unix", socket)))
+	g := startGuarded(t, must(net.Listen("unix", socket)))
+	options := append(connectPatiently(), client.WithTLS(g.trust("")), client.WithKey("good\n"))
+	wantOnEveryPath(t, "socket", dialWith(t, []string{"unix:" + socket}, options...), "")
+}
+
+func TestTLSAndKeyCoverEveryPath(t *testing.T) { bubble.Run(t, testTLSAndKeyCoverEveryPath) }
+
+func testTLSAndKeyCoverEveryPath(t *testing.T) {
+	g := startGuarded(t, listenLocally(), "weir.test")
 	_, port, _ := net.SplitHostPort(g.addr)
 	lookUp := client.WithLookUp(func(context.Context, string) ([]string, error) { return []string{"127.0.0.1"}, nil })
 	trust, key := client.WithTLS(g.trust("")), client.WithKey("good\n")
@@ -149,20 +178,11 @@ func TestTLSAndKeyCoverEveryPath(t *testing.T) {
 		{"name", "dns:///weir.test:" + port, []client.Option{trust, key, lookUp}, ""},
 		{"other name", "dns:///other.test:" + port, []client.Option{trust, key, lookUp}, "not other.test"},
 		{"server name", "dns:///other.test:" + port, []client.Option{client.WithTLS(named), key, lookUp}, ""},
-		{"socket", "unix:" + socket, []client.Option{trust, key}, ""},
 		{"system's roots", g.addr, []client.Option{client.WithTLS(nil), key}, "x509"},
 		{"no key", g.addr, []client.Option{trust}, "Unauthenticated"},
 	} {
 		c := dialWith(t, []string{tt.addr}, append(tt.opts, patient)...)
-		_, check := c.Check(t.Context(), client.Request{})
-		_, batch := c.CheckBatch(t.Context(), []client.Request{{}})
-		_, stub := weirv1.NewLimiterClient(c.Conn()).Check(t.Context(), &weirv1.CheckRequest{})
-		_, refund := c.Refund(t.Context(), client.Request{Hits: 1})
-		for i, err := range []error{check, batch, stub, refund} {
-			if (err == nil) != (tt.want == "") || err != nil && !strings.Contains(err.Error(), tt.want) {
-				t.Errorf("%s, call %d: error %v, want %q", tt.name, i, err, tt.want)
-			}
-		}
+		wantOnEveryPath(t, tt.name, c, tt.want)
 	}
 	c, before := dialWith(t, []string{g.addr}, trust, key, patient), g.logins.Load()
 	for range 5 {
