@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"slices"
 	"strings"
@@ -17,6 +18,8 @@ import (
 
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/internal/base/freeaddr"
+	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/internal/test/suite"
 	"github.com/weir-io/weir/policystore"
@@ -58,7 +61,7 @@ type region struct {
 }
 
 func start(t *testing.T, name string) *region {
-	log := alone{must(net.Listen("tcp", "127.0.0.1:0"))}
+	log := alone{must(netstack.Listen("tcp", "127.0.0.1:0"))}
 	store := must(policystore.Open(policystore.Config{NodeID: "n1", Layer: log}))
 	t.Cleanup(func() { want(t, store.Close(), "") })
 	want(t, store.Bootstrap([]ring.Server{{ID: "n1", Addr: log.Addr().String(), Voter: true}}), "")
@@ -70,7 +73,7 @@ func start(t *testing.T, name string) *region {
 
 // listen serves the region at a new address.
 func (r *region) listen() {
-	l, server, served := must(net.Listen("tcp", "127.0.0.1:0")), NewServer(r.Peering), make(chan error)
+	l, server, served := must(netstack.Listen("tcp", "127.0.0.1:0")), NewServer(r.Peering), make(chan error)
 	r.server, r.address = server, l.Addr().String()
 	weirv1.RegisterRegionLinkServer(server, r)
 	go func() { served <- server.Serve(l) }()
@@ -121,8 +124,9 @@ func (r *region) wantPeers(peers ...*region) {
 	}
 }
 
-func TestThreeRegionsJoinInPairs(t *testing.T) {
-	t.Parallel()
+func TestThreeRegionsJoinInPairs(t *testing.T) { bubble.Run(t, testThreeRegionsJoinInPairs) }
+
+func testThreeRegionsJoinInPairs(t *testing.T) {
 	eu, us, ap := start(t, "eu"), start(t, "us"), start(t, "ap")
 	token := eu.invite()
 	want(t, eu.join(token), "cannot join itself")
@@ -146,7 +150,10 @@ func TestThreeRegionsJoinInPairs(t *testing.T) {
 }
 
 func TestAJoinThatFailedCanBeRepeated(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testAJoinThatFailedCanBeRepeated)
+}
+
+func testAJoinThatFailedCanBeRepeated(t *testing.T) {
 	eu, us := start(t, "eu"), start(t, "us")
 	eu.address, us.address = freeaddr.Free(t), freeaddr.Free(t)
 	want(t, us.join(eu.invite()), "us cannot reach region eu at "+eu.address)
@@ -168,7 +175,10 @@ func TestAJoinThatFailedCanBeRepeated(t *testing.T) {
 }
 
 func TestJoiningAgainUpdatesAddressAndKey(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testJoiningAgainUpdatesAddressAndKey)
+}
+
+func testJoiningAgainUpdatesAddressAndKey(t *testing.T) {
 	eu, us := start(t, "eu"), start(t, "us")
 	want(t, us.join(eu.invite()), "")
 	for _, change := range []func(){us.listen, func() { us.remove("eu") }} {
@@ -181,8 +191,9 @@ func TestJoiningAgainUpdatesAddressAndKey(t *testing.T) {
 	}
 }
 
-func TestOnlyPeersAreAnswered(t *testing.T) {
-	t.Parallel()
+func TestOnlyPeersAreAnswered(t *testing.T) { bubble.Run(t, testOnlyPeersAreAnswered) }
+
+func testOnlyPeersAreAnswered(t *testing.T) {
 	eu, us, ap := start(t, "eu"), start(t, "us"), start(t, "ap")
 	want(t, us.join(eu.invite()), "")
 	ap.invite()
@@ -209,7 +220,10 @@ func TestOnlyPeersAreAnswered(t *testing.T) {
 }
 
 func TestCallsOfUnknownKeysAreBounded(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testCallsOfUnknownKeysAreBounded)
+}
+
+func testCallsOfUnknownKeysAreBounded(t *testing.T) {
 	eu, us := start(t, "eu"), start(t, "us")
 	token := eu.invite()
 	us.invite()
@@ -224,6 +238,19 @@ func TestCallsOfUnknownKeysAreBounded(t *testing.T) {
 	cancel()
 	poll.Eventually(t, "a join", func() error { return us.join(token) })
 	poll.Eventually(t, "the end of all calls", poll.True(func() bool { return len(eu.server.redeeming) == 0 }))
+}
+
+// This test has a real socket. The end of handshakeTime would close the connection too, so it changes no result.
+func TestPlaintextGetsNoAnswer(t *testing.T) {
+	l, server, served := must(netstack.Listen("tcp", "127.0.0.1:0")), NewServer(New(Config{})), make(chan error)
+	go func() { served <- server.Serve(l) }()
+	defer func() { server.Stop(); want(t, <-served, "") }()
+	conn := must(netstack.Dial(t.Context(), "tcp", l.Addr().String()))
+	defer func() { _ = conn.Close() }()
+	_, _ = io.WriteString(conn, "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n") // the server may have closed the connection
+	if n, err := conn.Read(make([]byte, 1)); n > 0 {
+		t.Errorf("read %d bytes, %v; want the connection closed", n, err)
+	}
 }
 
 func TestInvitationsAndPeersAreBounded(t *testing.T) {
