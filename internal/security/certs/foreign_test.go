@@ -19,8 +19,10 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/file/pemfile"
 	"github.com/weir-io/weir/internal/security/certs"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/errtest"
 )
 
@@ -56,8 +58,9 @@ func writePair(t *testing.T, cert, key string) certs.Files {
 	return must(f, os.WriteFile(f.Key, []byte(key), 0o600))
 }
 
-func TestChainsAndEncodings(t *testing.T) {
-	t.Parallel()
+func TestChainsAndEncodings(t *testing.T) { bubble.Run(t, testChainsAndEncodings) }
+
+func testChainsAndEncodings(t *testing.T) {
 	root := foreign(t, certs.Files{}, "")
 	issuing := foreign(t, root, "")
 	concat(t, issuing.Cert, root.Cert, issuing.Cert)
@@ -97,7 +100,10 @@ func TestChainsAndEncodings(t *testing.T) {
 }
 
 func TestSPIFFEIDsNameNodesAndClients(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testSPIFFEIDsNameNodesAndClients)
+}
+
+func testSPIFFEIDsNameNodesAndClients(t *testing.T) {
 	ca, ids := newAuthority(t), certs.SPIFFE{Nodes: "spiffe://example.org/weir", Clients: "spiffe://example.org/"}
 	s := serve(t, ca, certs.HTTP, func(c *certs.Config) { c.SPIFFE, c.Own = ids, foreign(t, ca.Files, ids.Nodes+"/n1") })
 	for uri, want := range map[string]string{
@@ -113,13 +119,13 @@ func TestSPIFFEIDsNameNodesAndClients(t *testing.T) {
 			t.Errorf("%s is the client %q, want %q", uri, got, want)
 		}
 	}
-	l := must(net.Listen("tcp", "127.0.0.1:0"))
+	l := must(netstack.Listen("tcp", "127.0.0.1:0"))
 	defer func() { _ = l.Close() }()
 	for prefix, want := range map[string]string{ids.Nodes: "n2", "spiffe://example.org/shop": ""} {
 		peer := must(certs.Open(certs.Config{
 			CA: ca.Files.Cert, Own: foreign(t, ca.Files, prefix+"/n2"), SPIFFE: certs.SPIFFE{Nodes: prefix}, Clock: clock.NewSystem(),
 		}))
-		near, far := must(net.Dial("tcp", l.Addr().String())), must(l.Accept())
+		near, far := must(netstack.Dial(t.Context(), "tcp", l.Addr().String())), must(l.Accept())
 		go func() { _, _, _ = peer.AcceptNode(far); _ = far.Close() }()
 		if _, got, err := s.DialNode(near, ""); got != want || !errtest.ContainsIf(want == "", err, "not a node's") {
 			t.Errorf("%s/n2 is the node %q, %v; want %q", prefix, got, err, want)
@@ -134,7 +140,10 @@ type fastClock struct{ atomic.Int64 }
 func (c *fastClock) Now() int64 { return time.Now().UnixNano() + c.Load() }
 
 func TestOnlyCertificatesInUseExpire(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testOnlyCertificatesInUseExpire)
+}
+
+func testOnlyCertificatesInUseExpire(t *testing.T) {
 	lasting := func(d time.Duration) *certs.Authority {
 		return must(certs.NewAuthority(t.TempDir(), certs.ValidFor(time.Now(), d)))
 	}

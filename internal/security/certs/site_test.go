@@ -15,7 +15,6 @@ import (
 	"errors"
 	"io"
 	"log/slog"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -27,7 +26,9 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/security/certs"
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
 // A publicCA issues certificates as public authorities do: by an intermediate, and with no identity of weir.
@@ -65,8 +66,9 @@ func (ca *publicCA) issue(name string, private crypto.Signer, notAfter time.Time
 	return chain, inPEM("EC PRIVATE KEY", must(x509.MarshalECPrivateKey(private.(*ecdsa.PrivateKey))))
 }
 
-func TestSiteFollowsItsFiles(t *testing.T) {
-	t.Parallel()
+func TestSiteFollowsItsFiles(t *testing.T) { bubble.Run(t, testSiteFollowsItsFiles) }
+
+func testSiteFollowsItsFiles(t *testing.T) {
 	dir, ca, inAMonth := t.TempDir(), newPublicCA(), time.Now().AddDate(0, 1, 0).Truncate(time.Second)
 	at := func(name string) string { return filepath.Join(dir, name) }
 	check := func(err error) {
@@ -93,7 +95,7 @@ func TestSiteFollowsItsFiles(t *testing.T) {
 
 	var log bytes.Buffer
 	site := must(certs.OpenSite(certs.Files{Cert: at("crt"), Key: at("key")}, clock.NewSystem(), slog.New(slog.NewTextHandler(&log, nil))))
-	l := site.Listen(must(net.Listen("tcp", "127.0.0.1:0")), func() {})
+	l := site.Listen(must(netstack.Listen("tcp", "127.0.0.1:0")), func() {})
 	defer func() { _ = l.Close() }()
 	for _, step := range []struct {
 		what   string
@@ -121,7 +123,7 @@ func TestSiteFollowsItsFiles(t *testing.T) {
 		}
 		for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
 			config := &tls.Config{RootCAs: certs.Pool(ca.root), ServerName: "shop.example", MaxVersion: version}
-			c := must(tls.Dial("tcp", l.Addr().String(), config))
+			c := must(bubble.DialTLS(t.Context(), l.Addr().String(), config))
 			shown := c.ConnectionState().PeerCertificates[0]
 			if shown.Subject.CommonName != step.shown || !site.NotAfter().Equal(shown.NotAfter) || site.Stale() != bad {
 				t.Errorf("%s: shows %s until %v, stale %v; want %s", step.what, shown.Subject, site.NotAfter(), site.Stale(), step.shown)

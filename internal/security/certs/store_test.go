@@ -16,7 +16,9 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/security/certs"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/errtest"
 )
 
@@ -25,6 +27,7 @@ type server struct {
 	*certs.Store
 	cfg      certs.Config
 	log      bytes.Buffer // of Look; tests that read it make no handshake fail
+	listener net.Listener
 	addr     string
 	accepted chan *certs.Conn
 }
@@ -42,9 +45,9 @@ func serve(t *testing.T, ca *certs.Authority, p certs.Protocol, change func(*cer
 		change(&s.cfg)
 	}
 	s.Store = must(certs.Open(s.cfg))
-	l := s.Listen(must(net.Listen("tcp", "127.0.0.1:0")), p)
+	l := s.Listen(must(netstack.Listen("tcp", "127.0.0.1:0")), p)
 	t.Cleanup(func() { _ = l.Close() })
-	s.addr = l.Addr().String()
+	s.listener, s.addr = l, l.Addr().String()
 	go func() {
 		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
 			s.accepted <- c.(*certs.Conn)
@@ -82,7 +85,7 @@ func (s *server) dial(t *testing.T, cfg *tls.Config, shown certs.Files) (*tls.Co
 		pair := must(tls.LoadX509KeyPair(shown.Cert, shown.Key))
 		cfg.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
 	}
-	c, err := tls.Dial("tcp", s.addr, cfg)
+	c, err := bubble.DialTLS(t.Context(), s.addr, cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -118,13 +121,15 @@ func leaf(f certs.Files) *x509.Certificate { return must(certs.Read(f.Cert))[0] 
 
 func expired() certs.Validity { return certs.ValidFor(time.Now().Add(-time.Minute), 0) }
 
+// This test has real sockets, because the kernel resets a connection that is closed with an unread request.
 func TestClientsOfAListener(t *testing.T) {
 	t.Parallel()
 	ca, clients, public := newAuthority(t), newAuthority(t), newAuthority(t)
 	s := serve(t, ca, certs.GRPC, func(c *certs.Config) {
 		c.ClientCA, c.Public, c.Logger = clients.Files.Cert, must(public.IssueNode("www", nil, aDay())), nil
 	})
-	silent := must(net.Dial("tcp", s.addr)) // keeps no other client waiting
+	certs.SetHandshakeTime(s.listener, time.Hour)
+	silent := must(netstack.Dial(t.Context(), "tcp", s.addr)) // keeps no other client waiting
 	defer func() { _ = silent.Close() }()
 	for _, test := range []struct {
 		name    string
@@ -169,7 +174,10 @@ func TestClientsOfAListener(t *testing.T) {
 }
 
 func TestBadFilesKeepTheLastGoodOnes(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testBadFilesKeepTheLastGoodOnes)
+}
+
+func testBadFilesKeepTheLastGoodOnes(t *testing.T) {
 	ca, other := newAuthority(t), newAuthority(t)
 	write := func(path, text string) { _ = os.WriteFile(path, []byte(text), 0o600) }
 	for want, spoil := range map[string]func(*server){
@@ -199,8 +207,9 @@ func TestBadFilesKeepTheLastGoodOnes(t *testing.T) {
 	}
 }
 
-func TestRotation(t *testing.T) {
-	t.Parallel()
+func TestRotation(t *testing.T) { bubble.Run(t, testRotation) }
+
+func testRotation(t *testing.T) {
 	old, next := newAuthority(t), newAuthority(t)
 	s := serve(t, old, certs.HTTP, nil)
 	first, oldClient := leaf(s.cfg.Own), must(old.IssueClient("shop", aDay()))
@@ -238,8 +247,9 @@ func TestRotation(t *testing.T) {
 }
 
 // Kubernetes swaps a link to the directory of a secret's files.
-func TestSwappedLink(t *testing.T) {
-	t.Parallel()
+func TestSwappedLink(t *testing.T) { bubble.Run(t, testSwappedLink) }
+
+func testSwappedLink(t *testing.T) {
 	old, next, dir := newAuthority(t), newAuthority(t), t.TempDir()
 	link := func(ca *certs.Authority) {
 		if err := os.Symlink(filepath.Dir(ca.Files.Cert), dir+"/new"); err != nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/security/auth"
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
 func (i *issuer) grant(table string) {
@@ -19,6 +20,10 @@ func (i *issuer) grant(table string) {
 }
 
 func TestGrantsMatchClaimsAsProvidersWriteThem(t *testing.T) {
+	bubble.Run(t, testGrantsMatchClaimsAsProvidersWriteThem)
+}
+
+func testGrantsMatchClaimsAsProvidersWriteThem(t *testing.T) {
 	i := newIssuer(t, "")
 	const granted = "[operator] [shop]"
 	for _, tt := range []struct{ match, token, want string }{
@@ -82,6 +87,10 @@ func TestBadGrantsAreRefused(t *testing.T) {
 }
 
 func TestOnlyASessionOutlivesItsToken(t *testing.T) {
+	bubble.Run(t, testOnlyASessionOutlivesItsToken)
+}
+
+func testOnlyASessionOutlivesItsToken(t *testing.T) {
 	i := newIssuer(t, "")
 	i.grant("[{match: {sub: ann}, roles: reader, domains: shop}]")
 	token := i.token(claims{"aud": []string{"pages", "weir"}})

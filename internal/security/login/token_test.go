@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -20,6 +19,7 @@ import (
 
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/internal/security/jwks"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/errtest"
 )
 
@@ -49,7 +49,7 @@ func newIssuer(t *testing.T, claim string) *issuer {
 		}
 		_ = json.NewEncoder(w).Encode(claims{"keys": []any{claims{"kty": "future"}, sharedKey, i.key.Load().Public()}})
 	})
-	server := httptest.NewServer(mux)
+	server := bubble.NewServer(mux)
 	t.Cleanup(server.Close)
 	i.url = server.URL
 	i.Authenticator = New(Config{OIDC: OIDC{Issuer: i.url, Audience: "weir", RolesClaim: claim}, Clock: &i.clock})
@@ -95,7 +95,9 @@ func (i *issuer) want(what, token, want string) {
 	}
 }
 
-func TestTokens(t *testing.T) {
+func TestTokens(t *testing.T) { bubble.Run(t, testTokens) }
+
+func testTokens(t *testing.T) {
 	i := newIssuer(t, "")
 	good := i.token(nil)
 	parts := strings.Split(good, ".")
@@ -124,7 +126,9 @@ func TestTokens(t *testing.T) {
 	i.want("a token that expired since it was seen", good, "expired")
 }
 
-func TestRolesAndDomainsOfTokens(t *testing.T) {
+func TestRolesAndDomainsOfTokens(t *testing.T) { bubble.Run(t, testRolesAndDomainsOfTokens) }
+
+func testRolesAndDomainsOfTokens(t *testing.T) {
 	for _, tt := range []struct {
 		claim string
 		has   claims
@@ -165,7 +169,9 @@ func TestRolesAndDomainsOfTokens(t *testing.T) {
 	}
 }
 
-func TestTheProviderRotatesItsKey(t *testing.T) {
+func TestTheProviderRotatesItsKey(t *testing.T) { bubble.Run(t, testTheProviderRotatesItsKey) }
+
+func testTheProviderRotatesItsKey(t *testing.T) {
 	i := newIssuer(t, "")
 	var all sync.WaitGroup
 	for range 20 {
@@ -189,7 +195,9 @@ func TestTheProviderRotatesItsKey(t *testing.T) {
 	i.want("a key that was withdrawn", i.signed(second, nil), "unknown")
 }
 
-func TestTheProviderFails(t *testing.T) {
+func TestTheProviderFails(t *testing.T) { bubble.Run(t, testTheProviderFails) }
+
+func testTheProviderFails(t *testing.T) {
 	for name, answer := range map[string]http.HandlerFunc{
 		"an error": func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) },
 		"too much": func(w http.ResponseWriter, _ *http.Request) {

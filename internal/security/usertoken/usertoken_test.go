@@ -13,7 +13,6 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -26,6 +25,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/internal/test/oidctest"
 	"github.com/weir-io/weir/internal/test/poll"
@@ -102,7 +102,9 @@ func want(t *testing.T, v *Verifier, what, token string, fault Fault) {
 	}
 }
 
-func TestVerify(t *testing.T) {
+func TestVerify(t *testing.T) { synctest.Test(t, testVerify) }
+
+func testVerify(t *testing.T) {
 	rsaKey, _ := rsa.GenerateKey(rand.Reader, 2048)
 	curveKey, _ := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	key, byRSA := newKey("a"), jose.JSONWebKey{Key: rsaKey, KeyID: "r", Algorithm: "RS256"}
@@ -325,7 +327,9 @@ func TestFloodWhileTheProviderHangs(t *testing.T) {
 	})
 }
 
-func TestKeysOfARealServer(t *testing.T) {
+func TestKeysOfARealServer(t *testing.T) { bubble.Run(t, testKeysOfARealServer) }
+
+func testKeysOfARealServer(t *testing.T) {
 	p := oidctest.New(t)
 	p.Start()
 	for _, keys := range []string{"", p.URL + "/.well-known/keys"} {
@@ -334,14 +338,14 @@ func TestKeysOfARealServer(t *testing.T) {
 		poll.Eventually(t, "the keys", v.KeysErr)
 		want(t, v, "keys at "+keys, p.Token(), Valid)
 	}
-	tenants := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	tenants := bubble.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = fmt.Fprint(w, `{"issuer":"https://id.example/{tenantid}/v2.0"}`)
 	}))
 	defer tenants.Close()
 	if _, err := (&Config{Issuer: tenants.URL}).fetch(t.Context()); err == nil || !strings.Contains(err.Error(), "one tenant") {
 		t.Errorf("got %v, want the advice to name one tenant", err)
 	}
-	gone := httptest.NewServer(nil)
+	gone := bubble.NewServer(nil)
 	gone.Close()
 	cfg := Config{Keys: gone.URL + "/keys?password=hidden"}
 	if _, err := cfg.fetch(t.Context()); err == nil || strings.Contains(err.Error(), "hidden") {
