@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/weir-io/weir/bucket"
@@ -20,7 +21,9 @@ import (
 
 // The candidate's share of the keys follows the stages, no key goes back, every key keeps its count,
 // and verdicts, explanations and inspections name the same arm.
-func TestArmsGrow(t *testing.T) {
+func TestArmsGrow(t *testing.T) { synctest.Test(t, testArmsGrow) }
+
+func testArmsGrow(t *testing.T) {
 	const users = 1000
 	w := newWorld(t, shop(daily("quota", 100)))
 	w.must(starting(shop(daily("quota", 50)), 0, 25, 60, 100))
@@ -48,7 +51,9 @@ func TestArmsGrow(t *testing.T) {
 }
 
 // A user's ten requests compare alike whichever arm decides them.
-func TestComparison(t *testing.T) {
+func TestComparison(t *testing.T) { synctest.Test(t, testComparison) }
+
+func testComparison(t *testing.T) {
 	permits := func(n int) string {
 		return fmt.Sprintf("{name: q, key: [user], limits: [{algorithm: concurrency, permits: %d, ttl: 1m}]}", n)
 	}
@@ -98,7 +103,9 @@ func TestComparison(t *testing.T) {
 }
 
 // 60 of 100 are used, then one more under a candidate of 200, then one more after the end.
-func TestCountsAtTheEnd(t *testing.T) {
+func TestCountsAtTheEnd(t *testing.T) { synctest.Test(t, testCountsAtTheEnd) }
+
+func testCountsAtTheEnd(t *testing.T) {
 	for _, tt := range []struct {
 		usage            bucket.Carry
 		end              weirv1.RolloutMove
@@ -131,7 +138,9 @@ func TestCountsAtTheEnd(t *testing.T) {
 }
 
 // Requests reach the bucket of one policy through the rows of two.
-func TestNoBucketMeetsTwoArms(t *testing.T) {
+func TestNoBucketMeetsTwoArms(t *testing.T) { synctest.Test(t, testNoBucketMeetsTwoArms) }
+
+func testNoBucketMeetsTwoArms(t *testing.T) {
 	w := newWorld(t, shop(daily("quota", 100), daily("gold", 1000, "group: quota", "match: {tier: gold}")))
 	w.must(starting(shop(daily("quota", 50)), 50))
 	for i := range 100 {
@@ -144,7 +153,9 @@ func TestNoBucketMeetsTwoArms(t *testing.T) {
 }
 
 // One change starts the rollouts of a domain and of "*", and each ends by itself.
-func TestSeveralDocuments(t *testing.T) {
+func TestSeveralDocuments(t *testing.T) { synctest.Test(t, testSeveralDocuments) }
+
+func testSeveralDocuments(t *testing.T) {
 	global := func(hits int) string { return "domain: '*'\npolicies: [" + daily("all", hits) + "]" }
 	w := newWorld(t, shop(daily("quota", 100)), global(200))
 	start := applying(shop(daily("quota", 50)), global(70))
@@ -163,7 +174,9 @@ func TestSeveralDocuments(t *testing.T) {
 }
 
 // Requests that are decided together take nothing in either arm if one of them is refused.
-func TestTogetherInBothArms(t *testing.T) {
+func TestTogetherInBothArms(t *testing.T) { synctest.Test(t, testTogetherInBothArms) }
+
+func testTogetherInBothArms(t *testing.T) {
 	w := newWorld(t, shop(daily("quota", 100)))
 	w.must(starting(shop(daily("quota", 50)), 50))
 	w.batch.Together = true
@@ -180,7 +193,9 @@ func TestTogetherInBothArms(t *testing.T) {
 	}
 }
 
-func TestOnlyTheCanaryCompiles(t *testing.T) {
+func TestOnlyTheCanaryCompiles(t *testing.T) { synctest.Test(t, testOnlyTheCanaryCompiles) }
+
+func testOnlyTheCanaryCompiles(t *testing.T) {
 	w := newWorld(t, shop(daily("quota", 100)))
 	w.must(starting(shop(daily("boom", 50)), 0, 25))
 	other := newCompiler("n2", func(docs []*document.Document) {
@@ -207,7 +222,9 @@ func TestOnlyTheCanaryCompiles(t *testing.T) {
 	}
 }
 
-func TestEmergencyHoldsInBothArms(t *testing.T) {
+func TestEmergencyHoldsInBothArms(t *testing.T) { synctest.Test(t, testEmergencyHoldsInBothArms) }
+
+func testEmergencyHoldsInBothArms(t *testing.T) {
 	w := newWorld(t, shop(daily("quota", 100)))
 	w.must(starting(shop(daily("quota", 50)), 50))
 	flood, err := inforce.StartEmergency("flood", time.Hour, applying(shop(daily("tight", 1))).Documents, nil)
@@ -225,7 +242,9 @@ func TestEmergencyHoldsInBothArms(t *testing.T) {
 	}
 }
 
-func TestCandidateHasItsSignals(t *testing.T) {
+func TestCandidateHasItsSignals(t *testing.T) { synctest.Test(t, testCandidateHasItsSignals) }
+
+func testCandidateHasItsSignals(t *testing.T) {
 	w := newWorld(t, shop(daily("quota", 100)))
 	w.must(starting(shop(daily("quota", 100, "adapt: {signal: orders, control: aimd, latency: 250ms}")), 50))
 	if _, ok := policy.FindSignal(w.set.Snapshot.Signals(), "shop", "orders"); !ok {
@@ -233,7 +252,9 @@ func TestCandidateHasItsSignals(t *testing.T) {
 	}
 }
 
-func TestListOfACandidateIsInUse(t *testing.T) {
+func TestListOfACandidateIsInUse(t *testing.T) { synctest.Test(t, testListOfACandidateIsInUse) }
+
+func testListOfACandidateIsInUse(t *testing.T) {
 	w := newWorld(t, shop(daily("quota", 100)))
 	w.must(state.Change{Records: []*weirv1.RecordChange{{What: &weirv1.RecordChange_List{List: []byte(`{"domain":"shop","name":"bots","attribute":"user"}`)}}}})
 	w.must(starting(shop(daily("quota", 1, "match: {user: {list: bots}}")), 0))
@@ -245,7 +266,9 @@ func TestListOfACandidateIsInUse(t *testing.T) {
 	w.must(remove)
 }
 
-func TestRefusals(t *testing.T) {
+func TestRefusals(t *testing.T) { synctest.Test(t, testRefusals) }
+
+func testRefusals(t *testing.T) {
 	current, candidate := shop(daily("quota", 100)), shop(daily("quota", 50))
 	w := newWorld(t, current)
 	refused := func(c state.Change, kind error, says string) {
@@ -270,7 +293,9 @@ func TestRefusals(t *testing.T) {
 	refused(lateAbort, state.ErrRollout, "has ended")
 }
 
-func TestComparingAllocatesNothing(t *testing.T) {
+func TestComparingAllocatesNothing(t *testing.T) { synctest.Test(t, testComparingAllocatesNothing) }
+
+func testComparingAllocatesNothing(t *testing.T) {
 	w := newWorld(t, shop(daily("quota", 100)))
 	w.must(starting(shop(daily("quota", 50)), 50))
 	r := user(1)
@@ -294,6 +319,10 @@ func BenchmarkCheck(b *testing.B) {
 
 // A batch that looks large has its limits counted before they are chosen.
 func TestRequestsOfALargeBatchAreComparedOnce(t *testing.T) {
+	synctest.Test(t, testRequestsOfALargeBatchAreComparedOnce)
+}
+
+func testRequestsOfALargeBatchAreComparedOnce(t *testing.T) {
 	text := "domain: shop\npolicies:\n"
 	for i := range 1200 {
 		text += "  - " + daily(fmt.Sprint("p", i), 100) + "\n"

@@ -2,6 +2,7 @@ package snapshot_test
 
 import (
 	"testing"
+	"testing/synctest"
 
 	"github.com/weir-io/weir/internal/test/volume"
 	"github.com/weir-io/weir/snapshot"
@@ -9,6 +10,10 @@ import (
 )
 
 func TestDamageToNeighbouringPartitionsIsFoundSoon(t *testing.T) {
+	synctest.Test(t, testDamageToNeighbouringPartitionsIsFoundSoon)
+}
+
+func testDamageToNeighbouringPartitionsIsFoundSoon(t *testing.T) {
 	const owned, damaged, rounds = 200, 25, 10
 	store := file.Open(volume.InMemory(t))
 	n := startOwner(t, store, "c1", 1, hourStart, owned)

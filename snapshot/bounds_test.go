@@ -30,7 +30,9 @@ func (r *recorder) Put(ctx context.Context, values []snapshot.Value) error {
 	return r.Store.Put(ctx, values)
 }
 
-func TestWhatARoundWrites(t *testing.T) {
+func TestWhatARoundWrites(t *testing.T) { synctest.Test(t, testWhatARoundWrites) }
+
+func testWhatARoundWrites(t *testing.T) {
 	const keys = 10_000 // all in partition 0
 	store, r := &recorder{Store: file.Open(volume.InMemory(t))}, twenty(bucket.SlidingLog)
 	n := start(t, store, "c1", 1, hourStart)
@@ -80,7 +82,9 @@ func TestWhatARoundWrites(t *testing.T) {
 }
 
 // While the store fails, one batch waits, however much changes. The rest is written afterwards.
-func TestWaitingChunksAreBounded(t *testing.T) {
+func TestWaitingChunksAreBounded(t *testing.T) { synctest.Test(t, testWaitingChunksAreBounded) }
+
+func testWaitingChunksAreBounded(t *testing.T) {
 	const keys = 50_000 // some 2 MiB
 	store, r := &recorder{Store: file.Open(volume.InMemory(t)), err: errors.New("full")}, twenty(bucket.FixedWindow)
 	n := start(t, store, "c1", 1, hourStart)
@@ -122,6 +126,10 @@ func TestHangingStoreIsLoggedOnceAMinute(t *testing.T) {
 // A partition that has lost counts is copied only after a replay. If it comes after the last round,
 // Close does both.
 func TestCloseCopiesAPartitionThatCameLast(t *testing.T) {
+	synctest.Test(t, testCloseCopiesAPartitionThatCameLast)
+}
+
+func testCloseCopiesAPartitionThatCameLast(t *testing.T) {
 	store, r := file.Open(volume.InMemory(t)), twenty(bucket.SlidingLog)
 	n := start(t, store, "c1", 2, hourStart)
 	n.take(1, r, 3) // of the half that is left
@@ -134,6 +142,10 @@ func TestCloseCopiesAPartitionThatCameLast(t *testing.T) {
 }
 
 func TestCloseNamesAPartitionThatItCannotCopy(t *testing.T) {
+	synctest.Test(t, testCloseNamesAPartitionThatItCannotCopy)
+}
+
+func testCloseNamesAPartitionThatItCannotCopy(t *testing.T) {
 	n := start(t, file.Open(volume.InMemory(t)), "c1", 2, hourStart)
 	n.buckets.SetState(3, bucket.Cut)
 	must(t, n.Close(t.Context()))

@@ -141,11 +141,13 @@ func (n *node) metric(t testing.TB, name, label string) (sum float64) {
 	return sum
 }
 
-// stores opens every kind of store, each empty.
+// stores opens every kind of store, each empty. The file store runs in virtual time, which a real Redis cannot.
 func stores(t *testing.T, f func(t *testing.T, open func() snapshot.Store)) {
 	t.Run("file", func(t *testing.T) {
-		dir := volume.InMemory(t)
-		f(t, func() snapshot.Store { return file.Open(dir) })
+		synctest.Test(t, func(t *testing.T) {
+			dir := volume.InMemory(t)
+			f(t, func() snapshot.Store { return file.Open(dir) })
+		})
 	})
 	t.Run("redis", func(t *testing.T) {
 		server := snapshottest.StartRedis(t)
@@ -183,7 +185,9 @@ func TestTotalStop(t *testing.T) {
 }
 
 // Time passes while a cluster is off: windows end and permits expire.
-func TestTimePassesWhileOff(t *testing.T) {
+func TestTimePassesWhileOff(t *testing.T) { synctest.Test(t, testTimePassesWhileOff) }
+
+func testTimePassesWhileOff(t *testing.T) {
 	dir := volume.InMemory(t)
 	calendar := &bucket.Rule{Limit: bucket.Limit{Algorithm: bucket.FixedWindow, Count: 20, Calendar: bucket.Day, Zone: time.UTC}, Hash: bucket.Hash{Hi: 9}, ColdStart: bucket.ColdReplay}
 	evening := hourStart + int64(23*time.Hour)
@@ -208,7 +212,9 @@ func TestTimePassesWhileOff(t *testing.T) {
 
 // A copy that cannot be trusted is refused as a whole, with a reason, and the partition stays
 // as a loss leaves it: unknown keys count as half used.
-func TestRefusedCopies(t *testing.T) {
+func TestRefusedCopies(t *testing.T) { synctest.Test(t, testRefusedCopies) }
+
+func testRefusedCopies(t *testing.T) {
 	r, row := twenty(bucket.SlidingLog), key(1).Partition()
 	for _, s := range []struct {
 		why  string
@@ -259,7 +265,9 @@ func TestRefusedCopies(t *testing.T) {
 }
 
 // A copy of a later owner than the cluster knows is refused.
-func TestCopiesOfLaterOwners(t *testing.T) {
+func TestCopiesOfLaterOwners(t *testing.T) { synctest.Test(t, testCopiesOfLaterOwners) }
+
+func testCopiesOfLaterOwners(t *testing.T) {
 	dir := volume.InMemory(t)
 	n := start(t, file.Open(dir), "c1", 9, hourStart)
 	n.round(t)
@@ -272,7 +280,9 @@ func TestCopiesOfLaterOwners(t *testing.T) {
 
 // The number of stored chunks of a partition stays bounded, however long its buckets
 // change.
-func TestOldChunksAreRemoved(t *testing.T) {
+func TestOldChunksAreRemoved(t *testing.T) { synctest.Test(t, testOldChunksAreRemoved) }
+
+func testOldChunksAreRemoved(t *testing.T) {
 	dir := volume.InMemory(t)
 	n := start(t, file.Open(dir), "c1", 1, hourStart)
 	r, row := twenty(bucket.SlidingLog), key(1).Partition()
@@ -298,7 +308,9 @@ func TestOldChunksAreRemoved(t *testing.T) {
 }
 
 // Two clusters in one place do not see each other.
-func TestClustersShareAStore(t *testing.T) {
+func TestClustersShareAStore(t *testing.T) { synctest.Test(t, testClustersShareAStore) }
+
+func testClustersShareAStore(t *testing.T) {
 	dir := volume.InMemory(t)
 	r := twenty(bucket.FixedWindow)
 	for i, cluster := range []string{"c1", "c2"} {
@@ -342,6 +354,10 @@ func (u *unreadable) List(_ context.Context, group string) ([]string, error) {
 }
 
 func TestBusiestPartitionsAreReadFirst(t *testing.T) {
+	synctest.Test(t, testBusiestPartitionsAreReadFirst)
+}
+
+func testBusiestPartitionsAreReadFirst(t *testing.T) {
 	store := &unreadable{Store: file.Open(t.TempDir())}
 	n := startOwner(t, store, "c", 2, hourStart, 100)
 	n.buckets.Take(hourStart, []bucket.Charge{{Hash: bucket.Hash{Lo: 99}, Rule: twenty(bucket.FixedWindow), Hits: 1}}, make([]bucket.Status, 1))

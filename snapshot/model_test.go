@@ -3,6 +3,7 @@ package snapshot_test
 import (
 	"os"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"pgregory.net/rapid"
@@ -20,10 +21,15 @@ import (
 // duplicates, ones in another order and those of another cluster. The partition may have got its
 // counts by a replay, and it changes its owner meanwhile.
 func TestCopiesNeverChangeLiveCounts(t *testing.T) {
+	synctest.Test(t, testCopiesNeverChangeLiveCounts)
+}
+
+func testCopiesNeverChangeLiveCounts(t *testing.T) {
 	const keys = 4
 	dir := volume.InMemory(t)
 	store := file.Open(dir)
-	rapid.Check(t, func(rt *rapid.T) {
+	// Given a *testing.T, rapid calls its method Deadline, which panics in virtual time.
+	rapid.Check(struct{ testing.TB }{t}, func(rt *rapid.T) {
 		must(t, os.RemoveAll(dir))
 		r := twenty(bucket.Algorithm(rapid.IntRange(int(bucket.TokenBucket), int(bucket.Concurrency)).Draw(rt, "algorithm")))
 		n := startOwner(t, store, "c1", 1, hourStart, 1)

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/base/format"
@@ -34,7 +35,9 @@ func chunksIn(t *testing.T, store snapshot.Store) map[string]string {
 }
 
 // Counts that a newer release wrote are refused by name. Neither a node nor a backup removes them.
-func TestChunksOfANewerReleaseStay(t *testing.T) {
+func TestChunksOfANewerReleaseStay(t *testing.T) { synctest.Test(t, testChunksOfANewerReleaseStay) }
+
+func testChunksOfANewerReleaseStay(t *testing.T) {
 	store, other := file.Open(volume.InMemory(t)), file.Open(volume.InMemory(t))
 	start(t, store, "c1", 1, hourStart).round(t)
 	snapshottest.Rewrite(t, store, "c1", rows, snapshottest.NewerFormat)
@@ -68,6 +71,10 @@ func TestChunksOfANewerReleaseStay(t *testing.T) {
 }
 
 func TestPoliciesOfANewerReleaseStay(t *testing.T) {
+	synctest.Test(t, testPoliciesOfANewerReleaseStay)
+}
+
+func testPoliciesOfANewerReleaseStay(t *testing.T) {
 	const newer = "weir state 2\nof another layout"
 	store, other := file.Open(volume.InMemory(t)), file.Open(volume.InMemory(t))
 	if err := store.Put(t.Context(), []snapshot.Value{{Group: "c1/cluster", Name: "state", Data: []byte(newer)}}); err != nil {

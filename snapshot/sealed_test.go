@@ -5,6 +5,7 @@ import (
 	"maps"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/security/keyring"
@@ -53,7 +54,9 @@ func TestDataKeyIsTurnedOnAndRotated(t *testing.T) {
 }
 
 // An owner that lacks the key of a copy says so, and leaves the copy to an owner that has it.
-func TestCopyWithoutItsKeyStays(t *testing.T) {
+func TestCopyWithoutItsKeyStays(t *testing.T) { synctest.Test(t, testCopyWithoutItsKeyStays) }
+
+func testCopyWithoutItsKeyStays(t *testing.T) {
 	store := file.Open(volume.InMemory(t))
 	first := start(t, snapshot.Sealed(store, oldKeys, "place"), "c1", 1, hourStart)
 	first.take(1, twenty(bucket.FixedWindow), 5)
@@ -85,6 +88,10 @@ func TestCopyWithoutItsKeyStays(t *testing.T) {
 
 // An owner without a key that was handed its partitions copies them, beside the copies that it cannot read.
 func TestOwnerWithoutKeyKeepsEarlierCopies(t *testing.T) {
+	synctest.Test(t, testOwnerWithoutKeyKeepsEarlierCopies)
+}
+
+func testOwnerWithoutKeyKeepsEarlierCopies(t *testing.T) {
 	store := file.Open(volume.InMemory(t))
 	start(t, snapshot.Sealed(store, oldKeys, "place"), "c1", 1, hourStart).round(t)
 	plain := snapshot.Sealed(store, nil, "place")

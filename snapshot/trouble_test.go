@@ -101,14 +101,18 @@ func TestRedisTrouble(t *testing.T) {
 
 func TestFileTrouble(t *testing.T) {
 	t.Run("directory gone", func(t *testing.T) {
-		dir := volume.InMemory(t)
-		survives(t, file.Open(dir), func() { must(t, os.RemoveAll(dir)) }, func() {})
+		synctest.Test(t, func(t *testing.T) {
+			dir := volume.InMemory(t)
+			survives(t, file.Open(dir), func() { must(t, os.RemoveAll(dir)) }, func() {})
+		})
 	})
 	for name, begin := range map[string]func(*volume.Volume) func(){"disk full": (*volume.Volume).Fill, "read-only": (*volume.Volume).ReadOnly} {
 		t.Run(name, func(t *testing.T) {
-			v := volume.Mount(t, t.TempDir())
-			var finish func()
-			survives(t, file.Open(v.Dir), func() { finish = begin(v) }, func() { finish() })
+			v := volume.Mount(t, t.TempDir()) // it may skip the test, which synctest would report as passed
+			synctest.Test(t, func(t *testing.T) {
+				var finish func()
+				survives(t, file.Open(v.Dir), func() { finish = begin(v) }, func() { finish() })
+			})
 		})
 	}
 }
@@ -132,7 +136,9 @@ func TestCloseOnAFrozenFileSystem(t *testing.T) {
 
 // A partition whose counts were lost for good is copied too. That copy lacks keys, so it must not make
 // them fresh at the next stop, until their period is over.
-func TestLossOutlivesTheNextStop(t *testing.T) {
+func TestLossOutlivesTheNextStop(t *testing.T) { synctest.Test(t, testLossOutlivesTheNextStop) }
+
+func testLossOutlivesTheNextStop(t *testing.T) {
 	store, r := file.Open(volume.InMemory(t)), twenty(bucket.SlidingLog)
 	for i, s := range []struct {
 		at             time.Duration
@@ -150,6 +156,10 @@ func TestLossOutlivesTheNextStop(t *testing.T) {
 // A cold partition that is handed over does not get its own hits a second time from the copy that its
 // last owner made.
 func TestCopyAfterTheLossIsNotReplayed(t *testing.T) {
+	synctest.Test(t, testCopyAfterTheLossIsNotReplayed)
+}
+
+func testCopyAfterTheLossIsNotReplayed(t *testing.T) {
 	store, r := file.Open(volume.InMemory(t)), twenty(bucket.SlidingLog)
 	for since := ring.Epoch(2); since <= 3; since++ {
 		n := start(t, store, "c1", since, hourStart)
@@ -164,6 +174,10 @@ func TestCopyAfterTheLossIsNotReplayed(t *testing.T) {
 
 // A partition that moves during a round does not replace its copy by an empty one.
 func TestMovingPartitionKeepsItsCopy(t *testing.T) {
+	synctest.Test(t, testMovingPartitionKeepsItsCopy)
+}
+
+func testMovingPartitionKeepsItsCopy(t *testing.T) {
 	r, p := twenty(bucket.SlidingLog), key(1).Partition()
 	for name, move := range map[string]func(*bucket.Store){
 		"stopped before its replay": func(s *bucket.Store) { s.SetState(p, bucket.Cut) },
@@ -195,6 +209,10 @@ func (s slowStore) Put(ctx context.Context, values []snapshot.Value) error {
 }
 
 func TestSlowStoreGetsSmallerBatches(t *testing.T) {
+	synctest.Test(t, testSlowStoreGetsSmallerBatches)
+}
+
+func testSlowStoreGetsSmallerBatches(t *testing.T) {
 	n := start(t, slowStore{file.Open(volume.InMemory(t))}, "c1", 1, hourStart)
 	for range 2 {
 		_ = n.Round(t.Context()) // 16 and 8 values are too many
@@ -203,7 +221,9 @@ func TestSlowStoreGetsSmallerBatches(t *testing.T) {
 }
 
 // A stop writes long logs too, which replicas get only now and then.
-func TestCloseWritesLongLogs(t *testing.T) {
+func TestCloseWritesLongLogs(t *testing.T) { synctest.Test(t, testCloseWritesLongLogs) }
+
+func testCloseWritesLongLogs(t *testing.T) {
 	store, r := file.Open(volume.InMemory(t)), twenty(bucket.SlidingLog)
 	r.Limit.Count = 1000
 	n := start(t, store, "c1", 1, hourStart)

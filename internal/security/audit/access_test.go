@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/weir-io/weir/internal/security/auth"
 	_ "github.com/weir-io/weir/internal/test/testenv"
@@ -22,6 +23,10 @@ func (c *setClock) Now() int64 { return c.Load() }
 
 func TestAFloodOfFailedLoginsIsCountedAndLeavesRoom(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, testAFloodOfFailedLoginsIsCountedAndLeavesRoom)
+}
+
+func testAFloodOfFailedLoginsIsCountedAndLeavesRoom(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "access.jsonl")
 	l := NewAccessLog(path, &setClock{}, quiet)
 	for range 5000 {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/weir-io/weir/internal/security/audit/chain"
@@ -70,6 +71,10 @@ func write(t *testing.T, path string, text []byte) {
 
 func TestEachLineIsWrittenOnceAfterAReplayAndATornLine(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, testEachLineIsWrittenOnceAfterAReplayAndATornLine)
+}
+
+func testEachLineIsWrittenOnceAfterAReplayAndATornLine(t *testing.T) {
 	lines := makeChain(6, 0, time.Second)
 	for _, size := range []int{0, 3, 40, len(join(lines[:3])) - 1, len(join(lines[:3])), len(join(lines[:3])) + 40} {
 		path := tempFile(t)
@@ -81,6 +86,10 @@ func TestEachLineIsWrittenOnceAfterAReplayAndATornLine(t *testing.T) {
 
 func TestFilesAreRotatedByDayAndSizeAndExpire(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, testFilesAreRotatedByDayAndSizeAndExpire)
+}
+
+func testFilesAreRotatedByDayAndSizeAndExpire(t *testing.T) {
 	path, lines := tempFile(t), makeChain(1000, 0, 24*time.Hour/200)
 	l := open(t, Config{Path: path}, lines)
 	awaitLines(t, path, lines)
@@ -139,6 +148,10 @@ func askAt(peer *Log) func(context.Context, []byte) ([][]byte, int) {
 
 func TestAGapIsFilledFromAMemberOrReported(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, testAGapIsFilledFromAMemberOrReported)
+}
+
+func testAGapIsFilledFromAMemberOrReported(t *testing.T) {
 	lines := makeChain(5000, 0, time.Second) // more than a page, and than the memory keeps
 	theirs, path := tempFile(t), tempFile(t)
 	write(t, theirs, join(lines))
@@ -157,6 +170,10 @@ func TestAGapIsFilledFromAMemberOrReported(t *testing.T) {
 
 func TestTheFilesOfAnotherClusterAreMovedAway(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, testTheFilesOfAnotherClusterAreMovedAway)
+}
+
+func testTheFilesOfAnotherClusterAreMovedAway(t *testing.T) {
 	path, former, lines := tempFile(t), makeChain(9, 0, time.Second), makeChain(3, time.Hour, time.Second)
 	write(t, path, join(former))
 	open(t, Config{Path: path}, lines)
@@ -169,6 +186,10 @@ func TestTheFilesOfAnotherClusterAreMovedAway(t *testing.T) {
 
 func TestAFileThatIsNoAuditLogIsLeftAlone(t *testing.T) {
 	t.Parallel()
+	synctest.Test(t, testAFileThatIsNoAuditLogIsLeftAlone)
+}
+
+func testAFileThatIsNoAuditLogIsLeftAlone(t *testing.T) {
 	path, lines := tempFile(t), makeChain(2, 0, time.Second)
 	write(t, path, []byte("domain: shop"))
 	l := open(t, Config{Path: path}, lines[:1])
@@ -188,9 +209,11 @@ func TestAFullDeviceIsSeenBeforeTheFirstRecord(t *testing.T) {
 	if _, err := os.Stat("/dev/full"); err != nil {
 		t.Skip(err)
 	}
-	if err := open(t, Config{Path: "/dev/full"}, nil).Err(); !errtest.Contains(err, "no space left") {
-		t.Errorf("Err = %v, want that there is no space", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		if err := open(t, Config{Path: "/dev/full"}, nil).Err(); !errtest.Contains(err, "no space left") {
+			t.Errorf("Err = %v, want that there is no space", err)
+		}
+	})
 }
 
 func TestAStreamRepeatsNoLineAfterARestart(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/weir-io/weir/internal/security/keyring"
 	"github.com/weir-io/weir/internal/security/seal"
@@ -12,7 +13,9 @@ import (
 
 var dataKeys = seal.New("data.key", keyring.Key{1})
 
-func TestSealedFile(t *testing.T) {
+func TestSealedFile(t *testing.T) { synctest.Test(t, testSealedFile) }
+
+func testSealedFile(t *testing.T) {
 	path := newPath(t)
 	n := newNode(path, "c1", 1)
 	n.cfg.Keys = dataKeys

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/weir-io/weir/bucket"
@@ -86,6 +87,10 @@ func wantLoaded(t *testing.T, path string, want ...int64) {
 func newPath(t *testing.T) string { return filepath.Join(t.TempDir(), "counts") }
 
 func TestOnlyAnOrderlyStopCompletesTheCopy(t *testing.T) {
+	synctest.Test(t, testOnlyAnOrderlyStopCompletesTheCopy)
+}
+
+func testOnlyAnOrderlyStopCompletesTheCopy(t *testing.T) {
 	for killed, want := range map[bool][]int64{false: {3}, true: nil} {
 		path := newPath(t)
 		n := newNode(path, "c1", 1)
@@ -114,6 +119,10 @@ func TestIdleNodeWritesNothing(t *testing.T) {
 }
 
 func TestFileIsReplacedOnceItHasDoubled(t *testing.T) {
+	synctest.Test(t, testFileIsReplacedOnceItHasDoubled)
+}
+
+func testFileIsReplacedOnceItHasDoubled(t *testing.T) {
 	const keys, rounds = 20_000, 12
 	path := newPath(t)
 	n := newNode(path, "c1", 1)
@@ -133,6 +142,10 @@ func TestFileIsReplacedOnceItHasDoubled(t *testing.T) {
 
 // A process that dies before the counts of the last one are back loses neither.
 func TestCopiesThatWaitForTheirOwnerAreKept(t *testing.T) {
+	synctest.Test(t, testCopiesThatWaitForTheirOwnerAreKept)
+}
+
+func testCopiesThatWaitForTheirOwnerAreKept(t *testing.T) {
 	path := newPath(t)
 	first := newNode(path, "c1", 1)
 	take(first.store, 0, 100)
@@ -157,6 +170,10 @@ func TestCopiesThatWaitForTheirOwnerAreKept(t *testing.T) {
 }
 
 func TestEmptiedPartitionIsWrittenAnew(t *testing.T) {
+	synctest.Test(t, testEmptiedPartitionIsWrittenAnew)
+}
+
+func testEmptiedPartitionIsWrittenAnew(t *testing.T) {
 	path := newPath(t)
 	n := newNode(path, "c1", 1)
 	take(n.store, 0, 100)
@@ -168,7 +185,9 @@ func TestEmptiedPartitionIsWrittenAnew(t *testing.T) {
 }
 
 // Whichever byte is missing or changed, what is read was true at some time. Only a change is warned of.
-func TestDamageLeavesAnOlderCopy(t *testing.T) {
+func TestDamageLeavesAnOlderCopy(t *testing.T) { synctest.Test(t, testDamageLeavesAnOlderCopy) }
+
+func testDamageLeavesAnOlderCopy(t *testing.T) {
 	path := newPath(t)
 	n := newNode(path, "c1", 1)
 	var ends []int
@@ -201,6 +220,10 @@ func TestDamageLeavesAnOlderCopy(t *testing.T) {
 }
 
 func TestFileOfAnotherClusterIsNotRead(t *testing.T) {
+	synctest.Test(t, testFileOfAnotherClusterIsNotRead)
+}
+
+func testFileOfAnotherClusterIsNotRead(t *testing.T) {
 	path := newPath(t)
 	newNode(path, "c2", 1).round(true)
 	if got, log := loaded(t, path); got != nil || !strings.Contains(log, "another cluster") {
@@ -209,6 +232,10 @@ func TestFileOfAnotherClusterIsNotRead(t *testing.T) {
 }
 
 func TestFileOfANewerReleaseIsLeftAlone(t *testing.T) {
+	synctest.Test(t, testFileOfANewerReleaseIsLeftAlone)
+}
+
+func testFileOfANewerReleaseIsLeftAlone(t *testing.T) {
 	const content = "weir counts 99 c1\nrecords"
 	path := newPath(t)
 	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
@@ -225,6 +252,10 @@ func TestFileOfANewerReleaseIsLeftAlone(t *testing.T) {
 }
 
 func TestWritingGoesOnAfterAFailure(t *testing.T) {
+	synctest.Test(t, testWritingGoesOnAfterAFailure)
+}
+
+func testWritingGoesOnAfterAFailure(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "missing", "counts")
 	n := newNode(path, "c1", 1)
 	take(n.store, 0, 1)
@@ -239,6 +270,10 @@ func TestWritingGoesOnAfterAFailure(t *testing.T) {
 }
 
 func TestCopiesThatLackCountsAreOutdated(t *testing.T) {
+	synctest.Test(t, testCopiesThatLackCountsAreOutdated)
+}
+
+func testCopiesThatLackCountsAreOutdated(t *testing.T) {
 	for name, spoil := range map[string]func(*node){
 		"handed on": func(n *node) { n.since = 0; n.round(true) },
 		"damaged":   func(n *node) { _, _ = n.out.file.Write(make([]byte, headBytes)) },
@@ -258,17 +293,19 @@ func TestFullDiskKeepsTheLastCopy(t *testing.T) {
 	if _, err := os.Stat("/dev/full"); err != nil {
 		t.Skip("this system has no device that is always full")
 	}
-	path := newPath(t)
-	first := newNode(path, "c1", 1)
-	take(first.store, 0, 100)
-	first.round(true)
-	if err := os.Symlink("/dev/full", path+unfinished); err != nil {
-		t.Fatal(err)
-	}
-	n := newNode(path, "c1", 2)
-	n.Start()
-	if err := n.Close(t.Context()); !errors.Is(err, syscall.ENOSPC) {
-		t.Errorf("Close = %v, want an error for the full disk", err)
-	}
-	wantLoaded(t, path, 100)
+	synctest.Test(t, func(t *testing.T) {
+		path := newPath(t)
+		first := newNode(path, "c1", 1)
+		take(first.store, 0, 100)
+		first.round(true)
+		if err := os.Symlink("/dev/full", path+unfinished); err != nil {
+			t.Fatal(err)
+		}
+		n := newNode(path, "c1", 2)
+		n.Start()
+		if err := n.Close(t.Context()); !errors.Is(err, syscall.ENOSPC) {
+			t.Errorf("Close = %v, want an error for the full disk", err)
+		}
+		wantLoaded(t, path, 100)
+	})
 }

@@ -13,10 +13,12 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/weir-io/weir/charge/chargetest"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	_ "github.com/weir-io/weir/internal/test/testenv"
 	"github.com/weir-io/weir/internal/watch/decisionlog"
@@ -116,7 +118,9 @@ func read(t *testing.T, path string) (text string, entries []entry) {
 	return string(b), entries
 }
 
-func TestLinesOfDenialsAndShadows(t *testing.T) {
+func TestLinesOfDenialsAndShadows(t *testing.T) { synctest.Test(t, testLinesOfDenialsAndShadows) }
+
+func testLinesOfDenialsAndShadows(t *testing.T) {
 	r := open(t, func(*decisionlog.Config) {})
 	r.check(2, "7", "/pay")
 	r.check(2, "7", "/try")
@@ -145,7 +149,9 @@ func TestLinesOfDenialsAndShadows(t *testing.T) {
 	}
 }
 
-func TestKeysStayText(t *testing.T) {
+func TestKeysStayText(t *testing.T) { synctest.Test(t, testKeysStayText) }
+
+func testKeysStayText(t *testing.T) {
 	r := open(t, func(*decisionlog.Config) {})
 	const user = "\"}\\\n\x1b[2J\x7f\u009b\u202e\U000e0001é😀"
 	r.check(2, user, "/pay")
@@ -156,7 +162,9 @@ func TestKeysStayText(t *testing.T) {
 	}
 }
 
-func TestAShareOfAllowedChecks(t *testing.T) {
+func TestAShareOfAllowedChecks(t *testing.T) { synctest.Test(t, testAShareOfAllowedChecks) }
+
+func testAShareOfAllowedChecks(t *testing.T) {
 	r := open(t, func(c *decisionlog.Config) { c.Allowed = 0.25 })
 	r.check(4000, "7", "/free")
 	r.Close()
@@ -166,6 +174,10 @@ func TestAShareOfAllowedChecks(t *testing.T) {
 }
 
 func TestLinesBeyondTheRateAreCounted(t *testing.T) {
+	synctest.Test(t, testLinesBeyondTheRateAreCounted)
+}
+
+func testLinesBeyondTheRateAreCounted(t *testing.T) {
 	r := open(t, func(c *decisionlog.Config) { c.Rate = 10 })
 	r.check(101, "7", "/pay")
 	r.Note(decisionlog.Event{Kind: "emergency"})
@@ -182,7 +194,9 @@ func TestLinesBeyondTheRateAreCounted(t *testing.T) {
 	}
 }
 
-func TestAMovedFileIsOpenedAgain(t *testing.T) {
+func TestAMovedFileIsOpenedAgain(t *testing.T) { synctest.Test(t, testAMovedFileIsOpenedAgain) }
+
+func testAMovedFileIsOpenedAgain(t *testing.T) {
 	r := open(t, func(*decisionlog.Config) {})
 	r.check(2, "before", "/pay")
 	poll.Eventually(t, "the first line", func() error {
@@ -221,21 +235,26 @@ func TestAFullDiskIsCounted(t *testing.T) {
 	if _, err := os.Stat("/dev/full"); err != nil {
 		t.Skipf("no device that is always full here: %v", err)
 	}
-	r := open(t, func(c *decisionlog.Config) { c.Path = "/dev/full" })
-	r.check(11, "7", "/pay")
-	r.Close()
-	if got := r.dropped(); got != 10 {
-		t.Errorf("%d lines dropped, want 10", got)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		r := open(t, func(c *decisionlog.Config) { c.Path = "/dev/full" })
+		r.check(11, "7", "/pay")
+		r.Close()
+		if got := r.dropped(); got != 10 {
+			t.Errorf("%d lines dropped, want 10", got)
+		}
+	})
 }
 
 func TestAClosedStandardOutputEndsNoProcess(t *testing.T) {
 	const child = "DECISION_LOG_CHILD"
 	if os.Getenv(child) != "" {
-		r := open(t, func(c *decisionlog.Config) { c.Path = "-" })
-		r.check(11, "7", "/pay")
-		r.Close()
-		os.Exit(r.dropped())
+		bubble.Run(t, func(t *testing.T) { // unlike synctest.Test, it allows the use of os/signal
+			r := open(t, func(c *decisionlog.Config) { c.Path = "-" })
+			r.check(11, "7", "/pay")
+			r.Close()
+			os.Exit(r.dropped())
+		})
+		return
 	}
 	reader, writer, err := os.Pipe()
 	must(t, err)

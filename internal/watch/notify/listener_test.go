@@ -5,9 +5,14 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 )
 
 func TestRejectedNoticeHoldsUpNoOther(t *testing.T) {
+	synctest.Test(t, testRejectedNoticeHoldsUpNoOther)
+}
+
+func testRejectedNoticeHoldsUpNoOther(t *testing.T) {
 	var taken string
 	n := start(t, "webhook", "https://hooks.example/", handled(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)

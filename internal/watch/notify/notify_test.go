@@ -11,7 +11,6 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
-	"net/http/httptest"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,6 +23,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
 const secret = "0123456789abcdef"
@@ -87,10 +87,9 @@ func TestEachReceiverThroughAnOutage(t *testing.T) {
 			{"0.labels.alertname": "WeirNodeDown", "0.labels.severity": "critical"},
 		},
 	} {
-		t.Run(kind, func(t *testing.T) {
-			t.Parallel()
+		bubble.Subtest(t, kind, func(t *testing.T) {
 			bodies, status := make(chan any), make(chan int)
-			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			server := bubble.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				text, _ := io.ReadAll(r.Body)
 				mac := hmac.New(sha256.New, []byte(secret))
 				_, _ = fmt.Fprintf(mac, "%s.%s.%s", r.Header.Get("webhook-id"), r.Header.Get("webhook-timestamp"), text)
@@ -129,7 +128,7 @@ func TestEachReceiverThroughAnOutage(t *testing.T) {
 	}
 }
 
-// An inbox is a receiver within a bubble, whose clock stands still while a socket is awaited.
+// An inbox is a receiver that needs no socket.
 type inbox struct {
 	mu       sync.Mutex
 	refuses  string // bodies with this text; "" for none

@@ -60,7 +60,9 @@ func TestHistoryOutlastsAKill(t *testing.T) {
 	})
 }
 
-func TestDamagedFile(t *testing.T) {
+func TestDamagedFile(t *testing.T) { synctest.Test(t, testDamagedFile) }
+
+func testDamagedFile(t *testing.T) {
 	dir := t.TempDir()
 	life(t, dir, nil, 0)
 	whole := read(t, dir)
@@ -80,7 +82,9 @@ func TestDamagedFile(t *testing.T) {
 	equal(t, "checks in the next life", life(t, dir, nil, 0).checks("7d"), 2)
 }
 
-func TestNewerFileIsLeft(t *testing.T) {
+func TestNewerFileIsLeft(t *testing.T) { synctest.Test(t, testNewerFileIsLeft) }
+
+func testNewerFileIsLeft(t *testing.T) {
 	dir, newer := t.TempDir(), "weir stats 2\nanything"
 	must(t, os.WriteFile(filepath.Join(dir, "stats"), []byte(newer), 0o600))
 	w := life(t, dir, nil, 0)
@@ -89,6 +93,10 @@ func TestNewerFileIsLeft(t *testing.T) {
 }
 
 func TestDataKeyIsTurnedOnAndChanged(t *testing.T) {
+	synctest.Test(t, testDataKeyIsTurnedOnAndChanged)
+}
+
+func testDataKeyIsTurnedOnAndChanged(t *testing.T) {
 	dir, first, second := t.TempDir(), keyring.New(), keyring.New()
 	life(t, dir, nil, 0)
 	for _, keys := range []*seal.Keys{seal.New("keys", first), seal.New("keys", second, first)} {
@@ -109,6 +117,10 @@ func TestDataKeyIsTurnedOnAndChanged(t *testing.T) {
 }
 
 func TestFailedWriteIsReportedAndKeepsTheFile(t *testing.T) {
+	synctest.Test(t, testFailedWriteIsReportedAndKeepsTheFile)
+}
+
+func testFailedWriteIsReportedAndKeepsTheFile(t *testing.T) {
 	dir := t.TempDir()
 	life(t, dir, nil, 0)
 	before := read(t, dir)

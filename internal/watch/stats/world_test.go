@@ -54,7 +54,8 @@ func (m member) Handle(_ string, h handler) { m.all[m.id] = h }
 func (m member) Gather(ctx context.Context, _ string, question []byte) (map[string][]byte, map[string]error) {
 	answers, failed := map[string][]byte{}, map[string]error{}
 	for id, h := range m.all {
-		if answer, err := h(ctx, question); err != nil {
+		// The deadline is left out, because a stall of the machine would let it pass.
+		if answer, err := h(context.WithoutCancel(ctx), question); err != nil {
 			failed[id] = err
 		} else {
 			answers[id] = answer

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -25,6 +24,8 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	_ "github.com/weir-io/weir/internal/test/testenv"
 	"github.com/weir-io/weir/limiter"
@@ -54,7 +55,7 @@ func open(t *testing.T, endpoint string, share float64) (*Tracer, *bytes.Buffer)
 // silent returns the address of a collector that lets connections in and never answers.
 func silent(t *testing.T) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := netstack.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -99,6 +100,7 @@ func TestParseEndpoint(t *testing.T) {
 	}
 }
 
+// This test uses real sockets, because the exporter has its production HTTP client only on the system's network.
 func TestExportOverHTTPHeedsTheEnvironment(t *testing.T) {
 	t.Setenv("OTEL_EXPORTER_OTLP_HEADERS", "authorization=Bearer%20abc")
 	t.Setenv("OTEL_SERVICE_NAME", "edge-limiter")
@@ -199,9 +201,13 @@ func TestUntracedCallsAllocateNothing(t *testing.T) {
 }
 
 func TestCloseSendsTheLastSpansUnlessTheCollectorFails(t *testing.T) {
+	bubble.Run(t, testCloseSendsTheLastSpansUnlessTheCollectorFails)
+}
+
+func testCloseSendsTheLastSpansUnlessTheCollectorFails(t *testing.T) {
 	for answer, want := range map[int]int32{http.StatusOK: 2, http.StatusUnauthorized: 1} {
 		var exports atomic.Int32
-		collector := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		collector := bubble.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			exports.Add(1)
 			w.WriteHeader(answer)
 		}))
@@ -219,15 +225,16 @@ func TestCloseSendsTheLastSpansUnlessTheCollectorFails(t *testing.T) {
 
 func TestCollectorThatHangs(t *testing.T) {
 	for name, path := range map[string]string{"gRPC": "", "HTTP": tracesPath} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
+		bubble.Subtest(t, name, func(t *testing.T) {
 			tracer, log := open(t, silent(t)+path, 0)
 			for range maxWaiting + 100 {
 				tracer.Answer([24]byte{0: 1, 16: 1}, "n2", 1)("allowed", false)
 			}
+			done := bubble.Within(t, flushTime)
 			if err := tracer.Close(context.Background()); err != nil {
 				t.Fatal(err)
 			}
+			done("Close")
 			if failed, dropped := testutil.ToFloat64(tracer.queue.failed), testutil.ToFloat64(tracer.queue.dropped); failed != maxWaiting || dropped != 100 {
 				t.Errorf("%v spans failed and %v were dropped, want %d and 100", failed, dropped, maxWaiting)
 			}

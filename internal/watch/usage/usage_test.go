@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -47,7 +48,9 @@ policies:
 	global = "domain: '*'\npolicies: [{name: tokens, key: [token], limits: [{algorithm: fixed_window, rate: 9/day}]}]"
 )
 
-func TestFewKeysAreExact(t *testing.T) {
+func TestFewKeysAreExact(t *testing.T) { synctest.Test(t, testFewKeysAreExact) }
+
+func testFewKeysAreExact(t *testing.T) {
 	w, ctx := newWorld(t, 2, ample, all, shop, global), t.Context()
 	w.check(0, 4, request("shop", "user", "ada"))
 	w.check(1, 3, request("shop", "user", "ada"))
@@ -85,6 +88,10 @@ func TestFewKeysAreExact(t *testing.T) {
 }
 
 func TestATopKeyIsExactWhereItRanksLow(t *testing.T) {
+	synctest.Test(t, testATopKeyIsExactWhereItRanksLow)
+}
+
+func testATopKeyIsExactWhereItRanksLow(t *testing.T) {
 	w := newWorld(t, 2, ample, all, shop)
 	w.check(0, 9, request("shop", "user", "ada"))
 	w.check(1, 1, request("shop", "user", "ada"))
@@ -95,7 +102,9 @@ func TestATopKeyIsExactWhereItRanksLow(t *testing.T) {
 	w.wantKeys(t.Context(), &keys{By: "denied"}, "shop/users [user:ada] 10 5 ±0 enforce")
 }
 
-func TestWindowsSlide(t *testing.T) {
+func TestWindowsSlide(t *testing.T) { synctest.Test(t, testWindowsSlide) }
+
+func testWindowsSlide(t *testing.T) {
 	w := newWorld(t, 1, ample, all, shop)
 	r := rand.New(rand.NewPCG(1, 1))
 	var times []int64
@@ -124,6 +133,10 @@ func TestWindowsSlide(t *testing.T) {
 }
 
 func TestAPolicyCountsAgainAfterAnIdleDay(t *testing.T) {
+	synctest.Test(t, testAPolicyCountsAgainAfterAnIdleDay)
+}
+
+func testAPolicyCountsAgainAfterAnIdleDay(t *testing.T) {
 	w := newWorld(t, 1, ample, all, shop)
 	w.check(0, 2, request("shop", "user", "7"))
 	w.pass(48 * time.Hour)
@@ -133,7 +146,9 @@ func TestAPolicyCountsAgainAfterAnIdleDay(t *testing.T) {
 	}
 }
 
-func TestForget(t *testing.T) {
+func TestForget(t *testing.T) { synctest.Test(t, testForget) }
+
+func testForget(t *testing.T) {
 	w, ctx := newWorld(t, 1, ample, all, shop), t.Context()
 	for _, pause := range []time.Duration{2 * time.Hour, 2 * time.Minute, 0} {
 		w.check(0, 1, request("shop", "user", "ada", "path", "ada"))
@@ -174,6 +189,10 @@ func (w *world) wantHonestBytes(most int64) {
 }
 
 func TestFloodsLeaveQuietPoliciesAlone(t *testing.T) {
+	synctest.Test(t, testFloodsLeaveQuietPoliciesAlone)
+}
+
+func testFloodsLeaveQuietPoliciesAlone(t *testing.T) {
 	w := newWorld(t, 1, least, all, shop, global)
 	w.check(0, 3, request("shop", "path", "/before"))
 	for i := range 12_000 {
@@ -234,7 +253,9 @@ func TestManyPolicies(t *testing.T) {
 }
 
 // With little memory and a sample, the error still bounds the true count of nearly all keys.
-func TestErrorBoundsTheCount(t *testing.T) {
+func TestErrorBoundsTheCount(t *testing.T) { synctest.Test(t, testErrorBoundsTheCount) }
+
+func testErrorBoundsTheCount(t *testing.T) {
 	for _, rate := range []int{all, 300} {
 		w := newWorld(t, 3, 64<<10, rate, shop)
 		r := rand.New(rand.NewPCG(2, 2))
@@ -316,7 +337,9 @@ func BenchmarkFloodOf100Keys(b *testing.B) {
 	}
 }
 
-func TestQuestionsBesideChecks(t *testing.T) {
+func TestQuestionsBesideChecks(t *testing.T) { synctest.Test(t, testQuestionsBesideChecks) }
+
+func testQuestionsBesideChecks(t *testing.T) {
 	w := newWorld(t, 1, 128<<10, all, shop)
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -361,6 +384,10 @@ func FuzzMember(f *testing.F) {
 
 // Distinct counts see all checks, also if few are looked at.
 func TestDistinctValuesBeyondTheRate(t *testing.T) {
+	synctest.Test(t, testDistinctValuesBeyondTheRate)
+}
+
+func testDistinctValuesBeyondTheRate(t *testing.T) {
 	w := newWorld(t, 2, ample, 100, shop)
 	zipf, users := rand.NewZipf(rand.New(rand.NewPCG(1, 2)), 1.1, 1, 100_000-1), map[string]bool{}
 	for i := range 10_000 {

@@ -65,7 +65,7 @@ func (w *world) Handle(_ string, h func(context.Context, []byte) ([]byte, error)
 func (w *world) Gather(ctx context.Context, _ string, question []byte) (map[string][]byte, map[string]error) {
 	answers, failed := map[string][]byte{}, map[string]error{}
 	for i, h := range w.handlers {
-		// The deadline is left out, since the machine may be busy.
+		// The deadline is left out, because some tests run on the real clock.
 		if answer, err := h(context.WithoutCancel(ctx), question); err != nil {
 			failed[fmt.Sprint("n", i)] = err
 		} else {

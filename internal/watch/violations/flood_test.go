@@ -110,7 +110,9 @@ type watcher func(*tap.View)
 
 func (f watcher) Watch(v *tap.View) { f(v) }
 
-func TestWarmPathAllocatesNothing(t *testing.T) {
+func TestWarmPathAllocatesNothing(t *testing.T) { synctest.Test(t, testWarmPathAllocatesNothing) }
+
+func testWarmPathAllocatesNothing(t *testing.T) {
 	r := newRig(t, 200<<10)
 	a := r.start("a")
 	b := a.check(append(users(0, 100), request("shop", "user_agent=bot"), request("blog", "header:api_key=k"))...)

@@ -61,6 +61,10 @@ func TestListJoinsTheNodes(t *testing.T) {
 }
 
 func TestBlockedPathWithParametersIsListedByItsPath(t *testing.T) {
+	synctest.Test(t, testBlockedPathWithParametersIsListedByItsPath)
+}
+
+func testBlockedPathWithParametersIsListedByItsPath(t *testing.T) {
 	a := newRig(t, 1<<20).start("a")
 	a.check(request("shop", "path=/closed;x"))
 	if got := a.list(&listRequest{}); len(got) != 1 || got[0].GetKey()["path"] != "/closed;x" {
@@ -68,7 +72,9 @@ func TestBlockedPathWithParametersIsListedByItsPath(t *testing.T) {
 	}
 }
 
-func TestListFilters(t *testing.T) {
+func TestListFilters(t *testing.T) { synctest.Test(t, testListFilters) }
+
+func testListFilters(t *testing.T) {
 	r := newRig(t, 1<<20)
 	a := r.start("a")
 	a.check(request("shop", "user=7", "client_ip=2001:db8::1"), request("blog", "header:api_key=se:cret"), request("shop", "user_agent=bot"))

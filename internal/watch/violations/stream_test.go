@@ -118,7 +118,9 @@ func TestForgetErasesListsAndEvents(t *testing.T) {
 	})
 }
 
-func TestStreamsAreBounded(t *testing.T) {
+func TestStreamsAreBounded(t *testing.T) { synctest.Test(t, testStreamsAreBounded) }
+
+func testStreamsAreBounded(t *testing.T) {
 	a := newRig(t, 1<<20).start("a")
 	var s *reader
 	for range 1024 {
