@@ -12,6 +12,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/test/bubble"
 	_ "github.com/weir-io/weir/internal/test/testenv"
 	"github.com/weir-io/weir/policystore"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -33,7 +35,7 @@ func open(t *testing.T, ready, answers func() error) *apitest.Node {
 	h := NewHTTP(HTTPConfig{Limiter: n.Limiter, Admin: a, Ready: ready, Answers: answers})
 	served := make(chan error, 2)
 	listen := func(serve func(net.Listener) error) string {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
+		l, err := netstack.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -55,7 +57,9 @@ func open(t *testing.T, ready, answers func() error) *apitest.Node {
 
 const check = `{"domain": "shop", "attributes": {"client": "acme"}}`
 
-func TestChecksWaitForAnswersOrReady(t *testing.T) {
+func TestChecksWaitForAnswersOrReady(t *testing.T) { bubble.Run(t, testChecksWaitForAnswersOrReady) }
+
+func testChecksWaitForAnswersOrReady(t *testing.T) {
 	yes, no := func() error { return nil }, func() error { return errors.New("no table") }
 	for _, c := range []struct {
 		name           string
@@ -78,7 +82,9 @@ func TestChecksWaitForAnswersOrReady(t *testing.T) {
 	}
 }
 
-func TestAdminCalls(t *testing.T) {
+func TestAdminCalls(t *testing.T) { bubble.Run(t, testAdminCalls) }
+
+func testAdminCalls(t *testing.T) {
 	n, ctx := open(t, nil, nil), t.Context()
 	text := strings.Replace(apitest.Shop, "8/day", "9/day", 1)
 	applied, err := n.Admin.ApplyPolicies(ctx, &weirv1.ApplyPoliciesRequest{Documents: []*weirv1.Document{{Text: text}}})
@@ -103,7 +109,9 @@ func TestAdminCalls(t *testing.T) {
 	}
 }
 
-func TestAdminRoutes(t *testing.T) {
+func TestAdminRoutes(t *testing.T) { bubble.Run(t, testAdminRoutes) }
+
+func testAdminRoutes(t *testing.T) {
 	n := open(t, nil, nil)
 	for _, c := range []struct {
 		method, path, body string

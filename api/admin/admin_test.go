@@ -13,6 +13,7 @@ import (
 
 	"github.com/weir-io/weir/api/admin"
 	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/internal/test/bubble"
 	_ "github.com/weir-io/weir/internal/test/testenv"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policystore"
@@ -21,7 +22,9 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func TestAdmin(t *testing.T) {
+func TestAdmin(t *testing.T) { bubble.Run(t, testAdmin) }
+
+func testAdmin(t *testing.T) {
 	d := apitest.Open(t, apitest.Shop)
 	members, err := d.Admin.ListMembers(t.Context(), &weirv1.ListMembersRequest{})
 	if err != nil {
@@ -78,7 +81,7 @@ func (p *planned) Apply(context.Context, policystore.Change) (policystore.Result
 
 // A change that was made must not fail because its plan is long.
 func TestLongPlansAreCut(t *testing.T) {
-	d := apitest.Open(t, apitest.Shop)
+	d := apitest.New(t, apitest.Shop)
 	p := &planned{Log: d.Log}
 	for i := range 150 {
 		p.plan = append(p.plan, document.PlanEntry{Domain: "shop", Policy: fmt.Sprint(i), Action: document.Change, Changes: []string{strings.Repeat("x", 120<<10)}})
@@ -98,6 +101,10 @@ func TestLongPlansAreCut(t *testing.T) {
 }
 
 func TestDocumentsThatAreTooLargeTogether(t *testing.T) {
+	bubble.Run(t, testDocumentsThatAreTooLargeTogether)
+}
+
+func testDocumentsThatAreTooLargeTogether(t *testing.T) {
 	d := apitest.Open(t)
 	var docs []*document.Document
 	for _, domain := range []string{"a", "b", "c"} {
@@ -119,7 +126,9 @@ func TestDocumentsThatAreTooLargeTogether(t *testing.T) {
 }
 
 // A malformed message is the client's mistake on every method.
-func TestMalformedMessages(t *testing.T) {
+func TestMalformedMessages(t *testing.T) { bubble.Run(t, testMalformedMessages) }
+
+func testMalformedMessages(t *testing.T) {
 	d := apitest.Open(t)
 	for _, m := range weirv1.Admin_ServiceDesc.Methods {
 		method := "/" + weirv1.Admin_ServiceDesc.ServiceName + "/" + m.MethodName

@@ -5,11 +5,16 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/internal/test/bubble"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
 // Each document would take a hundred bytes once it is decoded.
 func TestEmptyDocumentsAreCountedBeforeTheyAreDecoded(t *testing.T) {
+	bubble.Run(t, testEmptyDocumentsAreCountedBeforeTheyAreDecoded)
+}
+
+func testEmptyDocumentsAreCountedBeforeTheyAreDecoded(t *testing.T) {
 	d := apitest.Open(t, apitest.Shop)
 	const most = 1 << 19
 	for n, want := range map[int]string{
@@ -24,6 +29,10 @@ func TestEmptyDocumentsAreCountedBeforeTheyAreDecoded(t *testing.T) {
 }
 
 func TestPartsAreCountedBeforeTheyAreDecoded(t *testing.T) {
+	bubble.Run(t, testPartsAreCountedBeforeTheyAreDecoded)
+}
+
+func testPartsAreCountedBeforeTheyAreDecoded(t *testing.T) {
 	stream, err := apitest.Open(t, apitest.Shop).Admin.ApplyPoliciesInParts(t.Context())
 	if err != nil {
 		t.Fatal(err)

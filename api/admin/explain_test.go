@@ -7,11 +7,14 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/cases"
 )
 
-func TestExplain(t *testing.T) {
+func TestExplain(t *testing.T) { bubble.Run(t, testExplain) }
+
+func testExplain(t *testing.T) {
 	n := apitest.Open(t, apitest.Shop)
 	for _, tt := range []struct {
 		name, body string
@@ -45,7 +48,9 @@ func TestExplain(t *testing.T) {
 
 // The requests of package policy/cases get the same answers from a node, as far as they need no
 // records.
-func TestExplainTheCompany(t *testing.T) {
+func TestExplainTheCompany(t *testing.T) { bubble.Run(t, testExplainTheCompany) }
+
+func testExplainTheCompany(t *testing.T) {
 	const dir = "../../policy/cases/testdata/"
 	type text struct {
 		Text string `json:"text"`
@@ -95,7 +100,9 @@ func read(t *testing.T, path string) []byte {
 }
 
 // An explanation names no winner that a check would not have had.
-func TestExplainAfterChanges(t *testing.T) {
+func TestExplainAfterChanges(t *testing.T) { bubble.Run(t, testExplainAfterChanges) }
+
+func testExplainAfterChanges(t *testing.T) {
 	n := apitest.Open(t, apitest.Shop)
 	n.Do(t, "PUT", "/v1/policies/*", "domain: '*'\npolicies: [{name: later, labels: {owner: growth}, key: [], limits: unlimited}]")
 	n.Do(t, "PUT", "/v1/clients/shop/mallory", `{"access":"block"}`)

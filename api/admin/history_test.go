@@ -8,9 +8,12 @@ import (
 
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/api/body"
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
-func TestHistoryOverHTTP(t *testing.T) {
+func TestHistoryOverHTTP(t *testing.T) { bubble.Run(t, testHistoryOverHTTP) }
+
+func testHistoryOverHTTP(t *testing.T) {
 	d := apitest.Open(t, apitest.Shop)
 	other := strings.Replace(apitest.Shop, "rate: 10/s", "rate: 20/s", 1)
 	if got := d.Do(t, "PUT", "/v1/policies/shop?actor=bob&change_reason=sale", other); got.StatusCode != http.StatusOK {

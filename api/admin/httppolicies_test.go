@@ -14,10 +14,13 @@ import (
 
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/policystore"
 )
 
-func TestHTTPPolicies(t *testing.T) {
+func TestHTTPPolicies(t *testing.T) { bubble.Run(t, testHTTPPolicies) }
+
+func testHTTPPolicies(t *testing.T) {
 	d := apitest.Open(t, apitest.Shop)
 	const other = "domain: other\npolicies:\n  - {name: a, key: [], limits: [{algorithm: fixed_window, rate: 1/day}]}\n"
 	steps := []struct {
@@ -78,7 +81,9 @@ func TestHTTPPolicies(t *testing.T) {
 }
 
 // An error of the log becomes the HTTP status that the table of outcomes gives it.
-func TestHTTPChangesThatFail(t *testing.T) {
+func TestHTTPChangesThatFail(t *testing.T) { bubble.Run(t, testHTTPChangesThatFail) }
+
+func testHTTPChangesThatFail(t *testing.T) {
 	d := apitest.Open(t)
 	for status, err := range map[int]error{
 		409: policystore.ErrStale, 503: policystore.ErrNoLeader, 500: errors.New("the disk burns"),

@@ -7,9 +7,12 @@ import (
 
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/api/body"
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
-func TestPoliciesArePagedOnlyIfAsked(t *testing.T) {
+func TestPoliciesArePagedOnlyIfAsked(t *testing.T) { bubble.Run(t, testPoliciesArePagedOnlyIfAsked) }
+
+func testPoliciesArePagedOnlyIfAsked(t *testing.T) {
 	var documents []string
 	for i := range 121 {
 		documents = append(documents, fmt.Sprintf("domain: d%03d\npolicies: [{name: a, key: [], limits: unlimited}]\n", i))
@@ -26,7 +29,9 @@ func TestPoliciesArePagedOnlyIfAsked(t *testing.T) {
 	}
 }
 
-func TestGetIgnoresUnknownParameters(t *testing.T) {
+func TestGetIgnoresUnknownParameters(t *testing.T) { bubble.Run(t, testGetIgnoresUnknownParameters) }
+
+func testGetIgnoresUnknownParameters(t *testing.T) {
 	n := apitest.Open(t, apitest.Shop)
 	for _, path := range []string{
 		"/v1/policies", "/v1/policies/shop", "/v1/policies/shop/history", "/v1/history", "/v1/factors", "/v1/emergencies",

@@ -6,10 +6,13 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/internal/test/bubble"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-func TestRecordsOverHTTP(t *testing.T) {
+func TestRecordsOverHTTP(t *testing.T) { bubble.Run(t, testRecordsOverHTTP) }
+
+func testRecordsOverHTTP(t *testing.T) {
 	d := apitest.Open(t, apitest.Shop)
 	check := `{"domain":"shop","attributes":{"client":"acme","client_ip":"192.0.2.7"}}`
 	for _, tt := range []struct {
@@ -82,7 +85,9 @@ func TestRecordsOverHTTP(t *testing.T) {
 	}
 }
 
-func TestEntriesAreNotLostUnasked(t *testing.T) {
+func TestEntriesAreNotLostUnasked(t *testing.T) { bubble.Run(t, testEntriesAreNotLostUnasked) }
+
+func testEntriesAreNotLostUnasked(t *testing.T) {
 	d := apitest.Open(t, apitest.Shop)
 	const path = "/v1/lists/shop/l"
 	d.Do(t, "PUT", path, `{"attribute":"user","entries":[{"value":"a"}]}`)
@@ -107,7 +112,9 @@ func TestEntriesAreNotLostUnasked(t *testing.T) {
 }
 
 // A client that does not ask for parts never takes a part for the whole list.
-func TestListsInParts(t *testing.T) {
+func TestListsInParts(t *testing.T) { bubble.Run(t, testListsInParts) }
+
+func testListsInParts(t *testing.T) {
 	d := apitest.Open(t, apitest.Shop)
 	const entries = 400 // each takes 12 KB in an answer
 	var all []string

@@ -60,6 +60,10 @@ func TestMessageThatNeverArrives(t *testing.T) {
 
 // A connection gets one large batch at a time until it has read an answer.
 func TestLargeBatchesWaitForTheFirstAnswer(t *testing.T) {
+	synctest.Test(t, testLargeBatchesWaitForTheFirstAnswer)
+}
+
+func testLargeBatchesWaitForTheFirstAnswer(t *testing.T) {
 	c := NewBudget(256 << 20).Client(func() {})
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()

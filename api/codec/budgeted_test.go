@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"testing"
+	"testing/synctest"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/peer"
@@ -69,30 +70,32 @@ func TestLargeAnswersHoldMemoryUntilTheyAreRead(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			budget := admission.NewBudget(2 * size) // for one large answer
-			ctx := contextIn(t, budget)
-			sent, err := call(ctx, large)
-			if err != nil {
-				t.Fatal(err)
-			}
-			unread, err := grpccodec.New().Marshal(sent)
-			if got := budget.Used(); err != nil || got < size {
-				t.Errorf("an unread answer holds %d bytes, %v; want at least %d", got, err, size)
-			}
-			if sent, err := call(ctx, large); sent != nil || !errors.Is(err, problem.Status(errNoMemoryToAnswer)) {
-				t.Errorf("a second large answer: sent %T, %v; want nothing, and %v", sent, err, errNoMemoryToAnswer)
-			}
-			if _, err := call(ctx, small); err != nil {
-				t.Errorf("a small answer: %v, want it sent although the budget is full", err)
-			}
-			var read wrapperspb.BytesValue
-			if err := proto.Unmarshal(unread.Materialize(), &read); err != nil || !proto.Equal(&read, large) {
-				t.Errorf("the client reads %d bytes, %v; want the answer of %d", len(read.GetValue()), err, size)
-			}
-			unread.Free() // as gRPC does once the client has read it
-			if got := budget.Used(); got != 0 {
-				t.Errorf("an answer that was read holds %d bytes, want 0", got)
-			}
+			synctest.Test(t, func(t *testing.T) {
+				budget := admission.NewBudget(2 * size) // for one large answer
+				ctx := contextIn(t, budget)
+				sent, err := call(ctx, large)
+				if err != nil {
+					t.Fatal(err)
+				}
+				unread, err := grpccodec.New().Marshal(sent)
+				if got := budget.Used(); err != nil || got < size {
+					t.Errorf("an unread answer holds %d bytes, %v; want at least %d", got, err, size)
+				}
+				if sent, err := call(ctx, large); sent != nil || !errors.Is(err, problem.Status(errNoMemoryToAnswer)) {
+					t.Errorf("a second large answer: sent %T, %v; want nothing, and %v", sent, err, errNoMemoryToAnswer)
+				}
+				if _, err := call(ctx, small); err != nil {
+					t.Errorf("a small answer: %v, want it sent although the budget is full", err)
+				}
+				var read wrapperspb.BytesValue
+				if err := proto.Unmarshal(unread.Materialize(), &read); err != nil || !proto.Equal(&read, large) {
+					t.Errorf("the client reads %d bytes, %v; want the answer of %d", len(read.GetValue()), err, size)
+				}
+				unread.Free() // as gRPC does once the client has read it
+				if got := budget.Used(); got != 0 {
+					t.Errorf("an answer that was read holds %d bytes, want 0", got)
+				}
+			})
 		})
 	}
 }

@@ -12,7 +12,7 @@ import (
 func TestBearerKeys(t *testing.T) {
 	var log strings.Builder
 	h := decide.New(decide.Config{
-		Limiter: apitest.Open(t, policies).Limiter, Logger: slog.New(slog.NewTextHandler(&log, nil)),
+		Limiter: apitest.New(t, policies).Limiter, Logger: slog.New(slog.NewTextHandler(&log, nil)),
 		IsSecret: func(name string) bool { return name == "api_key" },
 	})
 	const both = "bearer.api_key=Authorization,X-Api-Key"

@@ -49,7 +49,7 @@ policies:
 
 // server answers questions by the policies above, for proxies on loopback.
 func server(t *testing.T, gate *admission.Gate) (*apitest.Node, http.Handler) {
-	node := apitest.Open(t, policies)
+	node := apitest.New(t, policies)
 	return node, decide.New(decide.Config{Limiter: node.Limiter, Gate: gate, Proxies: httpattr.Loopback})
 }
 

@@ -12,12 +12,15 @@ import (
 	"github.com/weir-io/weir/api/decide"
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/test/bubble"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
 // The response that a policy sets for denied requests arrives over gRPC, over HTTP,
 // through the handler for proxies and through the client's middleware.
-func TestResponseOfAPolicy(t *testing.T) {
+func TestResponseOfAPolicy(t *testing.T) { bubble.Run(t, testResponseOfAPolicy) }
+
+func testResponseOfAPolicy(t *testing.T) {
 	const doc = `domain: shop
 policies:
   - name: closed

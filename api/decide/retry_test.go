@@ -29,7 +29,7 @@ func TestRetryAfterIsTrue(t *testing.T) {
 		"algorithm: concurrency, permits: 10, ttl: 90s",
 	} {
 		t.Run(limit, func(t *testing.T) {
-			n := apitest.Open(t, "domain: site\npolicies:\n  - {name: p, key: [], limits: [{"+limit+"}]}\n")
+			n := apitest.New(t, "domain: site\npolicies:\n  - {name: p, key: [], limits: [{"+limit+"}]}\n")
 			h := decide.New(decide.Config{Limiter: n.Limiter, Proxies: httpattr.Loopback})
 			for round := range 3 {
 				w := ask(h, "domain=site&hits="+strconv.Itoa(hits))
@@ -68,7 +68,7 @@ func TestFieldsAreFew(t *testing.T) {
 	for i := range 20 {
 		doc.WriteString("  - {name: " + strings.Repeat("p", 60) + strconv.Itoa(i) + ", key: [], limits: [{algorithm: fixed_window, rate: 1000000000000/day}, {algorithm: sliding_log, rate: 0/s}], response: {headers: {x-much: " + strings.Repeat("x", 2000) + "}}}\n")
 	}
-	n := apitest.Open(t, doc.String())
+	n := apitest.New(t, doc.String())
 	w := ask(decide.New(decide.Config{Limiter: n.Limiter, Proxies: httpattr.Loopback}), "domain=site&legacy=1")
 	size := 0
 	for name, values := range w.Header() {

@@ -41,7 +41,7 @@ policies:
     key: []
     limits: [{algorithm: fixed_window, rate: 0/s}]
 `
-	h := decide.New(decide.Config{Limiter: apitest.Open(t, doc).Limiter, Proxies: httpattr.Loopback})
+	h := decide.New(decide.Config{Limiter: apitest.New(t, doc).Limiter, Proxies: httpattr.Loopback})
 	const query = "domain=site&header.path=X-Original-URL&header.method=X-Original-Method&header.client_ip=X-Real-IP"
 	for url, want := range map[string]int{
 		"https://shop.example/login":             429,
@@ -98,7 +98,7 @@ func TestBadQueriesFailWhateverTheRequest(t *testing.T) {
 }
 
 func TestWarnings(t *testing.T) {
-	node := apitest.Open(t, policies)
+	node := apitest.New(t, policies)
 	whole := []string{"X-Forwarded-Uri", "/", "X-Forwarded-Method", "GET", "X-Forwarded-Host", "a"}
 	for _, c := range []struct {
 		query   string
@@ -128,7 +128,7 @@ func TestWarnings(t *testing.T) {
 }
 
 func TestMissingClientIsLogged(t *testing.T) {
-	node := apitest.Open(t, policies)
+	node := apitest.New(t, policies)
 	const named = "domain=other&header.client_ip=CF-Connecting-IP"
 	for _, c := range []struct {
 		query, field, value string
@@ -158,7 +158,7 @@ func TestMissingClientIsLogged(t *testing.T) {
 }
 
 func TestHostsAndPathsHaveOneSpelling(t *testing.T) {
-	node := apitest.Open(t, `domain: site
+	node := apitest.New(t, `domain: site
 policies:
   - {name: host, match: {host: no.example}, key: [], limits: [{algorithm: fixed_window, rate: 0/s}]}
   - {name: path, match: {path: /no}, key: [], limits: [{algorithm: fixed_window, rate: 0/s}]}
@@ -193,7 +193,7 @@ func TestOnlyTheOperatorNamesAgentAttributes(t *testing.T) {
 policies:
   - {name: bots, match: {agent.class: bot}, key: [], limits: [{algorithm: fixed_window, rate: 0/s}]}
 `
-	h := decide.New(decide.Config{Limiter: apitest.Open(t, doc).Limiter, Proxies: httpattr.Loopback})
+	h := decide.New(decide.Config{Limiter: apitest.New(t, doc).Limiter, Proxies: httpattr.Loopback})
 	for named, want := range map[string]int{
 		"":                            429,
 		"&header.agent.bot=X-Class":   429,

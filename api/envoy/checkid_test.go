@@ -8,10 +8,12 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
-func TestAttemptsOfACallCountOnce(t *testing.T) {
-	t.Parallel()
+func TestAttemptsOfACallCountOnce(t *testing.T) { bubble.Run(t, testAttemptsOfACallCountOnce) }
+
+func testAttemptsOfACallCountOnce(t *testing.T) {
 	client := rlsv3.NewRateLimitServiceClient(apitest.Open(t, `domain: edge
 policies: [{name: all, key: [user], limits: [{algorithm: fixed_window, rate: 10/h}]}]
 `).Conn)

@@ -6,11 +6,15 @@ import (
 	rlsv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
 
 	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
 // A refused cost is debt only if it has happened already.
 func TestCostsBeforeAndAfterTheRequest(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testCostsBeforeAndAfterTheRequest)
+}
+
+func testCostsBeforeAndAfterTheRequest(t *testing.T) {
 	client := rlsv3.NewRateLimitServiceClient(apitest.Open(t, `domain: edge
 policies:
   - {name: after, match: {k: after}, key: [], limits: [{algorithm: token_bucket, rate: 10/h}]}
@@ -39,8 +43,9 @@ policies:
 	}
 }
 
-func TestCostInTheHitsOfACall(t *testing.T) {
-	t.Parallel()
+func TestCostInTheHitsOfACall(t *testing.T) { bubble.Run(t, testCostInTheHitsOfACall) }
+
+func testCostInTheHitsOfACall(t *testing.T) {
 	client := rlsv3.NewRateLimitServiceClient(apitest.Open(t, `domain: edge
 policies:
   - {name: plain, match: {k: plain}, key: [], limits: [{algorithm: token_bucket, rate: 10/h}]}

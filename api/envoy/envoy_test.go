@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"strings"
 	"testing"
 	"time"
@@ -26,6 +25,8 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/charge"
 	"github.com/weir-io/weir/grpccodec"
+	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/test/bubble"
 	_ "github.com/weir-io/weir/internal/test/testenv"
 	"github.com/weir-io/weir/limiter"
 )
@@ -98,8 +99,9 @@ func told(r *response) string {
 
 // TestFacts checks the behaviour that Envoy's users rely on, with the client that is generated
 // from Envoy's protocol files. Steps of one row share its counts.
-func TestFacts(t *testing.T) {
-	t.Parallel()
+func TestFacts(t *testing.T) { bubble.Run(t, testFacts) }
+
+func testFacts(t *testing.T) {
 	look := func(d *descriptor) *descriptor { return hits(d, 0) }
 	back := func(d *descriptor, n uint64) *descriptor { d.IsNegativeHits = true; return hits(d, n) }
 	own := func(d *descriptor) *descriptor {
@@ -179,7 +181,7 @@ func TestFacts(t *testing.T) {
 		{"an address with a long zone", []step{one(2, of("client_ip", "fe80::1%"+strings.Repeat("x", 3000)), "OVER_LIMIT: OVER_LIMIT 0 1/HOUR")}},
 		{"no address", []step{one(2, of("client_ip", "unknown"), "OVER_LIMIT: OVER_LIMIT 0 1/HOUR"), one(1, of("client_ip", "10.0.0.1"), "OK: OK 0 1/HOUR")}},
 	} {
-		t.Run(tt.name, func(t *testing.T) {
+		bubble.Step(t, tt.name, func(t *testing.T) {
 			client := rlsv3.NewRateLimitServiceClient(apitest.Open(t, edge).Conn)
 			for i, s := range tt.steps {
 				var got *response
@@ -197,8 +199,9 @@ func TestFacts(t *testing.T) {
 	}
 }
 
-func TestHeadersAndReset(t *testing.T) {
-	t.Parallel()
+func TestHeadersAndReset(t *testing.T) { bubble.Run(t, testHeadersAndReset) }
+
+func testHeadersAndReset(t *testing.T) {
 	n := apitest.Open(t, edge)
 	client := rlsv3.NewRateLimitServiceClient(n.Conn)
 	ask := func(times int, domain string, d ...*descriptor) *response {
@@ -240,8 +243,9 @@ func TestHeadersAndReset(t *testing.T) {
 	}
 }
 
-func TestBadCalls(t *testing.T) {
-	t.Parallel()
+func TestBadCalls(t *testing.T) { bubble.Run(t, testBadCalls) }
+
+func testBadCalls(t *testing.T) {
 	n := apitest.Open(t, edge)
 	client := rlsv3.NewRateLimitServiceClient(n.Conn)
 	unit := of("a", "b")
@@ -275,8 +279,9 @@ func TestBadCalls(t *testing.T) {
 
 // Generated code can neither write nor read a value that is not UTF-8: Envoy sends what its client
 // sent.
-func TestValueThatIsNotUTF8(t *testing.T) {
-	t.Parallel()
+func TestValueThatIsNotUTF8(t *testing.T) { bubble.Run(t, testValueThatIsNotUTF8) }
+
+func testValueThatIsNotUTF8(t *testing.T) {
 	n := apitest.Open(t, edge)
 	in, err := proto.Marshal(&request{Domain: "edge", Descriptors: []*descriptor{of("odd", "@@")}})
 	if err != nil {
@@ -297,8 +302,9 @@ func TestValueThatIsNotUTF8(t *testing.T) {
 }
 
 // A key used up through gRPC is denied through Envoy, and the other way round.
-func TestOneCount(t *testing.T) {
-	t.Parallel()
+func TestOneCount(t *testing.T) { bubble.Run(t, testOneCount) }
+
+func testOneCount(t *testing.T) {
 	n := apitest.Open(t, edge)
 	client := rlsv3.NewRateLimitServiceClient(n.Conn)
 	for _, first := range []string{"gRPC", "Envoy"} {
@@ -330,8 +336,9 @@ func TestOneCount(t *testing.T) {
 }
 
 // The other settings, in one service: legacy header fields, and refused calls that count.
-func TestSettings(t *testing.T) {
-	t.Parallel()
+func TestSettings(t *testing.T) { bubble.Run(t, testSettings) }
+
+func testSettings(t *testing.T) {
 	n := apitest.Open(t, edge)
 	registry := prometheus.NewRegistry()
 	client := serve(t, envoy.Config{Limiter: n.Limiter, Policies: n.Log.Policies, Headers: envoy.Legacy, CountRefused: true, Metrics: registry})
@@ -371,7 +378,7 @@ func serve(t *testing.T, cfg envoy.Config) rlsv3.RateLimitServiceClient {
 	t.Helper()
 	server := grpc.NewServer(grpc.ForceServerCodecV2(grpccodec.New()))
 	envoy.New(cfg).Register(server)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := netstack.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -396,7 +403,10 @@ func (noOwner) Decide(_ context.Context, b *charge.Batch) {
 }
 
 func TestClosedWithoutOwnerIsOverTheLimit(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testClosedWithoutOwnerIsOverTheLimit)
+}
+
+func testClosedWithoutOwnerIsOverTheLimit(t *testing.T) {
 	policies := apitest.New(t, edge).Log.Policies
 	client := serve(t, envoy.Config{Limiter: limiter.New(limiter.Config{Policies: policies, Decider: noOwner{}}), Policies: policies})
 	r, err := client.ShouldRateLimit(t.Context(), &request{Domain: "edge", Descriptors: []*descriptor{of("generic_key", "hour")}})

@@ -16,6 +16,7 @@ import (
 	"github.com/weir-io/weir/api/envoy"
 	"github.com/weir-io/weir/charge"
 	"github.com/weir-io/weir/internal/base/shed"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/limiter"
 )
 
@@ -30,6 +31,10 @@ func manyLimits() string {
 }
 
 func TestCallOfTooManyLimitsIsOverTheLimit(t *testing.T) {
+	bubble.Run(t, testCallOfTooManyLimitsIsOverTheLimit)
+}
+
+func testCallOfTooManyLimitsIsOverTheLimit(t *testing.T) {
 	call := caller(t, manyLimits())
 	descriptors := slices.Repeat([]*descriptor{of("k", "1")}, 1000)
 	descriptors[0] = hits(of("k", "1"), 7) // they have happened, so they count
@@ -47,6 +52,10 @@ func TestCallOfTooManyLimitsIsOverTheLimit(t *testing.T) {
 }
 
 func TestCallWithoutMemoryIsOverTheLimit(t *testing.T) {
+	bubble.Run(t, testCallWithoutMemoryIsOverTheLimit)
+}
+
+func testCallWithoutMemoryIsOverTheLimit(t *testing.T) {
 	node := apitest.Open(t, manyLimits())
 	hold := node.Budget.Client(nil).Hold()
 	hold.Resize(apitest.RequestMemory)

@@ -18,6 +18,7 @@ import (
 	"github.com/weir-io/weir/api/envoy"
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/envoyattr"
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
 // caller returns a function that calls a new node with a document of domain edge. The call must succeed.
@@ -40,8 +41,9 @@ func limited(d *descriptor, count uint32, unit typev3.RateLimitUnit) *descriptor
 
 // Envoy sends a descriptor without entries if all its actions were skipped. Not even a policy
 // without conditions applies to it.
-func TestDescriptorWithoutEntries(t *testing.T) {
-	t.Parallel()
+func TestDescriptorWithoutEntries(t *testing.T) { bubble.Run(t, testDescriptorWithoutEntries) }
+
+func testDescriptorWithoutEntries(t *testing.T) {
 	call := caller(t, "domain: edge\npolicies: [{name: all, key: [], limits: [{algorithm: fixed_window, rate: 2/h}]}]")
 	if got := told(call(of())); got != "OK: OK 0" {
 		t.Errorf("alone: got %s, want OK: OK 0", got)
@@ -56,8 +58,9 @@ func TestDescriptorWithoutEntries(t *testing.T) {
 }
 
 // Large calls are decided together like others.
-func TestManyDescriptorsAndEntries(t *testing.T) {
-	t.Parallel()
+func TestManyDescriptorsAndEntries(t *testing.T) { bubble.Run(t, testManyDescriptorsAndEntries) }
+
+func testManyDescriptorsAndEntries(t *testing.T) {
 	for _, size := range []struct{ descriptors, entries int }{{65, 2}, {1000, 2}, {2, 31}, {2, 32}, {2, 256}} {
 		call := caller(t, edge)
 		descriptors := []*descriptor{of("generic_key", "hundred")}
@@ -80,7 +83,10 @@ func TestManyDescriptorsAndEntries(t *testing.T) {
 
 // A client of Envoy can make a call large, and an error would let its request pass.
 func TestCallBeyondTheBoundsIsOverTheLimit(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testCallBeyondTheBoundsIsOverTheLimit)
+}
+
+func testCallBeyondTheBoundsIsOverTheLimit(t *testing.T) {
 	call := caller(t, edge)
 	for want, descriptors := range map[string][]*descriptor{
 		"1000 descriptors": slices.Repeat([]*descriptor{of("a", "b")}, 1001),
@@ -95,7 +101,10 @@ func TestCallBeyondTheBoundsIsOverTheLimit(t *testing.T) {
 
 // A descriptor that cannot be decided fails a call only while the others have room.
 func TestFaultyDescriptorLeavesOtherLimitsInForce(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testFaultyDescriptorLeavesOtherLimitsInForce)
+}
+
+func testFaultyDescriptorLeavesOtherLimitsInForce(t *testing.T) {
 	client := rlsv3.NewRateLimitServiceClient(apitest.Open(t, edge).Conn)
 	in := &request{Domain: "edge", Descriptors: []*descriptor{
 		of(), limited(of("a", "b"), 1, typev3.RateLimitUnit_UNKNOWN), of("odd", "x"),
@@ -111,7 +120,10 @@ func TestFaultyDescriptorLeavesOtherLimitsInForce(t *testing.T) {
 }
 
 func TestOverridesOfDifferentUnitsCountApart(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testOverridesOfDifferentUnitsCountApart)
+}
+
+func testOverridesOfDifferentUnitsCountApart(t *testing.T) {
 	call := caller(t, edge)
 	second, day := limited(of("u", "w"), 100, typev3.RateLimitUnit_SECOND), limited(of("u", "w"), 3, typev3.RateLimitUnit_DAY)
 	for _, want := range []string{"OK: OK 99 100/SECOND, OK 2 3/DAY", "OK: OK 98 100/SECOND, OK 1 3/DAY"} {
@@ -125,8 +137,9 @@ func TestOverridesOfDifferentUnitsCountApart(t *testing.T) {
 }
 
 // Policies that were written for other front ends apply to Envoy's remote_address and :path.
-func TestAddressesAndPaths(t *testing.T) {
-	t.Parallel()
+func TestAddressesAndPaths(t *testing.T) { bubble.Run(t, testAddressesAndPaths) }
+
+func testAddressesAndPaths(t *testing.T) {
 	call := caller(t, `domain: edge
 policies:
   - {name: network, key: [{client_ip: ipv6/64}], limits: [{algorithm: fixed_window, rate: 1/h}]}
@@ -147,8 +160,9 @@ policies:
 	}
 }
 
-func TestNameAndBodyOfAPolicy(t *testing.T) {
-	t.Parallel()
+func TestNameAndBodyOfAPolicy(t *testing.T) { bubble.Run(t, testNameAndBodyOfAPolicy) }
+
+func testNameAndBodyOfAPolicy(t *testing.T) {
 	r := caller(t, `domain: edge
 policies:
   - name: per-ip
@@ -166,7 +180,10 @@ policies:
 
 // A client must not get around a pattern by a value that weir replaces by its hash.
 func TestPatternsFitLongAndInvalidValues(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testPatternsFitLongAndInvalidValues)
+}
+
+func testPatternsFitLongAndInvalidValues(t *testing.T) {
 	long := strings.Repeat("ü", 3000)
 	n := apitest.Open(t, `domain: edge
 policies:

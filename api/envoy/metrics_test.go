@@ -10,12 +10,14 @@ import (
 	rlsv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
 
 	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/policystore"
 )
 
 // All hits of a refused call are over, also those of a descriptor that had room.
-func TestHitsOfARefusedCall(t *testing.T) {
-	t.Parallel()
+func TestHitsOfARefusedCall(t *testing.T) { bubble.Run(t, testHitsOfARefusedCall) }
+
+func testHitsOfARefusedCall(t *testing.T) {
 	n := apitest.Open(t, edge)
 	client := rlsv3.NewRateLimitServiceClient(n.Conn)
 	for range 3 {
@@ -37,7 +39,10 @@ func TestHitsOfARefusedCall(t *testing.T) {
 }
 
 func TestHitsOfRemovedPoliciesAreDropped(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testHitsOfRemovedPoliciesAreDropped)
+}
+
+func testHitsOfRemovedPoliciesAreDropped(t *testing.T) {
 	n := apitest.Open(t, edge)
 	client := rlsv3.NewRateLimitServiceClient(n.Conn)
 	ask := func(times int) (states map[string]bool) {

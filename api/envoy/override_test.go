@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/fromenvoy"
 )
@@ -21,7 +22,10 @@ func overriding(t *testing.T, n *apitest.Node, addresses ...string) string {
 }
 
 func TestOverrideReplacesOnlyTheDomainsPolicies(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testOverrideReplacesOnlyTheDomainsPolicies)
+}
+
+func testOverrideReplacesOnlyTheDomainsPolicies(t *testing.T) {
 	const once = "limits: [{algorithm: fixed_window, rate: 1/h}]}\n"
 	n := apitest.Open(t, "domain: edge\npolicies:\n  - {name: own, key: [], "+once,
 		"domain: '*'\npolicies:\n  - {name: cap, match: {client_ip: 203.0.113.0/24}, key: [], "+once)
@@ -43,7 +47,10 @@ func TestOverrideReplacesOnlyTheDomainsPolicies(t *testing.T) {
 }
 
 func TestOverrideInAnImportedDomainWithoutLimits(t *testing.T) {
-	t.Parallel()
+	bubble.Run(t, testOverrideInAnImportedDomainWithoutLimits)
+}
+
+func testOverrideInAnImportedDomainWithoutLimits(t *testing.T) {
 	for _, descriptors := range []string{"[]", "[{key: remote_address}]"} {
 		imported := fromenvoy.Convert([]document.Source{{Name: "edge.yaml", Text: []byte("domain: edge\ndescriptors: " + descriptors)}}, false)
 		if got := overriding(t, apitest.Open(t, string(imported.Text)), "::1", "::1", "::1"); got != "200 200 429" {

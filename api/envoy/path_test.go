@@ -7,10 +7,12 @@ import (
 	rlsv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
 
 	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
-func TestAmbiguousPathIsOverTheLimit(t *testing.T) {
-	t.Parallel()
+func TestAmbiguousPathIsOverTheLimit(t *testing.T) { bubble.Run(t, testAmbiguousPathIsOverTheLimit) }
+
+func testAmbiguousPathIsOverTheLimit(t *testing.T) {
 	client := rlsv3.NewRateLimitServiceClient(apitest.Open(t, `domain: edge
 policies:
   - {name: v1, match: {path: /v1/**}, key: [], limits: [{algorithm: token_bucket, rate: 10/h}]}

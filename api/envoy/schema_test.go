@@ -18,11 +18,13 @@ import (
 
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/api/envoy"
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
 // Reflection describes the service by files of its own, and every field in them is as in Envoy's files.
-func TestReflection(t *testing.T) {
-	t.Parallel()
+func TestReflection(t *testing.T) { bubble.Run(t, testReflection) }
+
+func testReflection(t *testing.T) {
 	stream, err := reflectionv1.NewServerReflectionClient(apitest.Open(t, edge).Conn).ServerReflectionInfo(t.Context())
 	if err == nil {
 		err = stream.Send(&reflectionv1.ServerReflectionRequest{
@@ -82,8 +84,9 @@ func likeEnvoys(t *testing.T, m protoreflect.MessageDescriptor) {
 	}
 }
 
-func TestJSON(t *testing.T) {
-	t.Parallel()
+func TestJSON(t *testing.T) { bubble.Run(t, testJSON) }
+
+func testJSON(t *testing.T) {
 	n := apitest.Open(t, edge)
 	const descriptors = `"descriptors": [{"entries": [{"key": "generic_key", "value": "hour"}]}]`
 	for _, tt := range []struct {
@@ -110,8 +113,9 @@ func TestJSON(t *testing.T) {
 }
 
 // The probes of a deployment of envoyproxy/ratelimit go on working.
-func TestHealth(t *testing.T) {
-	t.Parallel()
+func TestHealth(t *testing.T) { bubble.Run(t, testHealth) }
+
+func testHealth(t *testing.T) {
 	n := apitest.Open(t, edge)
 	r, err := healthv1.NewHealthClient(n.Conn).Check(t.Context(), &healthv1.HealthCheckRequest{Service: "ratelimit"})
 	if r.GetStatus() != healthv1.HealthCheckResponse_SERVING {

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/internal/test/bubble"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -23,7 +24,9 @@ func costs(user string, hits uint32) *weirv1.CheckRequest {
 }
 
 // Reports, refunds and reservations have the meaning of their fields.
-func TestAdjustments(t *testing.T) {
+func TestAdjustments(t *testing.T) { bubble.Run(t, testAdjustments) }
+
+func testAdjustments(t *testing.T) {
 	d := apitest.Open(t, hundredAnHour)
 	ask := func(change func(*weirv1.CheckRequest), hits uint32, want uint64) *weirv1.CheckResponse {
 		t.Helper()
@@ -61,7 +64,9 @@ func TestAdjustments(t *testing.T) {
 }
 
 // Requests decided together are all taken or none, over CheckBatch and CheckStream.
-func TestTogether(t *testing.T) {
+func TestTogether(t *testing.T) { bubble.Run(t, testTogether) }
+
+func testTogether(t *testing.T) {
 	d := apitest.Open(t, hundredAnHour)
 	stream, err := d.Client.CheckStream(t.Context())
 	if err != nil {
@@ -108,7 +113,9 @@ func TestTogether(t *testing.T) {
 }
 
 // A request can bring its limit along, with a key of any bytes.
-func TestInlineLimits(t *testing.T) {
+func TestInlineLimits(t *testing.T) { bubble.Run(t, testInlineLimits) }
+
+func testInlineLimits(t *testing.T) {
 	d := apitest.Open(t, hundredAnHour)
 	r := &weirv1.CheckRequest{Domain: "redis", Limit: &weirv1.InlineLimit{
 		Name: "throttle", Key: []byte{0xff, 0}, Algorithm: weirv1.Algorithm_ALGORITHM_TOKEN_BUCKET, Count: 30, Period: 60, Burst: 2,

@@ -12,6 +12,7 @@ import (
 
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/internal/base/shed"
+	"github.com/weir-io/weir/internal/test/bubble"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -25,6 +26,10 @@ func openMany(t *testing.T) *apitest.Node {
 }
 
 func TestBatchOfManyLimitsIsRefusedUndecided(t *testing.T) {
+	bubble.Run(t, testBatchOfManyLimitsIsRefusedUndecided)
+}
+
+func testBatchOfManyLimitsIsRefusedUndecided(t *testing.T) {
 	n := openMany(t)
 	hold := n.Budget.Client(nil).Hold()
 	defer hold.Release()
@@ -57,6 +62,10 @@ func TestBatchOfManyLimitsIsRefusedUndecided(t *testing.T) {
 
 // Each batch needs 2 MB for its limits, and 1 MiB is free.
 func TestStreamOfManyLimitsIsSlowedDown(t *testing.T) {
+	bubble.Run(t, testStreamOfManyLimitsIsSlowedDown)
+}
+
+func testStreamOfManyLimitsIsSlowedDown(t *testing.T) {
 	n := openMany(t)
 	hold := n.Budget.Client(nil).Hold()
 	hold.Resize(apitest.RequestMemory - 1<<20)
@@ -79,6 +88,10 @@ func TestStreamOfManyLimitsIsSlowedDown(t *testing.T) {
 
 // A field of two bytes takes a hundred once it is decoded.
 func TestFieldsTakeMemoryBeforeTheyAreDecoded(t *testing.T) {
+	bubble.Run(t, testFieldsTakeMemoryBeforeTheyAreDecoded)
+}
+
+func testFieldsTakeMemoryBeforeTheyAreDecoded(t *testing.T) {
 	n := apitest.Open(t, apitest.Shop)
 	hold := n.Budget.Client(nil).Hold()
 	hold.Resize(apitest.RequestMemory - 4<<20)

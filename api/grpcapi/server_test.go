@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/internal/test/suite"
@@ -25,6 +26,7 @@ import (
 
 func TestMain(m *testing.M) { suite.Main(m) }
 
+// This test uses real sockets, and so the real clock.
 func TestCheck(t *testing.T) {
 	d := apitest.Open(t, apitest.Shop)
 	got, err := d.Client.Check(t.Context(), apitest.Request("shop", "client", "acme"))
@@ -53,7 +55,9 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-func TestPermits(t *testing.T) {
+func TestPermits(t *testing.T) { bubble.Run(t, testPermits) }
+
+func testPermits(t *testing.T) {
 	d := apitest.Open(t, apitest.Shop)
 	take := func() *weirv1.CheckResponse {
 		t.Helper()
@@ -83,7 +87,9 @@ func TestPermits(t *testing.T) {
 	}
 }
 
-func TestReset(t *testing.T) {
+func TestReset(t *testing.T) { bubble.Run(t, testReset) }
+
+func testReset(t *testing.T) {
 	d := apitest.Open(t, apitest.Shop)
 	for range 6 {
 		if _, err := d.Client.Check(t.Context(), apitest.Request("shop", "client", "acme")); err != nil {
@@ -106,7 +112,9 @@ func TestReset(t *testing.T) {
 
 // Each bad request is refused, alone with a status and in a batch without harm to its
 // neighbours.
-func TestBadRequests(t *testing.T) {
+func TestBadRequests(t *testing.T) { bubble.Run(t, testBadRequests) }
+
+func testBadRequests(t *testing.T) {
 	d := apitest.Open(t, apitest.Shop)
 	many := apitest.Request("shop")
 	for i := range 33 {
@@ -148,7 +156,9 @@ func TestBadRequests(t *testing.T) {
 	}
 }
 
-func TestValuesThatAreNoUTF8(t *testing.T) {
+func TestValuesThatAreNoUTF8(t *testing.T) { bubble.Run(t, testValuesThatAreNoUTF8) }
+
+func testValuesThatAreNoUTF8(t *testing.T) {
 	d := apitest.Open(t, apitest.Shop)
 	bad, err := proto.Marshal(apitest.Request("shop", "client", "valid"))
 	if err != nil {
@@ -183,7 +193,9 @@ func TestValuesThatAreNoUTF8(t *testing.T) {
 	}
 }
 
-func TestMessagesThatAreTooLarge(t *testing.T) {
+func TestMessagesThatAreTooLarge(t *testing.T) { bubble.Run(t, testMessagesThatAreTooLarge) }
+
+func testMessagesThatAreTooLarge(t *testing.T) {
 	d := apitest.Open(t, apitest.Shop)
 	items := func(n int) *weirv1.CheckBatchRequest {
 		in := &weirv1.CheckBatchRequest{}
@@ -231,7 +243,9 @@ func TestMessagesThatAreTooLarge(t *testing.T) {
 	}
 }
 
-func TestStarting(t *testing.T) {
+func TestStarting(t *testing.T) { bubble.Run(t, testStarting) }
+
+func testStarting(t *testing.T) {
 	d := apitest.Open(t, apitest.Shop)
 	why := errors.New("no table names this node")
 	d.Missing.Store(&why)
@@ -254,8 +268,9 @@ func TestStarting(t *testing.T) {
 	}
 }
 
-func TestDeadline(t *testing.T) {
-	t.Parallel()
+func TestDeadline(t *testing.T) { bubble.Run(t, testDeadline) }
+
+func testDeadline(t *testing.T) {
 	d := apitest.Open(t, apitest.Shop)
 	hold := make(chan struct{})
 	d.Buckets.Hold.Store(&hold)
@@ -269,8 +284,9 @@ func TestDeadline(t *testing.T) {
 	}
 }
 
-func TestHealthAndReflection(t *testing.T) {
-	t.Parallel()
+func TestHealthAndReflection(t *testing.T) { bubble.Run(t, testHealthAndReflection) }
+
+func testHealthAndReflection(t *testing.T) {
 	d := apitest.Open(t, apitest.Shop)
 	why := errors.New("draining")
 	d.Missing.Store(&why)
@@ -331,7 +347,9 @@ func TestHealthAndReflection(t *testing.T) {
 	}
 }
 
-func TestStream(t *testing.T) {
+func TestStream(t *testing.T) { bubble.Run(t, testStream) }
+
+func testStream(t *testing.T) {
 	d := apitest.Open(t, apitest.Shop)
 	ctx, cancel := context.WithTimeout(t.Context(), apitest.Patience)
 	defer cancel()
@@ -390,7 +408,9 @@ func TestStream(t *testing.T) {
 
 // A batch that waits for its owner does not delay those behind it, and it is answered although
 // the server shuts down meanwhile.
-func TestStreamOvertakesAndEnds(t *testing.T) {
+func TestStreamOvertakesAndEnds(t *testing.T) { bubble.Run(t, testStreamOvertakesAndEnds) }
+
+func testStreamOvertakesAndEnds(t *testing.T) {
 	d := apitest.Open(t, apitest.Shop)
 	ctx, cancel := context.WithTimeout(t.Context(), apitest.Patience)
 	defer cancel()
@@ -435,7 +455,9 @@ func TestStreamOvertakesAndEnds(t *testing.T) {
 }
 
 // A call that never ends does not keep Shutdown from returning.
-func TestShutdownIsBounded(t *testing.T) {
+func TestShutdownIsBounded(t *testing.T) { bubble.Run(t, testShutdownIsBounded) }
+
+func testShutdownIsBounded(t *testing.T) {
 	d := apitest.Open(t, apitest.Shop)
 	hold := make(chan struct{})
 	d.Buckets.Hold.Store(&hold)
@@ -453,10 +475,11 @@ func TestShutdownIsBounded(t *testing.T) {
 		_, err := d.Client.Check(ctx, apitest.Request("shop", "client", "b"))
 		failed <- err
 	}()
+	time.Sleep(100 * time.Millisecond) // both calls arrive, and wait for their buckets
 	now, stop := context.WithCancel(t.Context())
 	stop()
 	began := time.Now()
-	_ = d.GRPC.Shutdown(now) // whether both calls had come in by now is not known
+	_ = d.GRPC.Shutdown(now) // the test looks at the calls
 	if took := time.Since(began); took > apitest.Patience/2 {
 		t.Errorf("Shutdown took %v", took)
 	}
@@ -469,6 +492,10 @@ func TestShutdownIsBounded(t *testing.T) {
 }
 
 func TestHealthCheckFollowsReadinessAtOnce(t *testing.T) {
+	bubble.Run(t, testHealthCheckFollowsReadinessAtOnce)
+}
+
+func testHealthCheckFollowsReadinessAtOnce(t *testing.T) {
 	d := apitest.Open(t, apitest.Shop)
 	starting := errors.New("starting")
 	for _, missing := range []*error{&starting, nil, &starting, nil} {

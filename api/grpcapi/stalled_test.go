@@ -28,7 +28,9 @@ import (
 
 	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/security/certs"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/certstest"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/policy/document"
@@ -99,11 +101,15 @@ func neverRead(t *testing.T, d *apitest.Node, connections, streams int, opts ...
 
 // Clients that send batches and never read an answer cost no more memory than the budget, and
 // others are served meanwhile.
-func TestUnreadAnswers(t *testing.T) { besideUnreadAnswers(t, apitest.Open(t, sixLimits())) }
+func TestUnreadAnswers(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) { besideUnreadAnswers(t, apitest.Open(t, sixLimits())) })
+}
 
-func TestUnreadAnswersUnderTLS(t *testing.T) {
+func TestUnreadAnswersUnderTLS(t *testing.T) { bubble.Run(t, testUnreadAnswersUnderTLS) }
+
+func testUnreadAnswersUnderTLS(t *testing.T) {
 	ca, d := certstest.New(t), apitest.New(t, sixLimits())
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := netstack.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -116,9 +122,8 @@ func TestUnreadAnswersUnderTLS(t *testing.T) {
 }
 
 func besideUnreadAnswers(t *testing.T, d *apitest.Node, opts ...grpc.DialOption) {
-	before, began := heap(), time.Now()
+	before := heap()
 	neverRead(t, d, 4, 5, opts...)
-	timely := time.Since(began) < admission.AnswerTimeout/2 // else a slow machine has little time left
 	// The node may still be deciding the batches that were sent last.
 	poll.Eventually(t, "memory within the budget", func() error {
 		grown, most := heap()-before, int64(apitest.RequestMemory+32<<20)
@@ -127,7 +132,7 @@ func besideUnreadAnswers(t *testing.T, d *apitest.Node, opts ...grpc.DialOption)
 		}
 		return nil
 	})
-	if timely && d.Budget.Used() == 0 {
+	if d.Budget.Used() == 0 {
 		t.Error("the memory came within the budget only after the clients were disconnected")
 	}
 	if _, err := d.Client.Check(t.Context(), apitest.Request("many", "client", "a")); err != nil {
@@ -143,7 +148,9 @@ func besideUnreadAnswers(t *testing.T, d *apitest.Node, opts ...grpc.DialOption)
 }
 
 // A stream that waits for its next batch holds no memory of earlier ones, which the budget would not count.
-func TestIdleStreamsHoldLittle(t *testing.T) {
+func TestIdleStreamsHoldLittle(t *testing.T) { bubble.Run(t, testIdleStreamsHoldLittle) }
+
+func testIdleStreamsHoldLittle(t *testing.T) {
 	d := apitest.Open(t, sixLimits())
 	batch := &weirv1.CheckStreamRequest{Requests: slices.Repeat([]*weirv1.CheckRequest{apitest.Request("many", "client", "a")}, 1000)}
 	before := heap()
@@ -289,6 +296,10 @@ func TestMessagesWaitForMemory(t *testing.T) {
 
 // Calls other than checks take memory for large messages too, and small ones are always read.
 func TestEveryLargeMessageNeedsMemory(t *testing.T) {
+	synctest.Test(t, testEveryLargeMessageNeedsMemory)
+}
+
+func testEveryLargeMessageNeedsMemory(t *testing.T) {
 	d := apitest.New(t, sixLimits())
 	conn := inMemory(t, d)
 	refused := func(method string, size int) bool {

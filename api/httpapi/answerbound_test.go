@@ -13,6 +13,7 @@ import (
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/internal/base/shed"
+	"github.com/weir-io/weir/internal/test/bubble"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -30,7 +31,9 @@ func batchOf(domain string, n int) string {
 	return `{"requests":[` + strings.Repeat(one+",", n-1) + one + `]}`
 }
 
-func TestAnswersStopAtTheirBound(t *testing.T) {
+func TestAnswersStopAtTheirBound(t *testing.T) { bubble.Run(t, testAnswersStopAtTheirBound) }
+
+func testAnswersStopAtTheirBound(t *testing.T) {
 	d := apitest.Open(t, `domain: page
 policies:
   - {name: a, key: [], limits: [{algorithm: fixed_window, rate: 0/h}], response: {body: "`+strings.Repeat("<", 4000)+`é"}}
@@ -47,6 +50,10 @@ policies:
 }
 
 func TestBatchesOfTooManyLimitsAreNotDecided(t *testing.T) {
+	bubble.Run(t, testBatchesOfTooManyLimitsAreNotDecided)
+}
+
+func testBatchesOfTooManyLimitsAreNotDecided(t *testing.T) {
 	text := "domain: many\npolicies:\n"
 	for i := range 500 {
 		text += fmt.Sprintf("  - {name: p%d, key: [], limits: [{algorithm: fixed_window, rate: 1000000/h}]}\n", i)
@@ -76,6 +83,10 @@ func TestBatchesOfTooManyLimitsAreNotDecided(t *testing.T) {
 }
 
 func TestTooManyAttributesAreNotMiscounted(t *testing.T) {
+	bubble.Run(t, testTooManyAttributesAreNotMiscounted)
+}
+
+func testTooManyAttributesAreNotMiscounted(t *testing.T) {
 	d := apitest.Open(t, apitest.Shop)
 	for _, n := range []int{33, 60_000} {
 		var body strings.Builder
@@ -89,7 +100,9 @@ func TestTooManyAttributesAreNotMiscounted(t *testing.T) {
 	}
 }
 
-func TestLimitsOfABatchNeedMemory(t *testing.T) {
+func TestLimitsOfABatchNeedMemory(t *testing.T) { bubble.Run(t, testLimitsOfABatchNeedMemory) }
+
+func testLimitsOfABatchNeedMemory(t *testing.T) {
 	text := "domain: many\npolicies:\n"
 	for i := range 100 {
 		text += fmt.Sprintf("  - {name: p%d, key: [], limits: [{algorithm: fixed_window, rate: 1000/h}]}\n", i)

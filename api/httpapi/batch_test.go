@@ -9,10 +9,13 @@ import (
 
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/api/body"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 )
 
-func TestBatchesOverHTTP(t *testing.T) {
+func TestBatchesOverHTTP(t *testing.T) { bubble.Run(t, testBatchesOverHTTP) }
+
+func testBatchesOverHTTP(t *testing.T) {
 	d := apitest.Open(t, `domain: costs
 policies:
   - {name: tokens, key: [user], limits: [{algorithm: fixed_window, rate: 10/1h}]}
@@ -65,6 +68,10 @@ policies:
 }
 
 func TestBodiesThatAreNotReadNeedNoMemory(t *testing.T) {
+	bubble.Run(t, testBodiesThatAreNotReadNeedNoMemory)
+}
+
+func testBodiesThatAreNotReadNeedNoMemory(t *testing.T) {
 	d := apitest.Open(t, apitest.Shop)
 	all, _ := d.Budget.Client(nil).Reserve(apitest.RequestMemory)
 	defer all.Release()
@@ -73,7 +80,9 @@ func TestBodiesThatAreNotReadNeedNoMemory(t *testing.T) {
 	}
 }
 
-func TestLargeBodiesNeedMemory(t *testing.T) {
+func TestLargeBodiesNeedMemory(t *testing.T) { bubble.Run(t, testLargeBodiesNeedMemory) }
+
+func testLargeBodiesNeedMemory(t *testing.T) {
 	d := apitest.Open(t, apitest.Shop)
 	for _, path := range []string{"/v1/check", "/v1/check/batch", "/v1/clients"} {
 		refused := func(size int) bool {
@@ -92,6 +101,10 @@ func TestLargeBodiesNeedMemory(t *testing.T) {
 
 // A chunked body has no length in its head, and must not count as the largest that is accepted.
 func TestSmallChunkedBodiesNeedNoMemory(t *testing.T) {
+	bubble.Run(t, testSmallChunkedBodiesNeedNoMemory)
+}
+
+func testSmallChunkedBodiesNeedNoMemory(t *testing.T) {
 	d := apitest.Open(t, apitest.Shop)
 	post := func(padding int) int {
 		chunked := io.MultiReader(strings.NewReader(strings.Repeat(" ", padding) + `{"domain":"shop"}`))

@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
 // Each row checks a request, settles it once or several times, and then looks at what both limits have counted.
-func TestBills(t *testing.T) {
-	t.Parallel()
+func TestBills(t *testing.T) { bubble.Run(t, testBills) }
+
+func testBills(t *testing.T) {
 	d := apitest.Open(t, `domain: llm
 policies:
   - name: plan

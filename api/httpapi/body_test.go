@@ -8,12 +8,15 @@ import (
 
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/api/body"
+	"github.com/weir-io/weir/internal/test/bubble"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
 // The verdicts that the HTTP server writes by hand are those of body.Verdict: every field,
 // in its order, with the values that gRPC gives.
-func TestHTTPVerdictIsItsBody(t *testing.T) {
+func TestHTTPVerdictIsItsBody(t *testing.T) { bubble.Run(t, testHTTPVerdictIsItsBody) }
+
+func testHTTPVerdictIsItsBody(t *testing.T) {
 	const exports = `domain: exports
 policies:
   - {name: running, key: [client], limits: [{name: jobs, algorithm: concurrency, permits: 2}]}

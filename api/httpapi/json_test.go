@@ -6,9 +6,12 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
-func TestBodiesAsPeopleWriteThem(t *testing.T) {
+func TestBodiesAsPeopleWriteThem(t *testing.T) { bubble.Run(t, testBodiesAsPeopleWriteThem) }
+
+func testBodiesAsPeopleWriteThem(t *testing.T) {
 	n := apitest.Open(t, apitest.Shop)
 	const mark, check = "\ufeff", `{"domain":"shop","attributes":{"client":"a"}}`
 	for _, c := range []struct{ path, body, want string }{
@@ -38,6 +41,10 @@ func TestBodiesAsPeopleWriteThem(t *testing.T) {
 
 // Each body names the same key, so each check finds one hit less.
 func TestChecksAsOtherLanguagesWriteThem(t *testing.T) {
+	bubble.Run(t, testChecksAsOtherLanguagesWriteThem)
+}
+
+func testChecksAsOtherLanguagesWriteThem(t *testing.T) {
 	n := apitest.Open(t, "{domain: d, policies: [{name: p, key: [user, paid], limits: [{algorithm: fixed_window, rate: 9/year}]}]}")
 	for _, c := range []struct{ path, fields, want string }{
 		{"/v1/check", `"attributes":{"user":"42","paid":"true"}`, `"remaining":8`},

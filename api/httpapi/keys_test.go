@@ -8,9 +8,12 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
-func TestReleaseAndReset(t *testing.T) {
+func TestReleaseAndReset(t *testing.T) { bubble.Run(t, testReleaseAndReset) }
+
+func testReleaseAndReset(t *testing.T) {
 	d := apitest.Open(t, "domain: d\npolicies: [{name: jobs, key: [user], limits: [{name: n, algorithm: concurrency, permits: 1}]}]\n")
 	const key = `{"domain":"d","attributes":{"user":"a"}}`
 	var v struct{ Permit string }

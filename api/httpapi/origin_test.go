@@ -2,21 +2,26 @@ package httpapi_test
 
 import (
 	"cmp"
-	"net"
 	"net/http"
 	"strings"
 	"testing"
 
 	"github.com/weir-io/weir/api/httpapi"
+	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
 func TestPagesOfOtherOriginsAreRefused(t *testing.T) {
+	bubble.Run(t, testPagesOfOtherOriginsAreRefused)
+}
+
+func testPagesOfOtherOriginsAreRefused(t *testing.T) {
 	s := httpapi.New(httpapi.Config{})
 	served := func(http.ResponseWriter, *http.Request) {}
 	for _, path := range []string{"/v1/policies", "/v1/decide"} {
 		s.Handle(path, map[string]http.HandlerFunc{http.MethodGet: served, http.MethodPost: served})
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := netstack.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}

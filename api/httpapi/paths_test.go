@@ -1,13 +1,14 @@
 package httpapi_test
 
 import (
-	"net"
 	"net/http"
 	"reflect"
 	"testing"
 
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/api/decide"
+	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
 // An unusualClient sends an option in Connection that only net/http answers.
@@ -22,26 +23,30 @@ func (c *unusualClient) RoundTrip(r *http.Request) (*http.Response, error) {
 // avoidFastPath makes the default client an unusualClient. The test must not be parallel.
 func avoidFastPath(t *testing.T) {
 	usual := http.DefaultClient.Transport
-	http.DefaultClient.Transport = &unusualClient{http.Transport{DisableKeepAlives: true}}
+	http.DefaultClient.Transport = &unusualClient{http.Transport{DialContext: netstack.Dialer(), DisableKeepAlives: true}}
 	t.Cleanup(func() { http.DefaultClient.Transport = usual })
 }
 
 // The tests of the routes of checks take the fast path when they run by themselves.
-func TestWithoutFastPath(t *testing.T) {
+func TestWithoutFastPath(t *testing.T) { bubble.Run(t, testWithoutFastPath) }
+
+func testWithoutFastPath(t *testing.T) {
 	avoidFastPath(t)
 	for name, test := range map[string]func(*testing.T){
-		"check": TestCheck, "bad checks": TestBadChecks, "health": TestHealth, "deadline": TestDeadline,
-		"attributes": TestChecksDoNotShareAttributes, "batches": TestBatchesOverHTTP, "bills": TestBills,
-		"verdict": TestHTTPVerdictIsItsBody, "bodies": TestBodiesAsPeopleWriteThem, "release": TestReleaseAndReset,
-		"origins": TestPagesOfOtherOriginsAreRefused, "adjustments": TestAdjustmentsOverHTTP,
-		"miscounted": TestTooManyAttributesAreNotMiscounted,
+		"check": testCheck, "bad checks": testBadChecks, "health": testHealth, "deadline": testDeadline,
+		"attributes": TestChecksDoNotShareAttributes, "batches": testBatchesOverHTTP, "bills": testBills,
+		"verdict": testHTTPVerdictIsItsBody, "bodies": testBodiesAsPeopleWriteThem, "release": testReleaseAndReset,
+		"origins": testPagesOfOtherOriginsAreRefused, "adjustments": testAdjustmentsOverHTTP,
+		"miscounted": testTooManyAttributesAreNotMiscounted,
 	} {
-		t.Run(name, test)
+		bubble.Step(t, name, test)
 	}
 }
 
 // The routes of checks take the fast path, and answer there as they do through net/http.
-func TestBothPathsAnswerAlike(t *testing.T) {
+func TestBothPathsAnswerAlike(t *testing.T) { bubble.Run(t, testBothPathsAnswerAlike) }
+
+func testBothPathsAnswerAlike(t *testing.T) {
 	const (
 		check    = `{"domain":"shop","attributes":{"client":"acme"}}`
 		question = "/v1/decide?domain=shop&header.client=X-Client&hits=2"
@@ -68,7 +73,7 @@ func TestBothPathsAnswerAlike(t *testing.T) {
 			proxies.ServeHTTP(w, r)
 		}
 		n.HTTP.HandleBodiless(decide.Path, map[string]http.HandlerFunc{http.MethodGet: watched, http.MethodPost: watched})
-		l, err := net.Listen("tcp", "127.0.0.1:0")
+		l, err := netstack.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -3,21 +3,25 @@ package httpapi_test
 import (
 	"errors"
 	"io"
-	"net"
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/api/httpapi"
+	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/suite"
 )
 
 func TestMain(m *testing.M) { suite.Main(m) }
 
 // The answer to a check over HTTP is compared byte for byte, since clients depend on it.
-func TestCheck(t *testing.T) {
+func TestCheck(t *testing.T) { bubble.Run(t, testCheck) }
+
+func testCheck(t *testing.T) {
 	d := apitest.Open(t, apitest.Shop)
 	for i, s := range []struct{ body, want string }{
 		{
@@ -46,8 +50,9 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-func TestBadChecks(t *testing.T) {
-	t.Parallel()
+func TestBadChecks(t *testing.T) { bubble.Run(t, testBadChecks) }
+
+func testBadChecks(t *testing.T) {
 	d := apitest.Open(t, apitest.Shop)
 	many := ""
 	for i := range 33 {
@@ -89,7 +94,11 @@ func TestBadChecks(t *testing.T) {
 }
 
 func TestHealthSaysThatCallersNeedNoCredentials(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	bubble.Run(t, testHealthSaysThatCallersNeedNoCredentials)
+}
+
+func testHealthSaysThatCallersNeedNoCredentials(t *testing.T) {
+	l, err := netstack.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -111,7 +120,9 @@ func TestHealthSaysThatCallersNeedNoCredentials(t *testing.T) {
 	}
 }
 
-func TestHealth(t *testing.T) {
+func TestHealth(t *testing.T) { bubble.Run(t, testHealth) }
+
+func testHealth(t *testing.T) {
 	d := apitest.Open(t, apitest.Shop)
 	missing := errors.New("no table names this node")
 	d.Missing.Store(&missing)
@@ -152,8 +163,9 @@ func TestHealth(t *testing.T) {
 	}
 }
 
-func TestDeadline(t *testing.T) {
-	t.Parallel()
+func TestDeadline(t *testing.T) { bubble.Run(t, testDeadline) }
+
+func testDeadline(t *testing.T) {
 	d := apitest.Open(t, apitest.Shop)
 	hold := make(chan struct{})
 	defer close(hold)
@@ -165,7 +177,9 @@ func TestDeadline(t *testing.T) {
 }
 
 // A second Shutdown returns at once.
-func TestShutdownTwice(t *testing.T) {
+func TestShutdownTwice(t *testing.T) { synctest.Test(t, testShutdownTwice) }
+
+func testShutdownTwice(t *testing.T) {
 	h := httpapi.New(httpapi.Config{})
 	for range 2 {
 		done := make(chan error, 1)
@@ -181,7 +195,8 @@ func TestShutdownTwice(t *testing.T) {
 	}
 }
 
-// A check without attributes has none, whatever was asked before.
+// A check without attributes has none, whatever was asked before. This test uses real sockets, and so the
+// real clock.
 func TestChecksDoNotShareAttributes(t *testing.T) {
 	d := apitest.Open(t, apitest.Shop)
 	for _, s := range []struct{ body, want string }{

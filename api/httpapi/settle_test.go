@@ -9,12 +9,14 @@ import (
 
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/api/body"
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
 // Clients can reserve, settle, report and refund hits over HTTP, and send a limit of
 // their own, with the field names of gRPC.
-func TestAdjustmentsOverHTTP(t *testing.T) {
-	t.Parallel()
+func TestAdjustmentsOverHTTP(t *testing.T) { bubble.Run(t, testAdjustmentsOverHTTP) }
+
+func testAdjustmentsOverHTTP(t *testing.T) {
 	d := apitest.Open(t, `domain: costs
 policies:
   - {name: tokens, key: [user], limits: [{algorithm: fixed_window, rate: 100/1h}]}

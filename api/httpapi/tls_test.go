@@ -1,28 +1,29 @@
 package httpapi_test
 
 import (
-	"crypto/tls"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"testing"
 
 	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/security/certs"
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/certstest"
 	"github.com/weir-io/weir/internal/test/poll"
 )
 
-func TestUnderTLS(t *testing.T) {
-	t.Parallel()
+func TestUnderTLS(t *testing.T) { bubble.Run(t, testUnderTLS) }
+
+func testUnderTLS(t *testing.T) {
 	ca, n := certstest.New(t), apitest.New(t)
 	n.HTTP.HandleBodiless("/who", map[string]http.HandlerFunc{http.MethodGet: func(w http.ResponseWriter, r *http.Request) {
 		name, _ := certs.ClientName(admission.OfHTTP(r).Certificate())
 		_, _ = io.WriteString(w, name)
 	}})
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := netstack.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -30,7 +31,9 @@ func TestUnderTLS(t *testing.T) {
 	go func() { _ = n.HTTP.Serve(secure) }()
 	defer func() { _ = n.HTTP.Shutdown(t.Context()) }()
 
-	client := &http.Client{Transport: &http.Transport{TLSClientConfig: ca.Dialler(ca.Client("shop")), ForceAttemptHTTP2: true}}
+	client := &http.Client{Transport: &http.Transport{
+		DialContext: netstack.Dialer(), TLSClientConfig: ca.Dialler(ca.Client("shop")), ForceAttemptHTTP2: true,
+	}}
 	defer client.CloseIdleConnections()
 	for origin, want := range map[string]int{"": 200, "https://" + addr: 200, "http://" + addr: 403, "https://example.com": 403} {
 		req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+addr+"/who", nil)
@@ -47,7 +50,7 @@ func TestUnderTLS(t *testing.T) {
 	}
 
 	// A large body counts in the budget until its connection ends.
-	c, err := tls.Dial("tcp", addr, ca.Dialler(certs.Files{}))
+	c, err := bubble.DialTLS(t.Context(), addr, ca.Dialler(certs.Files{}))
 	if err != nil {
 		t.Fatal(err)
 	}

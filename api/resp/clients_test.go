@@ -6,10 +6,13 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
-func TestInfo(t *testing.T) {
-	t.Parallel()
+func TestInfo(t *testing.T) { bubble.Run(t, testInfo) }
+
+func testInfo(t *testing.T) {
 	c := open(t).dial(t)
 	for _, tt := range []struct{ words, has, lacks string }{
 		{"INFO", "\r\nloading:0\r\n", "-ERR"},

@@ -15,10 +15,12 @@ import (
 
 	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/api/resp"
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
-func TestHostileInput(t *testing.T) {
-	t.Parallel()
+func TestHostileInput(t *testing.T) { bubble.Run(t, testHostileInput) }
+
+func testHostileInput(t *testing.T) {
 	s := open(t)
 	for _, tt := range []struct{ name, in, want string }{
 		{"arguments", "*1000000000\r\n", "-ERR Protocol error: invalid multibulk length: a command has at most 1024 arguments"},
@@ -98,8 +100,9 @@ func TestUnreadAnswers(t *testing.T) {
 }
 
 // Any bytes are a value of WEIR.CHECK, with a count of their own.
-func TestOddValues(t *testing.T) {
-	t.Parallel()
+func TestOddValues(t *testing.T) { bubble.Run(t, testOddValues) }
+
+func testOddValues(t *testing.T) {
 	c := open(t).dial(t)
 	long := strings.Repeat("x", 3000)
 	for _, a := range [][2]string{
@@ -114,8 +117,9 @@ func TestOddValues(t *testing.T) {
 	}
 }
 
-func TestAmbiguousTargetIsRefused(t *testing.T) {
-	t.Parallel()
+func TestAmbiguousTargetIsRefused(t *testing.T) { bubble.Run(t, testAmbiguousTargetIsRefused) }
+
+func testAmbiguousTargetIsRefused(t *testing.T) {
 	c := open(t).dial(t)
 	for target, want := range map[string]string{
 		"/files/../x":    "[1 -1 -1 -1 0]",
@@ -130,8 +134,9 @@ func TestAmbiguousTargetIsRefused(t *testing.T) {
 	}
 }
 
-func TestBounds(t *testing.T) {
-	t.Parallel()
+func TestBounds(t *testing.T) { bubble.Run(t, testBounds) }
+
+func testBounds(t *testing.T) {
 	c := open(t).dial(t)
 	for size, want := range map[int]string{0: "-ERR limit.key", 1: "[0 1 0", 2048: "[0 1 0", 2049: "-ERR limit.key"} {
 		if got := c.ask(t, "CL.THROTTLE", strings.Repeat("k", size), "0", "1", "2"); !strings.HasPrefix(got, want) {

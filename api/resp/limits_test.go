@@ -6,10 +6,16 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
 // Each command of the pipeline meets 64 limits. All are answered in their order, with or without memory.
 func TestPipelineOfManyLimitsIsDecidedInSteps(t *testing.T) {
+	bubble.Run(t, testPipelineOfManyLimitsIsDecidedInSteps)
+}
+
+func testPipelineOfManyLimitsIsDecidedInSteps(t *testing.T) {
 	var limits []string
 	for i := range 64 {
 		limits = append(limits, fmt.Sprintf("{name: l%d, algorithm: fixed_window, rate: 5000/h}", i))

@@ -20,7 +20,9 @@ import (
 	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/api/resp"
+	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/base/shed"
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
 const shop = `domain: shop
@@ -42,7 +44,7 @@ func open(t testing.TB, documents ...string) *server {
 	t.Helper()
 	s := &server{Node: apitest.New(t, append(documents, shop)...), budget: admission.NewBudget(64 << 20)}
 	r := resp.New(resp.Config{Limiter: s.Limiter, Domain: "redis", Budget: s.budget})
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := netstack.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,7 +73,7 @@ type client struct {
 
 func (s *server) dial(t testing.TB) *client {
 	t.Helper()
-	c, err := net.Dial("tcp", s.addr)
+	c, err := netstack.Dial(t.Context(), "tcp", s.addr)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -132,8 +134,9 @@ func (c *client) ask(t testing.TB, words ...string) string {
 }
 
 // The answers of CL.THROTTLE. Rows of one key share its count.
-func TestThrottle(t *testing.T) {
-	t.Parallel()
+func TestThrottle(t *testing.T) { bubble.Run(t, testThrottle) }
+
+func testThrottle(t *testing.T) {
 	s := open(t)
 	c := s.dial(t)
 	for i, tt := range []struct {
@@ -175,8 +178,9 @@ func TestThrottle(t *testing.T) {
 	}
 }
 
-func TestCommands(t *testing.T) {
-	t.Parallel()
+func TestCommands(t *testing.T) { bubble.Run(t, testCommands) }
+
+func testCommands(t *testing.T) {
 	s := open(t)
 	c := s.dial(t)
 	for _, tt := range []struct{ words, want string }{
@@ -234,8 +238,9 @@ func TestCommands(t *testing.T) {
 
 // Commands that arrive in one piece, and in pieces of one byte, are answered in their order and
 // admitted exactly.
-func TestPipelines(t *testing.T) {
-	t.Parallel()
+func TestPipelines(t *testing.T) { bubble.Run(t, testPipelines) }
+
+func testPipelines(t *testing.T) {
 	s := open(t)
 	one := encode("CL.THROTTLE", "k", "99", "1", "3600") + encode("PING")
 	whole := s.dial(t)
@@ -276,10 +281,11 @@ func TestPipelines(t *testing.T) {
 	}
 }
 
-func TestGoRedis(t *testing.T) {
-	t.Parallel()
+func TestGoRedis(t *testing.T) { bubble.Run(t, testGoRedis) }
+
+func testGoRedis(t *testing.T) {
 	s := open(t)
-	c := redis.NewClient(&redis.Options{Addr: s.addr, Protocol: 3})
+	c := redis.NewClient(&redis.Options{Addr: s.addr, Protocol: 3, Dialer: netstack.Dialer()})
 	defer func() { _ = c.Close() }()
 	if err := c.Ping(t.Context()).Err(); err != nil {
 		t.Fatal(err)

@@ -4,10 +4,12 @@ import (
 	"bufio"
 	"crypto/tls"
 	"io"
-	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/api/resp"
@@ -17,22 +19,26 @@ import (
 )
 
 // A client that reads late holds a bounded part of the budget meanwhile, and then gets every answer.
-func TestLateReaderUnderTLS(t *testing.T) {
-	t.Parallel()
+func TestLateReaderUnderTLS(t *testing.T) { synctest.Test(t, testLateReaderUnderTLS) }
+
+func testLateReaderUnderTLS(t *testing.T) {
 	ca, budget := certstest.New(t), admission.NewBudget(64<<20)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := bufconn.Listen(64 << 10) // a write blocks while the buffer is full
 	server, secure := resp.New(resp.Config{Budget: budget}), ca.Store("n1").Listen(l, certs.RESP)
 	go func() { _ = server.Serve(secure) }()
 	defer func() { _ = server.Shutdown(t.Context()) }()
-	c, err := tls.Dial("tcp", l.Addr().String(), ca.Dialler(certs.Files{}))
+	raw, err := l.Dial()
 	if err != nil {
 		t.Fatal(err)
 	}
+	config := ca.Dialler(certs.Files{})
+	config.ServerName = "127.0.0.1"
+	c := tls.Client(raw, config)
+	if err := c.HandshakeContext(t.Context()); err != nil {
+		t.Fatal(err)
+	}
 	defer func() { _ = c.Close() }()
-	const commands = 20_000 // their answers are more than the sockets hold
+	const commands = 20_000 // their answers are more than the connection holds
 	text := strings.Repeat("x", 1000)
 	go func() { _, _ = io.WriteString(c, strings.Repeat("PING "+text+"\r\n", commands)) }()
 	poll.Eventually(t, "answers to wait", poll.True(func() bool { return budget.Used() > maxUnread*3/4 }))

@@ -4,11 +4,14 @@ import (
 	"io"
 	"strings"
 	"testing"
+
+	"github.com/weir-io/weir/internal/test/bubble"
 )
 
 // Rows share one connection and the counts. The key has room for 5 hits.
-func TestTransactions(t *testing.T) {
-	t.Parallel()
+func TestTransactions(t *testing.T) { bubble.Run(t, testTransactions) }
+
+func testTransactions(t *testing.T) {
 	c := open(t).dial(t)
 	const take, look = "CL.THROTTLE k 4 1 3600", "CL.THROTTLE k 4 1 3600 0"
 	for i, tt := range []struct{ words, want string }{
@@ -40,8 +43,9 @@ func TestTransactions(t *testing.T) {
 }
 
 // A transaction is run whole up to its bounds, and not at all beyond them.
-func TestBoundsOfTransactions(t *testing.T) {
-	t.Parallel()
+func TestBoundsOfTransactions(t *testing.T) { bubble.Run(t, testBoundsOfTransactions) }
+
+func testBoundsOfTransactions(t *testing.T) {
 	for _, tt := range []struct {
 		name, key string
 		commands  int
