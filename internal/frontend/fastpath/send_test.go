@@ -6,18 +6,20 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/weir-io/weir/internal/base/socket"
 	"github.com/weir-io/weir/internal/test/poll"
 )
 
-// A busyClient has a TCP connection on which the server has begun to skip the read after an answer.
+// A busyClient has a connection on which the server has begun to skip the read after an answer.
 type busyClient struct {
-	*net.TCPConn
+	net.Conn
 	t       *testing.T
 	far     *countingWaiter
 	answers *bufio.Reader
@@ -44,14 +46,37 @@ func (c *countingWaiter) WaitAfter(send func() error) (timedOut bool, _ error) {
 	return c.Conn.(socket.Waiter).WaitAfter(send)
 }
 
-// connectBusy starts a server with an idle timeout. If watches is true, a held request also waits for its context.
-func connectBusy(t *testing.T, idle time.Duration, watches bool) *busyClient {
+// A pipeWaiter is a socket.Waiter for a connection in memory.
+type pipeWaiter struct {
+	net.Conn
+	in *bufio.Reader
+}
+
+func (c *pipeWaiter) Read(p []byte) (int, error) { return c.in.Read(p) }
+
+func (c *pipeWaiter) WaitAfter(send func() error) (timedOut bool, _ error) {
+	if err := send(); err != nil {
+		return false, err
+	}
+	_, err := c.in.Peek(1)
+	return errors.Is(err, os.ErrDeadlineExceeded), nil
+}
+
+// connectBusy is serveBusy over TCP, with an idle timeout that no test reaches.
+func connectBusy(t *testing.T, watches bool) *busyClient {
 	t.Helper()
 	near, far := connectTCP(t)
 	if _, ok := far.(socket.Waiter); !ok {
 		t.Skip("this system has no socket.Waiter")
 	}
-	c := &busyClient{TCPConn: near, t: t, answers: bufio.NewReader(near),
+	return serveBusy(t, near, far, time.Hour, watches)
+}
+
+// serveBusy starts a server of the connection far, with an idle timeout. If watches is true, a held request also waits
+// for its context.
+func serveBusy(t *testing.T, near, far net.Conn, idle time.Duration, watches bool) *busyClient {
+	t.Helper()
+	c := &busyClient{Conn: near, t: t, answers: bufio.NewReader(near),
 		handling: make(chan struct{}, 1), proceed: make(chan struct{}, 1), cancelled: make(chan struct{}, 1)}
 	config := standard(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.RawQuery == "held" {
@@ -60,6 +85,7 @@ func connectBusy(t *testing.T, idle time.Duration, watches bool) *busyClient {
 		echo(w, r)
 	})
 	config.IdleTimeout = idle
+	config.ReadHeaderTimeout, config.ReadTimeout, config.WriteTimeout = time.Hour, time.Hour, time.Hour // longer than any stall
 	s, l, served := New(config, routes...), listen(), make(chan error)
 	go func() { served <- s.Serve(l) }()
 	t.Cleanup(func() {
@@ -146,7 +172,7 @@ func (c *busyClient) duringRequest(act func()) {
 }
 
 func TestBusyConnectionAnswersARequestThatCameBeforeTheAnswer(t *testing.T) {
-	c := connectBusy(t, time.Hour, false)
+	c := connectBusy(t, false)
 	c.duringRequest(func() { c.send(next) })
 	c.expectAnswer()
 	c.expectAnswer()
@@ -154,7 +180,7 @@ func TestBusyConnectionAnswersARequestThatCameBeforeTheAnswer(t *testing.T) {
 
 // TLS keeps the records that it has not returned yet, so a wait does not see them and the next read needs no socket.
 func TestBusyConnectionStopsWaitingForRequestsThatALayerHasBuffered(t *testing.T) {
-	c := connectBusy(t, time.Hour, false)
+	c := connectBusy(t, false)
 	before := c.far.waits.Load()
 	c.send(strings.Repeat(next, readsBeforeSkip))
 	for range readsBeforeSkip {
@@ -166,8 +192,8 @@ func TestBusyConnectionStopsWaitingForRequestsThatALayerHasBuffered(t *testing.T
 }
 
 func TestBusyConnectionEndsIfItsClientEndedBeforeTheAnswer(t *testing.T) {
-	c := connectBusy(t, time.Hour, false)
-	c.duringRequest(func() { _ = c.CloseWrite() })
+	c := connectBusy(t, false)
+	c.duringRequest(func() { _ = c.Conn.(*net.TCPConn).CloseWrite() })
 	c.expectAnswer()
 	c.expectEnd()
 }
@@ -180,7 +206,7 @@ func TestBusyConnectionSurvivesAPause(t *testing.T) {
 		"in a request of another": {"POST /b HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\n\r\na", "b"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := connectBusy(t, time.Hour, false)
+			c := connectBusy(t, false)
 			c.send(pieces[0])
 			time.Sleep(3 * longestWait)
 			c.send(pieces[1])
@@ -190,12 +216,20 @@ func TestBusyConnectionSurvivesAPause(t *testing.T) {
 }
 
 func TestBusyConnectionKeepsItsIdleTimeout(t *testing.T) {
-	t.Parallel()
-	connectBusy(t, 3*time.Second, false).expectEnd()
+	synctest.Test(t, func(t *testing.T) {
+		const idle = 3 * time.Second
+		near, far := net.Pipe()
+		c := serveBusy(t, near, &pipeWaiter{far, bufio.NewReader(far)}, idle, false)
+		began := time.Now()
+		c.expectEnd()
+		if got := time.Since(began); got != idle {
+			t.Errorf("closed after %v, want %v", got, idle)
+		}
+	})
 }
 
 func TestBusyConnectionCancelsAHandlerWhoseClientLeaves(t *testing.T) {
-	c := connectBusy(t, time.Hour, true)
+	c := connectBusy(t, true)
 	c.send(held)
 	<-c.handling
 	time.Sleep(3 * longestWait)
