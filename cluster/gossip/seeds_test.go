@@ -2,6 +2,7 @@ package gossip
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"net"
 	"os"
@@ -11,51 +12,42 @@ import (
 
 	"golang.org/x/net/dns/dnsmessage"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/errtest"
 )
 
-// nameServer serves the records of a few names on loopback and returns a resolver that asks it.
+// nameServer returns a resolver that asks a server with the records of a few names. Each query has a connection of its own.
 func nameServer(t *testing.T) *net.Resolver {
-	t.Helper()
-	conn, err := net.ListenPacket("udp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		buf := make([]byte, 1500)
-		for {
-			n, from, err := conn.ReadFrom(buf)
-			if err != nil {
-				if !errors.Is(err, net.ErrClosed) {
-					t.Error(err)
-				}
-				return
-			}
-			var m dnsmessage.Message
-			if err := m.Unpack(buf[:n]); err != nil {
+	return &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+		client, server := net.Pipe()
+		go func() {
+			if err := errors.Join(serveQuery(server), server.Close()); err != nil {
 				t.Error(err)
-				continue
 			}
-			m.Additionals = nil
-			answer(&m)
-			packed, err := m.Pack()
-			if err != nil {
-				t.Error(err)
-				continue
-			}
-			_, _ = conn.WriteTo(packed, from) // the resolver retries
-		}
-	}()
-	t.Cleanup(func() {
-		_ = conn.Close()
-		<-done
-	})
-	return &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		var d net.Dialer
-		return d.DialContext(ctx, "udp", conn.LocalAddr().String())
+		}()
+		return client, nil
 	}}
+}
+
+// serveQuery answers one query. As over TCP, two bytes with its length precede each message.
+func serveQuery(conn net.Conn) error {
+	query := make([]byte, 1500)
+	n, err := conn.Read(query)
+	if err != nil {
+		return err
+	}
+	var m dnsmessage.Message
+	if err := m.Unpack(query[2:n]); err != nil {
+		return err
+	}
+	m.Additionals = nil
+	answer(&m)
+	packed, err := m.Pack()
+	if err != nil {
+		return err
+	}
+	_, err = conn.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(packed))), packed...))
+	return err
 }
 
 func answer(m *dnsmessage.Message) {
@@ -76,7 +68,9 @@ func answer(m *dnsmessage.Message) {
 	}
 }
 
-func TestSeeds(t *testing.T) {
+func TestSeeds(t *testing.T) { bubble.Run(t, testSeeds) }
+
+func testSeeds(t *testing.T) {
 	g := &Gossip{cfg: Config{Resolver: nameServer(t)}, ctx: t.Context()}
 	list := filepath.Join(t.TempDir(), "seeds")
 	write := func(text string) {

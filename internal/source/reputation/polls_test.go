@@ -5,19 +5,19 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 )
 
 // publish makes the feed follow a server once a day. The result lets time pass, and checks the number of requests.
 func (r *rig) publish(h http.HandlerFunc) (after func(d time.Duration, want int32)) {
 	var requests atomic.Int32
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+	server := bubble.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		requests.Add(1)
 		h(w, req)
 	}))
@@ -34,6 +34,10 @@ func (r *rig) publish(h http.HandlerFunc) (after func(d time.Duration, want int3
 }
 
 func TestTheIntervalOutlastsRestartsAndLeaders(t *testing.T) {
+	bubble.Run(t, testTheIntervalOutlastsRestartsAndLeaders)
+}
+
+func testTheIntervalOutlastsRestartsAndLeaders(t *testing.T) {
 	r := newRig(t)
 	after := r.publish(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "10.0.0.1") })
 	after(0, 1)
@@ -51,6 +55,10 @@ func TestTheIntervalOutlastsRestartsAndLeaders(t *testing.T) {
 }
 
 func TestAnUnchangedSourceIsNotDownloadedAndRenewsItsEntries(t *testing.T) {
+	bubble.Run(t, testAnUnchangedSourceIsNotDownloadedAndRenewsItsEntries)
+}
+
+func testAnUnchangedSourceIsNotDownloadedAndRenewsItsEntries(t *testing.T) {
 	r := newRig(t)
 	var unconditional atomic.Int32
 	after := r.publish(func(w http.ResponseWriter, req *http.Request) {
@@ -86,7 +94,7 @@ func TestTheWaitAfterAFailure(t *testing.T) {
 		{200, "", time.Hour}, // an empty list
 		{304, "", time.Hour}, // although the request was unconditional
 	} {
-		t.Run(fmt.Sprint(tt), func(t *testing.T) {
+		bubble.Subtest(t, fmt.Sprint(tt), func(t *testing.T) {
 			r := newRig(t)
 			after := r.publish(func(w http.ResponseWriter, _ *http.Request) {
 				w.Header().Set("Date", "Sat, 01 Jan 2000 00:00:00 GMT")
@@ -102,6 +110,10 @@ func TestTheWaitAfterAFailure(t *testing.T) {
 }
 
 func TestSilentServersDelayNoOtherFeed(t *testing.T) {
+	bubble.Run(t, testSilentServersDelayNoOtherFeed)
+}
+
+func testSilentServersDelayNoOtherFeed(t *testing.T) {
 	r := newRig(t)
 	r.publish(func(w http.ResponseWriter, req *http.Request) {
 		if req.URL.Path != "/" {
