@@ -21,6 +21,9 @@ var (
 	waiting     = regexp.MustCompile(`^(sync\.|IO wait|select|chan )`)
 )
 
+// stackBuffer is not on the heap, because some tests bound what the process allocates. Only one bubble runs at a time.
+var stackBuffer [maxStacks]byte
+
 // watchClock panics if the virtual clock cannot advance, until stop is called. Without it, such a test would hang until
 // the timeout of go test. It looks at the states of goroutines and not at the time, so a stall does not mislead it.
 func watchClock() (stop func()) {
@@ -33,8 +36,7 @@ func watchClock() (stop func()) {
 				return
 			case <-time.After(watchEvery):
 			}
-			stacks := make([]byte, maxStacks)
-			now := clockStoppers(string(stacks[:runtime.Stack(stacks, true)]))
+			now := clockStoppers(string(stackBuffer[:runtime.Stack(stackBuffer[:], true)]))
 			if now != "" && now == before {
 				panic(fmt.Sprintf("these goroutines stop the virtual clock, because they wait for a mutex or for "+
 					"something outside the bubble:\n\n%s", now))
