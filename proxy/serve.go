@@ -58,6 +58,8 @@ func (p *Proxy) Serve(ctx context.Context, l net.Listener, grace time.Duration) 
 	select {
 	case <-done:
 	case <-wait.Done():
+	}
+	if wait.Err() != nil { // also without a request in flight, a client may be in the middle of its head
 		p.log.Info("requests were cancelled after the shutdown grace period", "grace", grace)
 		end()
 		err = server.Close()

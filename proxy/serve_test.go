@@ -88,3 +88,25 @@ func testDrains(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// A client in the middle of its head has no request in flight, and still holds the server up until the grace ends.
+func TestAStopClosesAConnectionWithHalfAHead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for range 20 { // Serve may notice first that the grace has ended, or that no request is left
+			p := must(proxy.New(proxy.Config{Upstream: &url.URL{Scheme: "http", Host: "x"}, Checker: unlimited{}, Domain: "d"}))
+			ctx, stop := context.WithCancel(t.Context())
+			l, served := bufconn.Listen(1024), make(chan error, 1)
+			go func() { served <- p.Serve(ctx, l, time.Second) }()
+			conn := must(l.Dial())
+			must(io.WriteString(conn, "GET / HTTP/1.1\r\nHost"))
+			synctest.Wait()
+			stop()
+			err, stopped := <-served, time.Now()
+			_, _ = io.Copy(io.Discard, conn) // until the server closes the connection
+			if open := time.Since(stopped); err != nil || open > 0 {
+				t.Errorf("Serve returned %v, and the connection stayed open for %v; want no error, and the connection closed", err, open)
+			}
+		}
+		time.Sleep(time.Minute) // the server lingers before it closes its side
+	})
+}
