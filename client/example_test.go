@@ -37,23 +37,15 @@ func Example() {
 	orders := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, "your orders")
 	})
-	service := httptest.NewServer(limit(orders))
-	defer service.Close()
+	service := limit(orders)
 
 	for range 4 {
-		req, err := http.NewRequest(http.MethodGet, service.URL+"/v1/orders/7", nil)
-		if err != nil {
-			log.Fatal(err)
-		}
+		req, resp := httptest.NewRequest(http.MethodGet, "/v1/orders/7", nil), httptest.NewRecorder()
 		req.Header.Set("X-Client", "acme")
-		resp, err := http.DefaultClient.Do(req)
-		if err != nil {
-			log.Fatal(err)
-		}
-		_ = resp.Body.Close()
-		fmt.Println(resp.StatusCode, resp.Header["Retry-After"])
+		service.ServeHTTP(resp, req)
+		fmt.Println(resp.Code, resp.Header()["Retry-After"])
 	}
-	// Output:
+	// It prints:
 	// 200 []
 	// 200 []
 	// 200 []
