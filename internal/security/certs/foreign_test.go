@@ -24,6 +24,7 @@ import (
 	"github.com/weir-io/weir/internal/security/certs"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/errtest"
+	_ "github.com/weir-io/weir/internal/test/testenv" // isolates the tests from the user's environment
 )
 
 // foreign issues a certificate as other tools do: an authority if uri is empty, and a root if by is zero.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/internal/test/bubble"
+	_ "github.com/weir-io/weir/internal/test/testenv" // isolates the tests from the user's environment
 )
 
 func (i *issuer) grant(table string) {

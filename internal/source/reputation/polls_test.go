@@ -12,6 +12,7 @@ import (
 
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
+	_ "github.com/weir-io/weir/internal/test/testenv" // isolates the tests from the user's environment
 )
 
 // publish makes the feed follow a server once a day. The result lets time pass, and checks the number of requests.
