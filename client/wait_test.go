@@ -200,8 +200,12 @@ func (at waiters) permits(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second)
 	defer cancel()
-	if _, err := at[2].WaitAcquire(ctx, r); !errtest.Contains(err, "the deadline would pass") {
-		t.Fatalf("a second holder got the only permit: it was not renewed, or the error is wrong: %v", err)
+	began := time.Now()
+	_, err = at[2].WaitAcquire(ctx, r)
+	// The attempts come at random times, so the deadline lies in the sleep after the last one, or in that attempt itself.
+	byDeadline := errtest.Contains(err, "the deadline would pass") || errors.Is(err, context.DeadlineExceeded)
+	if waited := time.Since(began); !byDeadline || waited < 3800*time.Millisecond {
+		t.Fatalf("a second wait for the only permit ended after %v with %v, want the first holder to keep it until the deadline", waited, err)
 	}
 	release := time.AfterFunc(50*time.Millisecond, func() { _ = first.Release() })
 	defer release.Stop()
