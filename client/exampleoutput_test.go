@@ -3,6 +3,8 @@ package client_test
 import (
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/weir-io/weir/internal/test/bubble"
@@ -17,7 +19,10 @@ func TestExamplePrintsWhatItSays(t *testing.T) {
 		defer func() { os.Stdout = stdout }()
 		Example()
 	})
-	if got, want := string(must(os.ReadFile(out.Name()))), "200 []\n200 []\n200 []\n429 [60]\n"; got != want {
+	_, comment, _ := strings.Cut(string(must(os.ReadFile("example_test.go"))), "// It prints:")
+	comment, _, _ = strings.Cut(comment, "}")
+	got, want := strings.Fields(string(must(os.ReadFile(out.Name())))), strings.Fields(strings.ReplaceAll(comment, "//", ""))
+	if len(want) == 0 || !slices.Equal(got, want) {
 		t.Errorf("it prints %q, want %q", got, want)
 	}
 }
