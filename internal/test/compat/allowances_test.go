@@ -9,7 +9,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/weir-io/weir/internal/test/process"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -88,18 +87,13 @@ func recordAllowances(t *testing.T, r release) {
 	process.Stop(syscall.SIGTERM, s.server)
 	rec := recorder{s.server, recording{Time: s.now}}
 	rec.pack(filepath.Dir(s.Dir), r.testdata(allowancesScene.name+".tar.gz"))
-	continueAllowances(t, r, r, program)
-}
-
-// continueAllowances plays afterRecording with the program of one release on the recording of another.
-func continueAllowances(t *testing.T, recorded, running release, program string) {
-	dir, rec := allowancesScene.unpack(t, recorded)
-	upgradeInPlace(t, filepath.Join(dir, "n1"))
-	startSeller(t, running, program, dir, rec.Time.Add(time.Minute)).play(afterRecording)
+	allowancesScene.resume(t, r, r, program).play(afterRecording)
 }
 
 func TestAllowancesStay(t *testing.T) {
 	t.Parallel()
 	program := thisTree.clockedNode(t)
-	forReleases(t, "allowances", func(t *testing.T, r release) { continueAllowances(t, r, thisTree, program) })
+	forReleases(t, "allowances", func(t *testing.T, r release) {
+		allowancesScene.resume(t, r, thisTree, program).play(afterRecording)
+	})
 }

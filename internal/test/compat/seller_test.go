@@ -66,6 +66,13 @@ func startSeller(t *testing.T, r release, program, dir string, now time.Time) *s
 	return s
 }
 
+// resume starts the program of one release on the seller's data directory that another release has recorded.
+func (s scene) resume(t *testing.T, recorded, running release, program string) *seller {
+	dir, rec := s.unpack(t, recorded)
+	upgradeInPlace(t, filepath.Join(dir, "n1"))
+	return startSeller(t, running, program, dir, rec.Time.Add(time.Minute))
+}
+
 func storyTime(t *testing.T, text string) time.Time {
 	parsed, err := time.Parse(time.DateTime, text+":00")
 	must(t, err)
