@@ -49,8 +49,8 @@ func (l *listeners) close() {
 	}
 }
 
-// bind binds the listeners of clients and peers, and sets the addresses under which others reach self.
-func (n *Node) bind(l *listeners, self *ring.Member) (err error) {
+// bind binds the listeners of clients and peers.
+func (n *Node) bind(l *listeners, self ring.Member) (err error) {
 	n.openConnections()
 	if l.grpc, err = n.bindClients("grpc-addr", n.cfg.GRPCAddr, grpcConnectionBytes); err != nil {
 		return err
@@ -78,24 +78,6 @@ func (n *Node) bind(l *listeners, self *ring.Member) (err error) {
 		}
 		n.addr.Region = listen.Addr(l.regions)
 	}
-	return n.identify(self)
-}
-
-// identify works out what others dial for this node.
-func (n *Node) identify(self *ring.Member) error {
-	for _, a := range []struct {
-		bound string
-		dial  *string
-	}{{n.addr.Peer, &self.PeerAddr}, {n.addr.GRPC, &self.GRPCAddr}, {n.addr.HTTP, &self.HTTPAddr}} {
-		if _, ok := listen.Socket(a.bound); ok {
-			continue // no other machine reaches it
-		}
-		host, err := advertised(n.cfg.Advertise, a.bound)
-		if err != nil {
-			return err
-		}
-		*a.dial = dialled(host, a.bound)
-	}
 	return nil
 }
 
@@ -114,41 +96,6 @@ func taken(flag, addr string, err error) error {
 		return fmt.Errorf("--%s: %s is taken by another process: stop it or give another address", flag, addr)
 	}
 	return fmt.Errorf("--%s: listen on %s: %w", flag, addr, err)
-}
-
-// advertised returns the host that others dial for a bound one: the one that was
-// set, the bound one, or the first private address of the machine if all are
-// bound.
-func advertised(set, bound string) (string, error) {
-	if set != "" {
-		return set, nil
-	}
-	host, _, err := net.SplitHostPort(bound)
-	if err != nil {
-		return "", fmt.Errorf("bound address %q: %w", bound, err)
-	}
-	if ip := net.ParseIP(host); ip != nil && !ip.IsUnspecified() {
-		return host, nil
-	}
-	addrs, err := netstack.InterfaceAddrs()
-	if err != nil {
-		return "", fmt.Errorf("find the address that others dial: %w: give --advertise", err)
-	}
-	for _, a := range addrs {
-		if n, ok := a.(*net.IPNet); ok && n.IP.IsPrivate() && n.IP.To4() != nil {
-			return n.IP.String(), nil
-		}
-	}
-	return "", fmt.Errorf("%s binds every address and none of them is private: give --advertise with the host that others dial", bound)
-}
-
-// dialled returns host:port that others dial for a listener.
-func dialled(host, bound string) string {
-	_, port, err := net.SplitHostPort(bound)
-	if err != nil {
-		return bound
-	}
-	return net.JoinHostPort(host, port)
 }
 
 // hostID makes a node id of the host name.
@@ -172,9 +119,7 @@ func (n *Node) Dashboard() string {
 		return ""
 	}
 	if net.ParseIP(host).IsUnspecified() {
-		if host, err = advertised(n.cfg.Advertise, at); err != nil {
-			host = "localhost"
-		}
+		host = n.host
 	}
 	u := url.URL{Scheme: "http", Host: net.JoinHostPort(host, port), Path: ui.Path}
 	if n.cfg.TLSCert != "" {

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/memnet"
@@ -36,7 +37,6 @@ func testCheckRefusesWhatStopsAStart(t *testing.T) {
 		{"not a directory", "not a directory", func(c *node.Config) { c.DataDir = filepath.Join(file, "data") }},
 		{"holds a raft log but no node.json", "holds a raft log but no node.json", func(c *node.Config) { write(filepath.Join(c.DataDir, "raft", "raft.db"), "") }},
 		{"--http-addr", "--http-addr", func(c *node.Config) { c.HTTPAddr = "127.0.0.1:99999" }},
-		{"gossip binds every address", "gossip binds every address", func(c *node.Config) { c.GossipAddr, c.Insecure = ":0", true }},
 		{"give shorter ones", "give shorter ones", func(c *node.Config) { c.Zone = strings.Repeat("z", 600) }},
 		{"--decision-log", "--decision-log", func(c *node.Config) { c.DecisionLog = folder }},
 		{"--expected-members", "--expected-members", func(c *node.Config) { c.ExpectedMembers = missing }},
@@ -76,6 +76,30 @@ func TestANodeInMemoryDoesNotSeeTheMachine(t *testing.T) {
 		defer n.Kill()
 		if want := "http://" + memnet.Private.String() + ":7072/ui/"; n.ID() != "localhost" || n.Dashboard() != want {
 			t.Errorf("the node is %s at %s, want localhost at %s", n.ID(), n.Dashboard(), want)
+		}
+	})
+}
+
+func TestListenersOnAllAddressesShareOneAdvertisedHost(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		cfg := nodetest.Config(t, "n1")
+		cfg.GossipAddr, cfg.PeerAddr, cfg.GRPCAddr, cfg.HTTPAddr, cfg.Insecure = ":7946", ":7071", "[::]:7070", "127.0.0.1:7072", true
+		if err := node.Check(t.Context(), cfg); err != nil {
+			t.Errorf("Check: %v", err)
+		}
+		n, err := node.Start(t.Context(), cfg)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer n.Kill()
+		time.Sleep(5 * time.Second)
+		members, err := n.Members(t.Context())
+		if err != nil || len(members.GetMembers()) != 1 {
+			t.Fatalf("got %v and %v, want one member", members, err)
+		}
+		m := members.GetMembers()[0]
+		if got, want := m.GetPeerAddr()+" "+m.GetGrpcAddr()+" "+m.GetHttpAddr(), "10.0.0.1:7071 10.0.0.1:7070 127.0.0.1:7072"; got != want {
+			t.Errorf("the node advertises %s, want %s", got, want)
 		}
 	})
 }

@@ -128,11 +128,8 @@ func (n *Node) checkAdvertised(ctx context.Context, id string) error {
 	}
 	n.addr = Addresses{Peer: bound(c.PeerAddr), GRPC: bound(c.GRPCAddr), HTTP: bound(c.HTTPAddr)}
 	self := ring.Member{ID: id, Boot: 1, Zone: c.Zone}
-	if err := n.identify(&self); err != nil {
+	if err := n.advertise(ctx, &self); err != nil {
 		return err
-	}
-	if gossip, err := net.ResolveTCPAddr("tcp", c.GossipAddr); err == nil && bindsAll(gossip) && c.Advertise == "" {
-		return errors.New("gossip binds every address: give --advertise with the host that others dial")
 	}
 	if c.Advertise != "" {
 		if _, err := net.DefaultResolver.LookupIP(ctx, "ip", c.Advertise); err != nil {

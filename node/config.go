@@ -52,8 +52,8 @@ type Config struct {
 	// GeoDB are .mmdb files that say where client_ip is, for policies that name geo.country,
 	// geo.continent or geo.asn. A file that is replaced is read again.
 	GeoDB []string `yaml:"geo_db" nodes:"set"`
-	// Advertise is the host that others dial. Default: the bound address, or the
-	// first private one if all are bound.
+	// Advertise is the host that others dial. Default: the bound address. If all are bound, it is the address that has the
+	// route to Join, or the first private one.
 	Advertise string `yaml:"advertise" nodes:"own"`
 	// Zone names the failure zone: a replica lies in another one if there is one, and votes are spread over the zones.
 	Zone string `yaml:"zone" nodes:"own"`

@@ -39,6 +39,8 @@ type Node struct {
 	cfg  Config
 	log  *slog.Logger
 	addr Addresses
+	// host is the host that others dial for the listeners that bind all addresses.
+	host string
 
 	// troubles is filled by the warnings of log.
 	troubles *trouble.List

@@ -28,7 +28,10 @@ func (n *Node) start(ctx context.Context, system *clock.System) (err error) {
 			bound.close()
 		}
 	}()
-	if err := n.bind(&bound, &self); err != nil {
+	if err := n.bind(&bound, self); err != nil {
+		return err
+	}
+	if err := n.advertise(ctx, &self); err != nil {
 		return err
 	}
 	if n.watching, err = watching.Open(ctx, n.watchingConfig(self.ID)); err != nil {

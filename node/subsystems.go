@@ -94,7 +94,7 @@ func (n *Node) memberConfig(self ring.Member, bound *listeners, system *clock.Sy
 		},
 		Cluster: cluster.Config{
 			Self: self, Identity: bound.identity, Listener: bound.peers,
-			GossipAddr: c.GossipAddr, Advertise: c.Advertise, Join: c.Join, GossipKeys: n.security.GossipKeys(),
+			GossipAddr: c.GossipAddr, Advertise: n.advertisedHost(c.GossipAddr), Join: c.Join, GossipKeys: n.security.GossipKeys(),
 			Expect: c.expect(), Voters: c.Voters, ForwardTimeout: c.ForwardTimeout, Overloaded: n.shed.Overloaded,
 			SnapshotLag: n.storage.SnapshotLag(), Tracer: n.watching.ClusterTracer(), AtRisk: n.storage.AtRisk,
 		},

@@ -1,138 +1,17 @@
 package gossip
 
 import (
-	"bufio"
-	"context"
-	"errors"
-	"fmt"
-	"io"
+	"cmp"
 	"net"
-	"os"
-	"strconv"
-	"strings"
+
+	"github.com/weir-io/weir/internal/base/seeds"
 )
 
-// Seeds may be given in three ways. All are looked up again before each attempt to join, so
-// that nodes which come later are found.
-//
-//	HOST:PORT   every address that the name has, as those of a headless service
-//	srv:NAME    hosts and ports of the name's SRV records
-//	file:PATH   a seed of the first two kinds in each line; # begins a comment
-const (
-	srvSeed  = "srv:"
-	fileSeed = "file:"
-)
+// ValidSeed returns why a text is no seed, nil if it is one. A seed is HOST:PORT, srv:NAME or file:PATH.
+func ValidSeed(seed string) error { return seeds.Validate(seed) }
 
-// maxSeedFile is how much of a file of seeds is read, in bytes.
-const maxSeedFile = 1 << 20
-
-// ValidSeed returns why a text is no seed, nil if it is one.
-func ValidSeed(seed string) error {
-	if name, ok := strings.CutPrefix(seed, srvSeed); ok {
-		if name == "" || strings.Contains(name, ":") {
-			return fmt.Errorf("%q is not srv:NAME, where NAME has SRV records and no port", seed)
-		}
-		return nil
-	}
-	if path, ok := strings.CutPrefix(seed, fileSeed); ok {
-		if path == "" {
-			return fmt.Errorf("%q names no file", seed)
-		}
-		return nil
-	}
-	if _, _, err := net.SplitHostPort(seed); err != nil {
-		return fmt.Errorf("%q is not host:port of a member's gossip address, srv:NAME or file:PATH: %w", seed, err)
-	}
-	return nil
-}
-
-// lookup resolves a seed to IP addresses and ports. memberlist's own lookup would query name
-// servers without a timeout.
+// lookup resolves a seed to IP addresses and ports. It is called before each attempt to join, so that nodes which come
+// later are found. memberlist's own lookup would query name servers without a timeout.
 func (g *Gossip) lookup(seed string) ([]string, error) {
-	if path, ok := strings.CutPrefix(seed, fileSeed); ok {
-		return g.lookupFile(path)
-	}
-	ctx, cancel := context.WithTimeout(g.ctx, lookupTimeout)
-	defer cancel()
-	name, ok := strings.CutPrefix(seed, srvSeed)
-	if !ok {
-		return g.lookupHost(ctx, seed)
-	}
-	_, records, err := g.resolver().LookupSRV(ctx, "", "", name)
-	if err != nil {
-		return nil, fmt.Errorf("seed %q: %w", seed, err)
-	}
-	var addrs []string
-	var errs []error
-	for _, r := range records {
-		found, err := g.lookupHost(ctx, net.JoinHostPort(strings.TrimSuffix(r.Target, "."), strconv.Itoa(int(r.Port))))
-		addrs, errs = append(addrs, found...), append(errs, err)
-	}
-	return addrs, errors.Join(errs...)
-}
-
-// lookupHost returns all addresses of host:port.
-func (g *Gossip) lookupHost(ctx context.Context, seed string) ([]string, error) {
-	host, portName, err := net.SplitHostPort(seed)
-	if err != nil {
-		return nil, fmt.Errorf("seed %q: %w", seed, err)
-	}
-	port, err := g.resolver().LookupPort(ctx, "tcp", portName)
-	if err != nil {
-		return nil, fmt.Errorf("seed %q: %w", seed, err)
-	}
-	ips := []net.IP{net.ParseIP(host)}
-	if ips[0] == nil {
-		if ips, err = g.resolver().LookupIP(ctx, "ip", host); err != nil {
-			return nil, fmt.Errorf("seed %q: %w", seed, err)
-		}
-	}
-	var addrs []string
-	for _, ip := range ips {
-		addrs = append(addrs, net.JoinHostPort(ip.String(), strconv.Itoa(port)))
-	}
-	return addrs, nil
-}
-
-// lookupFile returns the addresses of the seeds in a file. Those that can be looked up are
-// returned beside the error of the others.
-func (g *Gossip) lookupFile(path string) ([]string, error) {
-	file, err := os.Open(path)
-	if err != nil {
-		return nil, fmt.Errorf("seeds of a file: %w", err)
-	}
-	defer func() { _ = file.Close() }() // it was only read
-	var addrs []string
-	var errs []error
-	lines := bufio.NewScanner(io.LimitReader(file, maxSeedFile))
-	for number := 1; lines.Scan(); number++ {
-		line, _, _ := strings.Cut(lines.Text(), "#")
-		if line = strings.TrimSpace(line); line == "" {
-			continue
-		}
-		err := ValidSeed(line)
-		if strings.HasPrefix(line, fileSeed) {
-			err = errors.New("a file of seeds names no other")
-		}
-		var found []string
-		if err == nil {
-			found, err = g.lookup(line)
-		}
-		if err != nil {
-			errs = append(errs, fmt.Errorf("%s:%d: %w", path, number, err))
-		}
-		addrs = append(addrs, found...)
-	}
-	if err := lines.Err(); err != nil {
-		errs = append(errs, fmt.Errorf("%s: %w", path, err))
-	}
-	return addrs, errors.Join(errs...)
-}
-
-// resolver returns the DNS resolver for seeds.
-func (g *Gossip) resolver() *net.Resolver {
-	if g.cfg.Resolver != nil {
-		return g.cfg.Resolver
-	}
-	return net.DefaultResolver
+	return seeds.Lookup(g.ctx, cmp.Or(g.cfg.Resolver, net.DefaultResolver), seed)
 }

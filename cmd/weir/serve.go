@@ -68,7 +68,7 @@ type serveCmd struct {
 	PeerAddr        string   `group:"cluster" env:"WEIR_PEER_ADDR" default:"127.0.0.1:7071" placeholder:"HOST:PORT" help:"Address that other nodes connect to (default ${default}, ${env})."`
 	GossipAddr      string   `group:"cluster" env:"WEIR_GOSSIP_ADDR" default:"127.0.0.1:7946" placeholder:"HOST:PORT" help:"Address for gossip, by which nodes find each other; TCP and UDP (default ${default}, ${env})."`
 	RegionAddr      string   `group:"cluster" env:"WEIR_REGION_ADDR" placeholder:"HOST:PORT" help:"Address that other regions connect to, such as :7073; default: none (${env})."`
-	Advertise       string   `group:"cluster" env:"WEIR_ADVERTISE" placeholder:"HOST" help:"Host at which other nodes reach this one; default: the bound address, or the first private one (${env})."`
+	Advertise       string   `group:"cluster" env:"WEIR_ADVERTISE" placeholder:"HOST" help:"Host at which other nodes reach this one; default: the bound address, else the one with the route to --join, else the first private one (${env})."`
 	Zone            string   `group:"cluster" env:"WEIR_ZONE" placeholder:"NAME" help:"Failure zone of the node; replicas are placed in another zone if there is one (${env})."`
 	Voters          int      `group:"cluster" env:"WEIR_VOTERS" default:"3" placeholder:"N" help:"How many nodes vote in leader elections: 1, 3 or 5 (default ${default}, ${env})."`
 	ExpectedMembers string   `group:"cluster" env:"WEIR_EXPECTED_MEMBERS" placeholder:"FILE" help:"File of node ids; a member that is down and not in it is removed at once (${env})."`

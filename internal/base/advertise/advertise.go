@@ -1,0 +1,117 @@
+// Package advertise chooses the address at which other machines reach the listeners of a node that bind all addresses.
+//
+// It reads the machine's addresses and routes, and calls no other machine but a name server. The package keeps no state,
+// so its functions are safe for concurrent use.
+package advertise
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/base/seeds"
+)
+
+// lookupTimeout bounds the lookups of all seeds together.
+const lookupTimeout = 5 * time.Second
+
+// ErrNoAddress is returned by [Choose] if the machine has no private address and no route to a seed.
+var ErrNoAddress = errors.New("this machine has no private address, and no route to an address of --join")
+
+// A Node has the settings that the choice depends on.
+type Node struct {
+	// Gossip and Peer are the addresses that those listeners bind. The zero value stands for all addresses.
+	Gossip, Peer netip.Addr
+	// Seeds are the entries of --join.
+	Seeds []string
+}
+
+// A Choice is the address to advertise.
+type Choice struct {
+	Addr netip.Addr
+	// Reason tells an operator why the address was chosen.
+	Reason string
+}
+
+// Choose returns the address that the node advertises on this machine.
+func Choose(ctx context.Context, n Node) (Choice, error) {
+	listed, err := netstack.InterfaceAddrs()
+	if err != nil {
+		return Choice{}, fmt.Errorf("list the addresses of this machine: %w", err)
+	}
+	var own []netip.Addr
+	for _, a := range listed {
+		prefix, err := netip.ParsePrefix(a.String())
+		if err == nil && prefix.Addr().IsGlobalUnicast() {
+			own = append(own, prefix.Addr())
+		}
+	}
+	return choose(n, own, func() []netip.Addr { return sources(ctx, n.Seeds) })
+}
+
+// choose applies the rule to the machine's own addresses, which exclude loopback and link-local ones. It calls
+// sourcesToSeeds only if the result can matter, because a lookup delays the start.
+func choose(n Node, own []netip.Addr, sourcesToSeeds func() []netip.Addr) (Choice, error) {
+	first := firstPrivate(own)
+	switch {
+	case n.Gossip.IsValid() && first.Is4():
+		// Nodes of v0.8.0 and earlier start with these settings. They keep their address through an upgrade.
+		return Choice{first, "it is the first private address"}, nil
+	case n.Gossip.IsGlobalUnicast():
+		return Choice{n.Gossip, "it is the address of --gossip-addr"}, nil
+	case n.Peer.IsGlobalUnicast():
+		return Choice{n.Peer, "it is the address of --peer-addr"}, nil
+	case first.IsValid() && len(own) == 1:
+		return Choice{first, "it is the only address"}, nil
+	}
+	routed := slices.DeleteFunc(sourcesToSeeds(), func(a netip.Addr) bool { return !a.IsGlobalUnicast() })
+	if len(routed) > 0 {
+		best := firstPrivate(routed)
+		if !best.IsValid() {
+			best = routed[0]
+		}
+		return Choice{best, "it has the route to the seeds"}, nil
+	}
+	if first.IsValid() {
+		return Choice{first, "it is the first private address, and no route to a seed is known"}, nil
+	}
+	return Choice{}, ErrNoAddress
+}
+
+// firstPrivate returns the first private IPv4 address, else the first private IPv6 address, else the zero address.
+func firstPrivate(addrs []netip.Addr) (first netip.Addr) {
+	for _, a := range addrs {
+		switch {
+		case a.IsPrivate() && a.Is4():
+			return a
+		case a.IsPrivate() && !first.IsValid():
+			first = a
+		}
+	}
+	return first
+}
+
+// sources returns the addresses from which this machine would dial the seeds. It leaves out a seed that does not resolve
+// or has no route. Gossip reports those when it tries to join.
+func sources(ctx context.Context, entries []string) (found []netip.Addr) {
+	lookups, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	for _, seed := range entries {
+		addrs, _ := seeds.Lookup(lookups, net.DefaultResolver, seed)
+		for _, addr := range addrs {
+			// Connecting a UDP socket makes the system choose a route, and sends nothing.
+			conn, err := netstack.Dial(ctx, "udp", addr)
+			if err != nil {
+				continue
+			}
+			found = append(found, conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap())
+			_ = conn.Close() // nothing was written
+		}
+	}
+	return found
+}
