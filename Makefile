@@ -251,8 +251,8 @@ frameworks: ## Integrations: test the examples for chi, gin, echo, fiber and con
 	cd examples/frameworks && $(GO) test .
 
 .PHONY: docs-test
-docs-test: ## Tests: run the tutorial and the commands of the docs with the real binary
-	$(GO) test ./internal/test/repo -count=1 -args -commands
+docs-test: ## Tests: run the tutorial and the commands of the docs with the real binary; as root also on hosts in network namespaces
+	cd internal/test/repo && $(GO) test -count=1 -args -commands
 
 .PHONY: examples-test
 examples-test: ## Integrations: run the example middleware and the configurations of nginx, Caddy, HAProxy and Traefik against real nodes

@@ -32,19 +32,8 @@ func TestGuides(t *testing.T) {
 					t.Skip(err)
 				}
 			}
-			dir, script := t.TempDir(), ""
-			var want []string // a pattern for each block of commands
-			for _, m := range fencedBlock.FindAllStringSubmatch(read(t, page), -1) {
-				switch file, kind, text := m[1], m[2], m[3]; {
-				case file != "":
-					script += fmt.Sprintf("cat > %s <<'END'\n%sEND\n", file, text)
-				case kind == "sh":
-					script, want = script+text+"echo "+blockEnd+"\n", append(want, "")
-				case kind == "text":
-					lines := strings.NewReplacer("…", ".*", "\n", "\n(?s:.*)").Replace(regexp.QuoteMeta(text))
-					want[len(want)-1] = "(?m)^" + lines
-				}
-			}
+			dir := t.TempDir()
+			script, want := guideScript(t, page)
 			env, web := startNode(t, dir)
 			shell := exec.CommandContext(t.Context(), "bash", "-ec", strings.ReplaceAll(script, "127.0.0.1:7072", web))
 			shell.Dir, shell.Env = dir, env
@@ -52,12 +41,34 @@ func TestGuides(t *testing.T) {
 			if err != nil {
 				t.Fatalf("the commands ended with %v:\n%s", err, out)
 			}
-			for i, printed := range strings.Split(string(out), blockEnd+"\n")[:len(want)] {
-				if !regexp.MustCompile(want[i]).MatchString(printed) {
-					t.Errorf("block %d of the commands printed\n%s\nwant %s", i+1, printed, want[i])
-				}
-			}
+			wantBlocks(t, string(out), want)
 		})
+	}
+}
+
+// guideScript returns the commands of a guide, and a pattern for the output of each of their blocks.
+func guideScript(t *testing.T, page string) (script string, want []string) {
+	for _, m := range fencedBlock.FindAllStringSubmatch(read(t, page), -1) {
+		switch file, kind, text := m[1], m[2], m[3]; {
+		case file != "":
+			script += fmt.Sprintf("cat > %s <<'END'\n%sEND\n", file, text)
+		case kind == "sh":
+			script, want = script+text+"echo "+blockEnd+"\n", append(want, "")
+		case kind == "text":
+			lines := strings.NewReplacer("…", ".*", "\n", "\n(?s:.*)").Replace(regexp.QuoteMeta(text))
+			want[len(want)-1] = "(?m)^" + lines
+		}
+	}
+	return script, want
+}
+
+// wantBlocks compares the output of a guide's script with its patterns.
+func wantBlocks(t *testing.T, out string, want []string) {
+	t.Helper()
+	for i, printed := range strings.Split(out, blockEnd+"\n")[:len(want)] {
+		if !regexp.MustCompile(want[i]).MatchString(printed) {
+			t.Errorf("block %d of the commands printed\n%s\nwant %s", i+1, printed, want[i])
+		}
 	}
 }
 

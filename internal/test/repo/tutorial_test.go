@@ -14,9 +14,8 @@ import (
 	"github.com/weir-io/weir/internal/test/process"
 )
 
-// The tutorial's commands run as they are written, at other addresses, and print its last block.
-func TestTutorial(t *testing.T) {
-	t.Parallel()
+// tutorial returns the commands of the tutorial, and the output that they end with.
+func tutorial(t *testing.T) (script, want string) {
 	const page = "docs/tutorial.md"
 	for _, program := range []string{"bash", "curl", "python3"} {
 		if _, err := exec.LookPath(program); err != nil {
@@ -29,7 +28,6 @@ func TestTutorial(t *testing.T) {
 			steps = append(steps, b.text)
 		}
 	}
-	var want string
 	for _, b := range blocks(t, "") {
 		if b.page == page {
 			want = b.text
@@ -38,7 +36,13 @@ func TestTutorial(t *testing.T) {
 	if len(steps) < 2 || !strings.Contains(want, " 429 ") {
 		t.Fatalf("%s has %d blocks of commands and ends with %q, want a 429", page, len(steps), want)
 	}
+	return strings.Join(steps[1:], ""), want // the first block builds the binary
+}
 
+// The tutorial's commands run as they are written, at other addresses, and print its last block.
+func TestTutorial(t *testing.T) {
+	t.Parallel()
+	script, want := tutorial(t)
 	moved := map[string]string{}
 	move := func(addr string) string {
 		if moved[addr] == "" {
@@ -46,7 +50,6 @@ func TestTutorial(t *testing.T) {
 		}
 		return moved[addr]
 	}
-	script := strings.Join(steps[1:], "") // the first block builds the binary
 	script = regexp.MustCompile(`127\.0\.0\.1:\d+`).ReplaceAllStringFunc(script, move)
 	host, port, err := net.SplitHostPort(move("127.0.0.1:8080"))
 	if err != nil {
