@@ -144,18 +144,30 @@ long: ## Tests: the long runs of which CI has only a short one; run it after a c
 	$(MAKE) -j1 race stalled stalled-slow fuzz sim mistakes lives crashes swarm-tours swarm fleets compat spellings
 	$(MAKE) swarm SWARM=21-25 HINTS=1
 
-# In the order in which the steps of .ci/run need them. Those steps report the errors. The tools go to a
-# folder of their own, so that no step runs a file that is being written.
-.PHONY: ahead ahead-download ahead-build
-ahead: ahead-download ahead-build ## Tests: download and compile what the steps of .ci/run need
-ahead-download:
-	-for dir in $(MODULES); do (cd $$dir && $(GO) mod tidy -diff >/dev/null); done
-ahead-build:
-	-$(GO) list -export -tags faultinject ./cmd/weir >/dev/null
+# ahead-STEP downloads and compiles what a step of .ci/run needs, which runs these targets in idle processor time. The
+# step reports the errors. The tools go to a folder of their own, so that no step runs a file that is being written.
+AHEAD = -$(MAKE) TOOLS=dist/ahead
+ahead-%: ;
+ahead-sdk:
 	-cd examples/frameworks && $(GO) list -export -test -deps . >/dev/null
+ahead-drills:
+	-$(GO) list -export -tags faultinject ./cmd/weir >/dev/null
+ahead-race:
 	-CGO_ENABLED=1 $(GO) list -race -tags slow -export -test -deps $$($(RACE_SHORT)) $(RACE_SAMPLED) >/dev/null
+ahead-compat:
 	-$(GO) test -short -tags slow ./internal/test/compat -run=TestReleasesBuild -args -slow-builds
-	-$(MAKE) TOOLS=dist/ahead $(addprefix dist/ahead/,apidiff buf nfpm helm) lint-go
+	$(AHEAD) dist/ahead/apidiff
+ahead-tidy:
+	-for dir in $(MODULES); do (cd $$dir && $(GO) mod tidy -diff >/dev/null); done
+ahead-release:
+	$(AHEAD) dist/ahead/nfpm
+ahead-helm:
+	$(AHEAD) dist/ahead/helm
+ahead-lint:
+	$(AHEAD) dist/ahead/buf lint-go
+
+.PHONY: ahead
+ahead: $(addprefix ahead-,sdk drills race compat tidy release helm lint) ## Tests: download and compile what the steps of .ci/run need
 
 SEEDS        ?= 20
 REGION_SEEDS ?= 2
@@ -458,7 +470,7 @@ tidy: ## Source: tidy all module files
 	for dir in $(MODULES); do (cd $$dir && $(GO) mod tidy) || exit; done
 
 .PHONY: check
-check: ## Tests: what CI runs: tests, format, lint, race tests, generated files, tidy
+check: ## Tests: what CI runs: the core, and the steps whose files have changed since the last release
 	.ci/run
 
 TRIMPATH ?= -trimpath
