@@ -52,11 +52,17 @@ func (l *listeners) close() {
 // bind binds the listeners of clients and peers.
 func (n *Node) bind(l *listeners, self ring.Member) (err error) {
 	n.openConnections()
-	if l.grpc, err = n.bindClients("grpc-addr", n.cfg.GRPCAddr, grpcConnectionBytes); err != nil {
-		return err
+	if n.cfg.GRPCAddr != "" {
+		if l.grpc, err = n.bindClients("grpc-addr", n.cfg.GRPCAddr, grpcConnectionBytes); err != nil {
+			return err
+		}
+		n.addr.GRPC = listen.Addr(l.grpc)
 	}
-	if l.http, err = n.bindClients("http-addr", n.cfg.HTTPAddr, httpConnectionBytes); err != nil {
-		return err
+	if n.cfg.HTTPAddr != "" {
+		if l.http, err = n.bindClients("http-addr", n.cfg.HTTPAddr, httpConnectionBytes); err != nil {
+			return err
+		}
+		n.addr.HTTP = listen.Addr(l.http)
 	}
 	l.identity = &peer.Identity{
 		Process: event.Process{ID: self.ID, Boot: self.Boot}, TLS: n.security.Certs,
@@ -65,7 +71,7 @@ func (n *Node) bind(l *listeners, self ring.Member) (err error) {
 	if l.peers, err = peer.Bind(n.cfg.PeerAddr, l.identity); err != nil {
 		return taken("peer-addr", n.cfg.PeerAddr, err)
 	}
-	n.addr.GRPC, n.addr.HTTP, n.addr.Peer = listen.Addr(l.grpc), listen.Addr(l.http), l.peers.Addr().String()
+	n.addr.Peer = l.peers.Addr().String()
 	if n.cfg.RESPAddr != "" {
 		if l.resp, err = n.bindClients("resp-addr", n.cfg.RESPAddr, respConnectionBytes); err != nil {
 			return err

@@ -35,7 +35,7 @@ func Check(ctx context.Context, cfg Config) (err error) {
 		return err
 	}
 	cfg.Clock, cfg.Registry = clock.NewSystem(), prometheus.NewRegistry()
-	n := &Node{cfg: cfg, log: cfg.Logger}
+	n := &Node{cfg: cfg, log: cfg.Logger, metrics: &registry{shared: cfg.Registry}}
 	if n.log == nil {
 		n.log = slog.New(slog.DiscardHandler)
 	}

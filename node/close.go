@@ -48,6 +48,7 @@ func (n *Node) Kill() {
 // shutdown stops all that was started, and waits for it. Each step has its own time, and all end with ctx.
 func (n *Node) shutdown(ctx context.Context) error {
 	defer close(n.done)
+	defer n.metrics.unregisterAll()
 	n.stop()
 	errs := []error{stopped("the cluster", n.stopDeciding(ctx))}
 	var spans sync.WaitGroup

@@ -38,11 +38,11 @@ type Config struct {
 	DataDir string `yaml:"data_dir" nodes:"set"`
 	// NoLocalCopy keeps no counts in DataDir. A stop of all nodes then loses them, unless Snapshot is set.
 	NoLocalCopy bool `yaml:"no_local_copy" nodes:"equal"`
-	// GRPCAddr is where clients and admin come in: host:port, or unix:PATH.
+	// GRPCAddr is where clients and admin come in: host:port, or unix:PATH. An empty address turns the listener off.
 	GRPCAddr string `yaml:"grpc_addr" nodes:"own"`
 	// PeerAddr is where peers come in: gRPC and raft.
 	PeerAddr string `yaml:"peer_addr" nodes:"own"`
-	// HTTPAddr serves HTTP checks, metrics and health.
+	// HTTPAddr serves HTTP checks, the dashboard, metrics and health. An empty address turns the listener off.
 	HTTPAddr string `yaml:"http_addr" nodes:"own"`
 	// GossipAddr is bound for gossip, tcp and udp.
 	GossipAddr string `yaml:"gossip_addr" nodes:"own"`
@@ -207,7 +207,8 @@ type Config struct {
 	// RegionAddr is where the nodes of other regions connect, always with mutual TLS. Default: nowhere.
 	RegionAddr string `yaml:"region_addr" nodes:"own"`
 
-	// SeedDocument seeds an empty cluster as Policies does, from text.
+	// SeedDocument is the text of one policy document that seeds an empty cluster, as Policies does. If it is
+	// invalid, Start fails and names the line. A cluster that has policies keeps them.
 	SeedDocument string `yaml:"-"`
 	// Version is the version of weir that it tells others and its metrics; "" = that of the build.
 	Version string `yaml:"-"`
@@ -215,7 +216,9 @@ type Config struct {
 	Logger *slog.Logger `yaml:"-"`
 	// Clock is where it gets the time; nil is the system's.
 	Clock clock.Clock `yaml:"-"`
-	// Registry collects its metrics; nil makes one.
+	// Registry collects its metrics; nil makes one. It may be Prometheus's default registry. The node adds the
+	// collectors of the Go runtime and of the process if they are missing, and removes all that it has added when it
+	// stops or fails to start. Two running nodes cannot share a registry.
 	Registry *prometheus.Registry `yaml:"-"`
 }
 

@@ -1,4 +1,15 @@
 // Package node runs a node of weir. It validates the settings, connects the node's subsystems to each other and to
 // the servers for clients, and starts and stops them in order. The binary, the demo and the tests all run nodes
 // through it.
+//
+// # Embedding
+//
+// A program can run a node in its own process with [Start]. If its copies form a cluster, each one is a full member:
+//
+//   - Each copy needs a [Config.DataDir] on a disk that outlasts the process. A cluster that loses the data of most of
+//     its voters has no quorum until an operator runs weir cluster recover.
+//   - Each copy must call [Node.Close] before it exits. Close hands the node's counts to the other members. An exit
+//     without it is a crash, and checks are degraded until the cluster has failed over.
+//
+// A node logs nothing unless it has a [Config.Logger].
 package node

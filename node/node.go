@@ -42,6 +42,9 @@ type Node struct {
 	// host is the host that others dial for the listeners that bind all addresses.
 	host string
 
+	// metrics stands for cfg.Registry. All parts of the node register their collectors through it.
+	metrics *registry
+
 	// troubles is filled by the warnings of log.
 	troubles *trouble.List
 	refusals *noverdict.Tally
@@ -94,6 +97,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	if n.cfg.Registry == nil {
 		n.cfg.Registry = prometheus.NewRegistry()
 	}
+	n.metrics = &registry{shared: n.cfg.Registry}
 	run, stop := context.WithCancel(context.Background())
 	n.stop = stop
 	err := n.serveProfiles(run)

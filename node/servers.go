@@ -43,6 +43,7 @@ type server struct {
 	service
 	name     string
 	protocol certs.Protocol
+	// listener is nil if the server's address is empty. Such a server never serves.
 	listener net.Listener
 }
 
@@ -59,7 +60,7 @@ func (n *Node) makeServers(bound *listeners) error {
 	http := httpapi.New(httpapi.Config{
 		Limiter: n.limiter, Gate: gate, Budget: budget, Guard: guard, Tracer: tracer, Ready: n.Ready,
 		Warning: n.warning, Insecure: c.plaintext(), Unguarded: c.unguarded(), Hosts: c.HTTPHosts,
-		Metrics: c.Registry, Logger: n.log,
+		Metrics: n.metrics, Logger: n.log,
 		InService: settle.Probe(settle.Node{
 			ID: n.ID(), Members: m.Cluster, Admin: n.admin, Draining: m.Draining, Answers: n.answers, Ready: n.Ready,
 		}),
@@ -93,7 +94,7 @@ func (n *Node) makeLimiter() {
 		Policies: m.Store.Policies, Records: n.records, Geography: n.sources.Geography(), Signals: m.Regulator,
 		Decider: m.Cluster, Keys: m.Cluster, Protocol: m.Cluster.Protocol, Distance: m.Cluster.CheckTime,
 		CheckTimeout: c.CheckTimeout, InlineLimits: c.InlineLimits, Recorder: n.security.Recorder, Regions: n.regions.Links,
-		Clock: c.Clock, Metrics: c.Registry, Logger: n.log, Shed: &n.shed, GreetedProtocol: m.Cluster.GreetedProtocol,
+		Clock: c.Clock, Metrics: n.metrics, Logger: n.log, Shed: &n.shed, GreetedProtocol: m.Cluster.GreetedProtocol,
 		EditedSince: n.editedSince,
 	}))
 }
@@ -150,7 +151,7 @@ func (n *Node) mountFrontEnds(grpc *grpcapi.Server, http *httpapi.Server, gate *
 	}).Methods())
 	rls := envoy.New(envoy.Config{
 		Limiter: n.limiter, Gate: gate, Policies: m.Store.Policies, Headers: c.EnvoyHeaders,
-		CountRefused: c.EnvoyCountRefused, Metrics: c.Registry,
+		CountRefused: c.EnvoyCountRefused, Metrics: n.metrics,
 	})
 	rls.Register(grpc)
 	rls.Mount(http)

@@ -104,7 +104,9 @@ func (n *Node) serve() error {
 	n.addr.Gossip = n.member.Cluster.GossipAddr()
 	n.storage.Start()
 	for _, s := range n.servers {
-		n.wg.Go(func() { n.served(s.Serve(n.security.Secured(s.listener, s.protocol))) })
+		if s.listener != nil {
+			n.wg.Go(func() { n.served(s.Serve(n.security.Secured(s.listener, s.protocol))) })
+		}
 	}
 	n.log.Info("node started", "node", n.ID(), "boot", n.member.Self.Boot,
 		"grpc", n.addr.GRPC, "http", n.addr.HTTP, "peers", n.addr.Peer, "gossip", n.addr.Gossip)

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"github.com/weir-io/weir/policystore/probation"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -110,13 +109,10 @@ func (n *Node) register() error {
 		Name: "weir_bucket_memory_bytes", Help: "The setting bucket_memory, which bounds weir_bucket_bytes.",
 	})
 	memory.Set(float64(n.cfg.BucketMemory))
-	all := []prometheus.Collector{
-		build, memory, &n.shed, n.rollouts, stateMetrics{n}, n.connections,
-		collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-	}
+	n.metrics.registerRuntime()
 	var errs []error
-	for _, c := range all {
-		errs = append(errs, n.cfg.Registry.Register(c))
+	for _, c := range []prometheus.Collector{build, memory, &n.shed, n.rollouts, stateMetrics{n}, n.connections} {
+		errs = append(errs, n.metrics.Register(c))
 	}
 	return errors.Join(errs...)
 }

@@ -25,7 +25,7 @@ import (
 
 // env returns what every subsystem gets. The other functions of this file hand each one its own settings.
 func (n *Node) env() subsystem.Env {
-	return subsystem.Env{Clock: n.cfg.Clock, Log: n.log, Metrics: n.cfg.Registry, Version: n.cfg.Version}
+	return subsystem.Env{Clock: n.cfg.Clock, Log: n.log, Metrics: n.metrics, Version: n.cfg.Version}
 }
 
 func (n *Node) sourcesConfig() sources.Config {

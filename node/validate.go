@@ -291,7 +291,7 @@ func (c *Config) validateTracing(bad func(flag, format string, args ...any)) {
 
 func (c *Config) validateAddresses(bad func(flag, format string, args ...any)) {
 	for _, a := range append(c.listeners(), listener{"region-addr", c.RegionAddr}) {
-		if a.addr == "" && (a.flag == "resp-addr" || a.flag == "region-addr") {
+		if a.addr == "" && a.flag != "peer-addr" && a.flag != "gossip-addr" {
 			continue // off
 		}
 		if path, ok := listen.Socket(a.addr); ok && path != "" && (a.flag == "grpc-addr" || a.flag == "http-addr" || a.flag == "resp-addr") {

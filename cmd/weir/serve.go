@@ -152,7 +152,7 @@ func (c *serveCmd) Run(ctx context.Context, s *console.Streams, env *environment
 		logger.Warn("unknown variable in the environment", "variable", v.Name, "did_you_mean", v.Meant,
 			trouble.UntilRestart, trouble.Note)
 	}
-	if err := cfg.Validate(); err != nil {
+	if err := errors.Join(c.validateListeners(), cfg.Validate()); err != nil {
 		return &console.Exit{Code: console.ExitUsage, Err: err}
 	}
 	if c.Check || c.CheckValues {
@@ -187,6 +187,19 @@ func (c *serveCmd) Run(ctx context.Context, s *console.Streams, env *environment
 	case <-n.Done():
 		return errors.Join(n.Err(), stop(n))
 	}
+}
+
+// validateListeners refuses an empty address for gRPC or HTTP. Package node would turn that listener off. On a command
+// line or in the environment, an empty value usually comes from a variable that was not set.
+func (c *serveCmd) validateListeners() error {
+	var errs []error
+	for _, l := range []struct{ flag, addr string }{{"grpc-addr", c.GRPCAddr}, {"http-addr", c.HTTPAddr}} {
+		if l.addr == "" {
+			errs = append(errs, fmt.Errorf("--%s: it is empty: give host:port or unix:PATH, "+
+				"or remove the flag, variable or setting to use the default", l.flag))
+		}
+	}
+	return errors.Join(errs...)
 }
 
 // checkSettings is weir serve --check or --check-values, once the values are known to be valid.

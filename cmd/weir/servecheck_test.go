@@ -2,6 +2,7 @@ package main
 
 import (
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/weir-io/weir/internal/test/bubble"
@@ -39,4 +40,18 @@ func TestServeCheckValuesReadsOnlyThePolicies(t *testing.T) {
 	check("--voters", "2").want(t, exitUsage, "--voters")
 	check("--policies", file(t, "shop.yaml", "domain: shop\npolicies: [{title: a}]")).want(t, exitUsage, "shop.yaml:2")
 	check("--config", file(t, "weir.yaml", "check_values: true")).want(t, exitUsage, "unknown setting")
+}
+
+// An empty address usually comes from a variable that was not set, so it must not turn a listener off.
+func TestServeRefusesAnEmptyAddress(t *testing.T) {
+	for _, name := range []string{"grpc", "http"} {
+		t.Run(name, func(t *testing.T) {
+			flag := "--" + name + "-addr"
+			want := flag + ": it is empty"
+			weir(t, "serve", "--check-values", flag, "").want(t, exitUsage, want)
+			weir(t, "serve", "--check-values", "--config", file(t, "weir.yaml", name+`_addr: ""`)).want(t, exitUsage, want)
+			t.Setenv("WEIR_"+strings.ToUpper(name)+"_ADDR", "")
+			weir(t, "serve", "--check-values").want(t, exitUsage, want)
+		})
+	}
 }

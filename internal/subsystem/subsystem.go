@@ -26,8 +26,14 @@ import (
 type Env struct {
 	Clock   clock.Clock
 	Log     *slog.Logger
-	Metrics *prometheus.Registry
+	Metrics Registry
 	Version string // the version of weir that the node reports
+}
+
+// A Registry holds the metrics of a node. The node unregisters all of its collectors when it stops.
+type Registry interface {
+	prometheus.Registerer
+	prometheus.Gatherer
 }
 
 // Every calls f once in each period until ctx ends.

@@ -58,7 +58,8 @@ type Cluster struct {
 }
 
 // A Node is one node and a connection to its gRPC server. The connection has no credential: if auth is on, put a key
-// into the metadata of each call's context, also for [Cluster.Apply].
+// into the metadata of each call's context, also for [Cluster.Apply]. If the node's GRPCAddr is empty, Conn, Limiter and
+// Admin are nil.
 type Node struct {
 	*node.Node
 	Config  node.Config
@@ -118,13 +119,16 @@ func (c *Cluster) config(id string) node.Config {
 }
 
 func (c *Cluster) start(ctx context.Context, cfg node.Config) (*Node, error) {
-	cfg.Registry = prometheus.NewRegistry() // a restarted node registers its metrics anew
+	cfg.Registry = prometheus.NewRegistry() // running nodes cannot share one
 	started, err := node.Start(ctx, cfg)
 	if err != nil {
 		return nil, fmt.Errorf("start %s: %w", cfg.NodeID, err)
 	}
 	n := &Node{Node: started, Config: cfg}
 	c.Nodes = append(c.Nodes, n)
+	if cfg.GRPCAddr == "" {
+		return n, nil
+	}
 	if n.Conn, err = dial(started.Addresses().GRPC, transportOf(&cfg)); err != nil {
 		return nil, err
 	}
@@ -199,7 +203,7 @@ func (c *Cluster) Leave(ctx context.Context, n *Node) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	n.stopped = true
-	if err := errors.Join(n.Close(ctx), n.Conn.Close()); err != nil {
+	if err := errors.Join(n.Close(ctx), n.closeConn()); err != nil {
 		return fmt.Errorf("%s leaves: %w", n.Config.NodeID, err)
 	}
 	return nil
@@ -209,9 +213,14 @@ func (c *Cluster) Leave(ctx context.Context, n *Node) error {
 func (c *Cluster) Kill(n *Node) {
 	n.stopped = true
 	n.Kill()
-	if n.Conn != nil {
-		_ = n.Conn.Close() // its server has stopped
+	_ = n.closeConn() // its server has stopped
+}
+
+func (n *Node) closeConn() error {
+	if n.Conn == nil {
+		return nil
 	}
+	return n.Conn.Close()
 }
 
 // Close kills all nodes at once, since no other code uses them, and removes the data if it
@@ -260,9 +269,10 @@ func (c *Cluster) WaitReady(ctx context.Context) error {
 	})
 }
 
-// members asks the node for its members: over its connection, unless that may need a credential.
+// members asks the node for its members: over its connection, unless it has none or that may need a credential.
 func (n *Node) members(ctx context.Context) (*weirv1.ListMembersResponse, error) {
-	if n.Config.Auth == "on" || n.Config.TLSCert != "" { // with a certificate, auth is on by default beyond loopback
+	// With a certificate, auth is on by default beyond loopback.
+	if n.Conn == nil || n.Config.Auth == "on" || n.Config.TLSCert != "" {
 		return n.Members(ctx)
 	}
 	return n.Admin.ListMembers(ctx, &weirv1.ListMembersRequest{})
@@ -298,6 +308,9 @@ func (c *Cluster) Agree(ctx context.Context) error {
 // Apply makes a document the policies of its domain, through node n, and waits until all
 // nodes apply them. It returns the policy version.
 func (c *Cluster) Apply(ctx context.Context, n *Node, document string) (version uint64, err error) {
+	if n.Conn == nil {
+		return 0, fmt.Errorf("apply policies at %s: it has no gRPC listener: apply them at another node", n.Config.NodeID)
+	}
 	call, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	r, err := n.Admin.ApplyPolicies(call, &weirv1.ApplyPoliciesRequest{Documents: []*weirv1.Document{{Text: document}}, Actor: "local cluster"})

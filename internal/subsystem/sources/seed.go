@@ -33,7 +33,7 @@ func seedDocuments(cfg *Config) (docs []policystore.Document, warnings []string,
 		return nil, nil, checkFirstFiles(cfg)
 	}
 	if cfg.SeedDocument != "" {
-		return []policystore.Document{{Text: cfg.SeedDocument, File: "built-in sample"}}, nil, nil
+		return seedOfText(cfg.SeedDocument)
 	}
 	if cfg.Policies == "" {
 		return nil, nil, nil
@@ -56,6 +56,18 @@ func seedDocuments(cfg *Config) (docs []policystore.Document, warnings []string,
 		docs[i] = policystore.Document{Domain: d.Domain, File: d.File, Text: string(d.Text)}
 	}
 	return docs, warnings, nil
+}
+
+// seedOfText validates Config.SeedDocument as the leader will, and returns it as a document.
+func seedOfText(text string) (docs []policystore.Document, warnings []string, err error) {
+	parsed, err := document.ParseChange("SeedDocument", []byte(text))
+	if err == nil {
+		_, warnings, err = policy.Compile(nil, []*document.Document{parsed}, 1, policy.Secret{})
+	}
+	if err != nil {
+		return nil, nil, fmt.Errorf("the text in Config.SeedDocument cannot seed a cluster:\n%w", err)
+	}
+	return []policystore.Document{{Text: text, File: "built-in sample"}}, warnings, nil
 }
 
 // checkFirstFiles refuses invalid files at a node that can get policies from nowhere else. Any other node starts:

@@ -30,9 +30,15 @@ type Config struct {
 	Receivers []notify.Receiver
 	Transport http.RoundTripper // to the receivers; nil = the network
 	Dir       statefile.Dir
-	Registry  *prometheus.Registry
+	Registry  Registry
 	Clock     clock.Clock
 	Logger    *slog.Logger
+}
+
+// A Registry takes the metrics of notifications, and provides those that the rules read.
+type Registry interface {
+	prometheus.Registerer
+	prometheus.Gatherer
 }
 
 // roundEvery is the time between two rounds.
