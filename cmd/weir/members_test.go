@@ -39,6 +39,14 @@ func testMembersShowVersion(t *testing.T) {
 	weir(t, "cluster", "members", "--addr", f.addr).want(t, 0, "VERSION", "v1.2.3")
 }
 
+func TestMembersWithoutAddressesForClients(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		f := startFake(t)
+		f.member = []*weirv1.Member{{NodeId: "n1", PeerAddr: "10.0.0.1:7071", Quarantined: []string{"shop@3"}}}
+		weir(t, "cluster", "members", "--addr", f.addr).want(t, 0, "-     -  10.0.0.1:7071", "shop@3: its log says why")
+	})
+}
+
 func TestMembersShowSkew(t *testing.T) { bubble.Run(t, testMembersShowSkew) }
 
 func testMembersShowSkew(t *testing.T) {

@@ -1,6 +1,7 @@
 package clustercmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -78,7 +79,8 @@ func (c *membersCmd) Run(ctx context.Context, s *console.Streams) error {
 		if j.Skew != nil {
 			skew = fmt.Sprintf("%gs", *j.Skew)
 		}
-		t.Add(name, stateOf(&j), j.GRPCAddr, j.HTTPAddr, j.PeerAddr, j.Zone, fmt.Sprint(j.Owned), fmt.Sprint(j.Replicated), j.Raft, skew, j.Version)
+		t.Add(name, stateOf(&j), cmp.Or(j.GRPCAddr, "-"), cmp.Or(j.HTTPAddr, "-"), j.PeerAddr, j.Zone,
+			fmt.Sprint(j.Owned), fmt.Sprint(j.Replicated), j.Raft, skew, j.Version)
 	}
 	if s.JSON {
 		return s.PrintJSON(all)
@@ -87,9 +89,14 @@ func (c *membersCmd) Run(ctx context.Context, s *console.Streams) error {
 	printCold(s, members)
 	printSnapshotLag(s, members)
 	for _, m := range members {
-		if len(m.Quarantined) > 0 {
-			s.Printf("\n%s has quarantined %s: weir policy get --addr %s says why\n", m.NodeID, strings.Join(m.Quarantined, ", "), m.GRPCAddr)
+		if len(m.Quarantined) == 0 {
+			continue
 		}
+		source := "its log"
+		if m.GRPCAddr != "" {
+			source = "weir policy get --addr " + m.GRPCAddr
+		}
+		s.Printf("\n%s has quarantined %s: %s says why\n", m.NodeID, strings.Join(m.Quarantined, ", "), source)
 	}
 	s.Printf("\ncluster %s as %s sees it: table epoch %d, policy version %d\n", r.GetClusterId(), r.GetNodeId(), r.GetTableEpoch(), r.GetPolicyVersion())
 	if r.GetPolicyVersion() == 0 {
