@@ -9,6 +9,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/charge"
+	"github.com/weir-io/weir/internal/base/keyusage"
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/policy"
 )
@@ -122,11 +123,14 @@ func (l *Limiter) dropBalances(ctx context.Context, b *Batch) *Error {
 	if err := b.decision.Items[0].Err; err != nil {
 		return undecided(err)
 	}
-	s := &b.limits[0]
+	s, amount := &b.limits[0], "all"
+	if spent, known := keyusage.Of(s.Status.Limit, s.Remaining, s.Degraded != 0); known {
+		amount = fmt.Sprint("the ", spent)
+	}
 	return &Error{Code: InvalidArgument, Field: "force", Message: fmt.Sprintf(
-		"the reset would give back the %d %s that were spent of the prepaid balance %s/%s: grant or refund an amount instead, "+
+		"the reset would give back %s %s that were spent of the prepaid balance %s/%s: grant or refund an amount instead, "+
 			"or run weir keys reset with --policy %s --force",
-		s.Status.Limit-s.Remaining, cmp.Or(s.Limit.Cost.Attribute, "hits"), s.Policy.Name, s.Limit.Name, s.Policy.Name)}
+		amount, cmp.Or(s.Limit.Cost.Attribute, "hits"), s.Policy.Name, s.Limit.Name, s.Policy.Name)}
 }
 
 // An Inspection is what the buckets of a request say.

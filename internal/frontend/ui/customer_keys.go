@@ -30,7 +30,7 @@ type customerKey struct {
 	key    map[string]string // as labels
 	hash   *bucket.Hash      // is nil if it is not known yet
 	former bool              // the client's record excludes the policy
-	guess  bool              // the key is listed only if it has used something
+	guess  bool              // the key is listed only if it may have used something
 }
 
 // A customerLimit is the state of a key in one limit. Its LimitStatus is nil if that is unknown.
@@ -47,9 +47,12 @@ type customerLimit struct {
 }
 
 // weight orders limits: those of paying customers come first and those of former plans last, and then the fullest first.
+// Limits whose usage is unknown follow all others.
 func (l *customerLimit) weight() float64 {
 	share := float64(l.Used) / float64(max(l.GetLimit(), 1))
 	switch {
+	case !l.Known:
+		return -3
 	case l.Former:
 		return share - 2
 	case l.paying:
@@ -165,7 +168,7 @@ func (c *keyCollector) limits(ctx context.Context) (limits []*customerLimit) {
 			row.Customer, row.Tier, row.paying = clients.NameIn(k.key, nil), clients.Labels(record)[directory.Tier], true
 		}
 		states := c.inspect(ctx, k, s)
-		if k.guess && !slices.ContainsFunc(states, func(l keyLimit) bool { return l.Used > 0 }) {
+		if k.guess && !slices.ContainsFunc(states, func(l keyLimit) bool { return l.Used > 0 || !l.Known }) {
 			continue
 		}
 		if len(states) == 0 {

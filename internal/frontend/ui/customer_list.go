@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/keyusage"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/internal/watch/directory"
 	"github.com/weir-io/weir/limiter"
@@ -38,10 +39,14 @@ type listedLimit struct {
 	Used, Most int64
 	// Exceeded is set if the client has used more than Most. Owners do not tell by how much.
 	Exceeded bool
+	// Unknown is set if the client's usage is not known. Used is 0 then.
+	Unknown bool
 }
 
 func (l listedLimit) share() float64 {
 	switch {
+	case l.Unknown:
+		return -2
 	case l.Policy == nil:
 		return -1
 	case l.Exceeded:
@@ -72,10 +77,13 @@ var customerOrders = map[string]customerOrder{
 	"left": {true, func(a, b *listedCustomer) int { return cmp.Compare(a.balanceOrMost(), b.balanceOrMost()) }},
 }
 
-// balanceOrMost sorts the customers without a balance last.
+// balanceOrMost sorts the customers without a balance after those with one, and unknown balances last.
 func (c *listedCustomer) balanceOrMost() int64 {
-	if c.Balance.Policy == nil {
+	if c.Balance.Unknown {
 		return math.MaxInt64
+	}
+	if c.Balance.Policy == nil {
+		return math.MaxInt64 - 1
 	}
 	if c.Balance.Exceeded {
 		return -1
@@ -222,24 +230,28 @@ func countCustomers(ctx context.Context, keys *keyCollector, domain string, all 
 	}
 }
 
-// add takes the fullest quota and the first balance of some limits.
+// add takes the fullest quota and the first balance of some limits. If the usage of one quota is unknown, it takes that
+// quota, because it may be the fullest.
 func (c *listedCustomer) add(limits []limiter.LimitStatus) {
 	for i := range limits {
 		s := &limits[i]
 		most, numbers := s.Status.Limit, &s.Limit.Rule.Limit
-		l := listedLimit{Policy: s.Policy, Unit: s.Limit.Cost.Attribute, Used: most - min(s.Remaining, most), Most: most}
-		l.Exceeded = !s.Allowed && s.Hits == 0 && !s.Paused
-		c.Unknown = c.Unknown || s.Degraded != 0
+		used, known := keyusage.Of(most, s.Remaining, s.Degraded != 0)
+		l := listedLimit{Policy: s.Policy, Unit: s.Limit.Cost.Attribute, Used: used, Most: most, Unknown: !known}
+		l.Exceeded = known && !s.Allowed && s.Hits == 0 && !s.Paused
+		c.Unknown = c.Unknown || l.Unknown
+		mayBeFullest := !c.Quota.Unknown && (l.Unknown || l.share() > c.Quota.share())
 		switch {
 		case numbers.IsBalance() && c.Balance.Policy == nil:
 			c.Balance = l
-		case !numbers.IsBalance() && bucket.IsQuota(numbers) && l.share() > c.Quota.share():
+		case !numbers.IsBalance() && bucket.IsQuota(numbers) && mayBeFullest:
 			c.Quota = l
 		}
 	}
 }
 
 // addFullest notes the keys of the clients with a record that have used the largest share of a quota or a balance.
+// Clients whose usage is unknown fill the places that are left.
 func addFullest(ctx context.Context, keys *keyCollector, domain string) {
 	clients := keys.q.clients(domain)
 	all := listCustomers(clients, "", keys.q.Now().UnixNano())
@@ -248,9 +260,12 @@ func addFullest(ctx context.Context, keys *keyCollector, domain string) {
 		if c.Balance.Used > 0 && c.Balance.share() > c.Quota.share() {
 			return c.Balance
 		}
+		if c.Balance.Unknown && c.Quota.Used == 0 {
+			return c.Balance
+		}
 		return c.Quota
 	}
-	all = slices.DeleteFunc(all, func(c *listedCustomer) bool { return fullest(c).Used == 0 })
+	all = slices.DeleteFunc(all, func(c *listedCustomer) bool { return fullest(c).Used == 0 && !fullest(c).Unknown })
 	slices.SortFunc(all, func(a, b *listedCustomer) int { return cmp.Compare(fullest(b).share(), fullest(a).share()) })
 	for _, c := range all[:min(len(all), usualRanks)] {
 		keys.add(customerKey{policy: fullest(c).Policy, key: map[string]string{clients.Attribute: clients.ShowID(c.record.ID)}})

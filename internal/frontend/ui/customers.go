@@ -36,7 +36,7 @@ type customersView struct {
 	suggestions
 	customer // is empty without a search
 	Limits   []*customerLimit
-	Unknown  int // keys that the list of the fullest limits lacks, because their state is unknown
+	Unknown  int // limits that the list of the fullest ones cannot rank, because their usage is unknown
 	// Unranked is set if that list has only the keys of the last hour, because there are many customers.
 	Unranked bool
 
@@ -119,10 +119,10 @@ func viewCustomers(ctx context.Context, q *request) (*customersView, error) {
 	v.Unranked = !ranked
 	keys.addTop(ctx, watch.Hour, usualRanks, func(map[string]string) bool { return true })
 	v.Limits = slices.DeleteFunc(keys.limits(ctx), func(l *customerLimit) bool {
-		if l.LimitStatus == nil {
+		if !l.Known {
 			v.Unknown++
 		}
-		return l.Used == 0 || l.Former
+		return l.LimitStatus == nil || (l.Known && l.Used == 0) || l.Former
 	})
 	v.Limits = v.Limits[:min(len(v.Limits), usualRanks)]
 	return v, nil

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-io/weir/api/codec"
+	"github.com/weir-io/weir/internal/base/keyusage"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy/document"
@@ -40,6 +41,8 @@ type keyLimit struct {
 	Shadow           bool
 	Used             uint64
 	Again, Fresh     time.Time // when a hit fits, and when nothing is used; zero for never
+	// Known is set if the key's usage is known. Otherwise Used is 0, and pages show no amount or time of the status.
+	Known bool
 }
 
 // A contender is how one policy was judged.
@@ -110,10 +113,11 @@ func keyLimitsOf(q *request, found limiter.Inspection) (limits []keyLimit) {
 
 func keyLimitOf(b *weirv1.BucketStatus, now time.Time) keyLimit {
 	s := b.GetStatus()
+	used, known := keyusage.Of(s.GetLimit(), s.GetRemaining(), s.GetDegraded())
 	return keyLimit{
 		LimitStatus: s, Owner: b.GetOwner(), Shadow: s.GetMode() == weirv1.Mode_MODE_SHADOW,
 		Algorithm: strings.ToLower(strings.TrimPrefix(s.GetAlgorithm().String(), "ALGORITHM_")),
-		Used:      s.GetLimit() - min(s.GetRemaining(), s.GetLimit()), Again: after(now, s.GetRetryAfter()), Fresh: after(now, s.GetReset_()),
+		Used:      used, Known: known, Again: after(now, s.GetRetryAfter()), Fresh: after(now, s.GetReset_()),
 	}
 }
 

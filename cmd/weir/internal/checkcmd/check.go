@@ -8,6 +8,7 @@ import (
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/input"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
+	"github.com/weir-io/weir/internal/base/keyusage"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -119,7 +120,9 @@ func PrintVerdict(s *console.Streams, r *weirv1.CheckResponse) {
 		if l.GetWait() > 0 {
 			wait = console.Seconds(l.GetWait())
 		}
-		t.Add(l.GetPolicy(), l.GetLimitName(), weirv1.Word(l.GetAlgorithm()), console.Grouped(l.GetLimit()), console.Grouped(l.GetRemaining()), console.Seconds(l.GetReset_()), retry, wait, remark)
+		left, fullAgain := usageCells(l)
+		t.Add(l.GetPolicy(), l.GetLimitName(), weirv1.Word(l.GetAlgorithm()), console.Grouped(l.GetLimit()),
+			left, fullAgain, retry, wait, remark)
 	}
 	if r.GetPolicy() != "" {
 		row(r, "decided")
@@ -151,6 +154,14 @@ func PrintVerdict(s *console.Streams, r *weirv1.CheckResponse) {
 	}
 }
 
+// usageCells returns the cells of the columns LEFT and FULL AGAIN.
+func usageCells(l limitFields) (left, fullAgain string) {
+	if _, known := keyusage.Of(l.GetLimit(), l.GetRemaining(), l.GetDegraded()); !known {
+		return "unknown", "unknown"
+	}
+	return console.Grouped(l.GetRemaining()), console.Seconds(l.GetReset_())
+}
+
 // limitFields are the fields that a verdict and a limit's status share.
 type limitFields interface {
 	GetPolicy() string
@@ -161,6 +172,7 @@ type limitFields interface {
 	GetReset_() float64
 	GetRetryAfter() float64
 	GetWait() float64
+	GetDegraded() bool
 }
 
 var (

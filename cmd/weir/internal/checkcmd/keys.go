@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/weir-io/weir/api/body"
@@ -63,8 +64,13 @@ func (c *inspectCmd) Run(ctx context.Context, s *console.Streams) error {
 	found := body.OfInspection(r)
 	buckets := found.Buckets
 	t := console.Table{Head: []string{"POLICY", "LIMIT", "ALGORITHM", "OF", "LEFT", "FULL AGAIN", "MODE", "PARTITION", "OWNER"}}
-	for _, j := range buckets {
-		t.Add(j.Policy, j.LimitName, j.Algorithm, console.Grouped(j.Limit.Limit), console.Grouped(j.Remaining), console.Seconds(j.Reset), j.Mode, fmt.Sprint(j.Partition), j.Owner)
+	var degraded []string
+	for i, j := range buckets {
+		left, fullAgain := usageCells(r.GetBuckets()[i].GetStatus())
+		t.Add(j.Policy, j.LimitName, j.Algorithm, console.Grouped(j.Limit.Limit), left, fullAgain, j.Mode, fmt.Sprint(j.Partition), j.Owner)
+		if j.Degraded && !slices.Contains(degraded, j.DegradedReason) {
+			degraded = append(degraded, j.DegradedReason)
+		}
 	}
 	if s.JSON {
 		if err := s.PrintJSON(found); err != nil {
@@ -72,6 +78,9 @@ func (c *inspectCmd) Run(ctx context.Context, s *console.Streams) error {
 		}
 	} else if len(buckets) > 0 {
 		t.Print(s.Out, "")
+		if len(degraded) > 0 {
+			s.Printf("\nthe usage is unknown because the response is degraded (%s): see weir doctor\n", strings.Join(degraded, ", "))
+		}
 	}
 	if len(buckets) == 0 {
 		return noBucket(domain)
