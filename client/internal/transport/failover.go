@@ -85,6 +85,7 @@ func (c *Client) tryInOrder(ctx context.Context, op string, nodes []*node, first
 	for i := range nodes {
 		n := nodes[(first+i)%len(nodes)]
 		if n.silent.Load() {
+			c.pool.observe(n, errSilent)
 			failed.attempts = append(failed.attempts, c.nodeError(n.addr, errSilent))
 			continue
 		}
@@ -93,6 +94,7 @@ func (c *Client) tryInOrder(ctx context.Context, op string, nodes []*node, first
 			continue
 		}
 		err := call(ctx, n, i == len(nodes)-1)
+		c.pool.observe(n, err)
 		code := status.Code(err)
 		if blamesNode(code) {
 			n.suspendHints()

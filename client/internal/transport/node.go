@@ -39,6 +39,11 @@ type node struct {
 	// probe, so that a frozen node costs the calls of one moment some time, and no more.
 	silent atomic.Bool
 
+	// unreachable is set from the first call that cannot reach the node until a call succeeds there.
+	unreachable atomic.Bool
+	// retiredAt is when the node left the pool's list. It is guarded by the pool's mu.
+	retiredAt time.Time
+
 	pausedUntil atomic.Pointer[time.Time] // see backOff
 
 	// While the node may be cut off from the cluster: the latest request whose verdict said so, and the node that

@@ -10,15 +10,20 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/connectivity"
+	"google.golang.org/grpc/status"
 )
 
 const (
 	// dnsScheme begins an address that stands for all addresses of its name.
 	dnsScheme = "dns:///"
-	// lookUpEvery lies between two look-ups of names while all is well, lookUpSoon between
-	// two if calls find no node.
+	// lookUpEvery lies between two look-ups of names while all is well. lookUpSoon is the least time between two.
 	lookUpEvery = 30 * time.Second
 	lookUpSoon  = time.Second
+	// retireTime is the least time that calls have to finish at a node whose address has left its name.
+	retireTime = 20 * time.Second
 	// lookUpPatience is how long the addresses that are known wait for names that are still looked up.
 	lookUpPatience = 100 * time.Millisecond
 )
@@ -35,9 +40,10 @@ type pool struct {
 	place  atomic.Uint64           // of the node whose turn it is
 	found  chan struct{}           // closed when list is set
 	demand chan struct{}           // asks for a look-up soon
+	lost   chan struct{}           // tells that a node has become unreachable
 
 	mu      sync.Mutex
-	retired []*node // left the list at the last look-up, calls may be under way; guarded by mu
+	retired []*node // have left the list, calls may be under way; guarded by mu
 	err     error   // of the last look-up; guarded by mu
 }
 
@@ -46,7 +52,7 @@ type endpoint struct{ addr, name string }
 
 // open connects to the addresses that need no look-up, and begins to look names up.
 func (p *pool) open(life *Life) error {
-	p.found, p.demand = make(chan struct{}), make(chan struct{}, 1)
+	p.found, p.demand, p.lost = make(chan struct{}), make(chan struct{}, 1), make(chan struct{}, 1)
 	if !slices.ContainsFunc(p.given, func(a string) bool { return strings.HasPrefix(a, dnsScheme) }) {
 		all := make([]endpoint, len(p.given))
 		for i, addr := range p.given {
@@ -74,6 +80,9 @@ type lookup struct {
 
 // watch keeps the list current until ctx ends. Each name is looked up by itself, so one that fails or
 // hangs leaves the others in use. It keeps the addresses that it had last.
+//
+// When a node becomes unreachable, the names are looked up at once. DNS may not know of the change yet, so further
+// look-ups follow, with pauses that double from lookUpSoon to lookUpEvery.
 func (p *pool) watch(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -88,7 +97,8 @@ func (p *pool) watch(ctx context.Context) {
 		}
 	}
 	start()
-	next := time.NewTimer(lookUpEvery)
+	started, pause := time.Now(), lookUpEvery
+	next := time.NewTimer(pause)
 	defer next.Stop()
 	var publish <-chan time.Time // nil while the list is current
 	for demand := p.demand; ; {
@@ -97,11 +107,15 @@ func (p *pool) watch(ctx context.Context) {
 			return
 		case <-demand:
 			demand = nil
-			next.Reset(lookUpSoon) // names are not asked for at the rate of calls
+			next.Reset(lookUpSoon - time.Since(started)) // names are not asked for at the rate of calls
+		case <-p.lost:
+			pause = lookUpSoon
+			next.Reset(lookUpSoon - time.Since(started))
 		case <-next.C:
 			start()
-			demand = p.demand
-			next.Reset(lookUpEvery)
+			started, demand = time.Now(), p.demand
+			next.Reset(pause)
+			pause = min(2*pause, lookUpEvery)
 		case r := <-results:
 			if r.err != nil {
 				r.addrs = known[r.at].addrs
@@ -186,10 +200,16 @@ func (p *pool) set(addrs []endpoint) error {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, n := range p.retired {
-		_ = n.conn.Close() // no call has begun there since the last look-up
+	for len(p.retired) > 0 && time.Since(p.retired[0].retiredAt) >= retireTime {
+		_ = p.retired[0].conn.Close() // no call has begun there since it left the list
+		p.retired = slices.Delete(p.retired, 0, 1)
 	}
-	p.retired = slices.DeleteFunc(slices.Clone(old), func(n *node) bool { return slices.Contains(list, n) })
+	for _, n := range old {
+		if !slices.Contains(list, n) {
+			n.retiredAt = time.Now()
+			p.retired = append(p.retired, n)
+		}
+	}
 	if p.list.Swap(&list) == nil {
 		close(p.found)
 	}
@@ -237,6 +257,24 @@ func (p *pool) refresh() {
 	select {
 	case p.demand <- struct{}{}:
 	default: // it was asked for
+	}
+}
+
+// observe records how a call at a node has ended. The first call that cannot reach the node has the names looked up.
+// Further ones do not, until the node has answered again.
+func (p *pool) observe(n *node, err error) {
+	if err == nil {
+		if n.unreachable.Load() { // most calls only read it
+			n.unreachable.Store(false)
+		}
+		return
+	}
+	cannotReach := status.Code(err) == codes.Unavailable && (n.silent.Load() || n.conn.GetState() != connectivity.Ready)
+	if cannotReach && n.unreachable.CompareAndSwap(false, true) {
+		select {
+		case p.lost <- struct{}{}:
+		default: // another node has just been reported
+		}
 	}
 }
 

@@ -123,6 +123,7 @@ func (c *Client) NewStream(ctx context.Context, desc *grpc.StreamDesc, method st
 	}
 	n := nodes[c.pool.turn(nodes)]
 	stream, err := n.conn.NewStream(ctx, desc, method, opts...)
+	c.pool.observe(n, err)
 	if err != nil {
 		return nil, c.nodeError(n.addr, err)
 	}
