@@ -8,9 +8,12 @@ import (
 	"net"
 	"runtime/pprof"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"google.golang.org/grpc"
 
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/internal/base/netstack"
@@ -193,17 +196,18 @@ func TestCallOutlastsLookupsAfterItsNodeLeftTheName(t *testing.T) {
 		_, nodes.port, _ = net.SplitHostPort(leaving.addr)
 		nodes.serve(t, "127.0.1.2")
 		nodes.set("127.0.0.1")
-		c := nodes.client(t, client.WithTimeout(time.Minute))
+		unary := client.WithGRPC(grpc.WithUserAgent("test")) // other checks do not queue behind the slow one
+		c := nodes.client(t, unary, client.WithTimeout(time.Minute))
 		time.Sleep(25 * time.Second)
-		slow := make(chan error, 1)
-		go func() {
-			_, err := c.Allow(t.Context(), "slow")
-			slow <- err
-		}()
+		var slow sync.WaitGroup
+		defer slow.Wait()
+		slow.Go(func() {
+			began := time.Now()
+			if _, err := c.Allow(t.Context(), "slow"); err != nil || time.Since(began) < 10*time.Second {
+				t.Errorf("the slow check ended after %v with the error %v, want the first node's verdict", time.Since(began), err)
+			}
+		})
 		nodes.set("127.0.1.1", "127.0.1.2") // nothing listens at the first
 		failuresDuring(t, c, 11*time.Second)
-		if err := <-slow; err != nil {
-			t.Errorf("the slow check failed: %v", err)
-		}
 	})
 }
