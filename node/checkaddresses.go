@@ -118,7 +118,7 @@ func (n *Node) checkAdvertised(ctx context.Context, id string) error {
 	c := &n.cfg
 	bound := func(addr string) string {
 		at, err := net.ResolveTCPAddr("tcp", addr)
-		if _, isSocket := listen.Socket(addr); isSocket || err != nil {
+		if _, isSocket := listen.Socket(addr); isSocket || addr == "" || err != nil {
 			return addr
 		}
 		if at.IP == nil {
