@@ -85,7 +85,7 @@ type Node struct {
 	metrics *metrics
 	inboxes inboxes
 	denials denials
-	joiners joiners
+	oneWay  oneWayPeers
 	topics  sync.Map     // topic → Handler
 	led     atomic.Int64 // when CanAnswer saw a leader last, nanoseconds since began
 
@@ -123,7 +123,7 @@ func New(cfg Config) (*Node, error) {
 	}
 	n := &Node{
 		cfg: cfg, log: cfg.Logger, clock: cfg.Clock, stores: route.Stores{Own: cfg.Store, Overlay: overlay.New(cfg.Store, cfg.OverlayMemory)},
-		peers: map[string]*peer.Peer{}, joiners: joiners{all: map[event.Process]joiner{}},
+		peers: map[string]*peer.Peer{}, oneWay: oneWayPeers{all: map[event.Process]oneWayPeer{}},
 	}
 	n.stores.Overlay.OnDefer = cfg.AtRisk
 	n.routing = route.Config{Stores: n.stores, Hop: cfg.ForwardTimeout, Overloaded: overload(cfg.Overloaded), HoldsAnswers: true}
@@ -182,7 +182,7 @@ func (n *Node) Start() error {
 	n.wg.Go(func() { n.founder.run(ctx) })
 	n.wg.Go(func() { n.followGossip(ctx) })
 	n.wg.Go(func() { n.report(ctx) })
-	n.wg.Go(func() { n.watchJoiners(ctx) })
+	n.wg.Go(func() { n.watchOneWayPeers(ctx) })
 	n.changed()
 	return nil
 }

@@ -143,7 +143,7 @@ func (s *server) Join(ctx context.Context, in *weirv1.JoinRequest) (*weirv1.Join
 		if err := n.keeper.join(ctx, in.GetNode().GetNodeId(), in.GetPeerAddr()); err != nil {
 			return err
 		}
-		n.joiners.hear(event.Process{ID: in.GetNode().GetNodeId(), Boot: ring.Boot(in.GetNode().GetBoot())}, in.GetPeerAddr())
+		n.oneWay.hear(event.Process{ID: in.GetNode().GetNodeId(), Boot: ring.Boot(in.GetNode().GetBoot())}, in.GetPeerAddr())
 		return nil
 	}, func(ctx context.Context, leader weirv1.PeerClient) (err error) {
 		out, err = leader.Join(ctx, in)

@@ -332,7 +332,7 @@ func TestFleetNamesAWrongAdvertise(t *testing.T) {
 		m.Advertise = hostOf(nowhere).String()
 		f.start(m)
 		f.says(m, addressAt(nowhere, peerPort)+", which --advertise sets")
-		for _, want := range []string{"the leader cannot dial", addressAt(nowhere, peerPort), "connection refused"} {
+		for _, want := range []string{"hears a peer but cannot dial it", addressAt(nowhere, peerPort), "connection refused"} {
 			f.within(15*time.Second, "the doctor", func() error { return wantText(f.problems(), want) })
 		}
 		f.stop(m)

@@ -33,6 +33,9 @@ func (*mark) LogValue() slog.Value { return slog.GroupValue() }
 
 func (m mark) attr() slog.Attr { return slog.Any("", &m) }
 
+// CannotDial is the message about a peer that a node hears and cannot dial. The doctor recognises that state by it.
+const CannotDial = "this node hears a peer but cannot dial it: check that peer's --advertise, and the firewall"
+
 // usualPause is the longest time between two records that have the attribute Repeats.
 const usualPause = 10 * time.Second
 

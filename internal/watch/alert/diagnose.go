@@ -114,8 +114,11 @@ var diagnosed = append(slices.DeleteFunc(slices.Concat(rules, doctorRules), func
 
 // remedyOf returns the remedy of a problem's rule. A node of a later release may report a rule that this one lacks.
 func remedyOf(p *weirv1.ClusterProblem) remedy {
-	if p.GetName() == linksRule.name {
+	switch p.GetName() {
+	case linksRule.name:
 		return linksRule.remedy
+	case dialRule.name:
+		return dialRule.remedy
 	}
 	if i := slices.IndexFunc(diagnosed, func(r rule) bool { return r.name == p.GetName() }); i >= 0 {
 		return diagnosed[i].remedy

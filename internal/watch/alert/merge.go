@@ -21,7 +21,7 @@ func Merge(views ...*weirv1.DiagnoseResponse) *weirv1.DiagnoseResponse {
 		all.Nodes, all.Missing = union(all.GetNodes(), view.GetNodes()), union(all.GetMissing(), view.GetMissing())
 		troubles = withTroubles(troubles, slices.Concat(TroublesOf(view), notedTroubles(view)))
 		for _, p := range view.GetProblems() {
-			if !isDisproved(p, all.GetLeader()) && p.GetName() != troubleRule.name && p.GetName() != linksRule.name {
+			if !isDisproved(p, all.GetLeader()) && !isDerived(p) {
 				all.Problems = withProblem(all.GetProblems(), p, view.GetNodeId())
 			}
 		}
@@ -30,7 +30,10 @@ func Merge(views ...*weirv1.DiagnoseResponse) *weirv1.DiagnoseResponse {
 	all.Notes = append(notesOfRules(views), all.GetNotes()...)
 	running := runningNodes(all)
 	all.Missing = slices.DeleteFunc(all.GetMissing(), func(id string) bool { return slices.Contains(all.GetNodes(), id) })
-	links := linkProblems(failingLinks(views, all.GetNodes(), running, troubles), all.GetMissing())
+	links := dialProblems(views)
+	if len(links) == 0 {
+		links = linkProblems(failingLinks(views, all.GetNodes(), running, troubles), all.GetMissing())
+	}
 	if len(links) > 0 {
 		follows := func(p *weirv1.ClusterProblem) bool { return followsFromLinks(p.GetName(), nodeOf(p), running) }
 		all.Problems = append(links, slices.DeleteFunc(all.GetProblems(), follows)...)
@@ -39,6 +42,11 @@ func Merge(views ...*weirv1.DiagnoseResponse) *weirv1.DiagnoseResponse {
 	sortProblems(all.GetProblems())
 	all.Promises = mergePromises(views, all)
 	return all
+}
+
+// isDerived reports whether [Merge] makes a problem from the troubles of all views, instead of taking it from one.
+func isDerived(p *weirv1.ClusterProblem) bool {
+	return slices.Contains([]string{troubleRule.name, linksRule.name, dialRule.name}, p.GetName())
 }
 
 func union(a, b []string) []string {

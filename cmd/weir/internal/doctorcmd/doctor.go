@@ -121,8 +121,12 @@ func largestCluster(answers []*weirv1.DiagnoseResponse) (places []int) {
 			first, places = answer, []int{i}
 		}
 	}
+	together := alert.CannotFormCluster(answers)
 	for i, answer := range answers {
-		if answer != nil && answer != first && knows(answer, first) && knows(first, answer) {
+		if answer == nil || answer == first {
+			continue
+		}
+		if together || (knows(answer, first) && knows(first, answer)) {
 			places = append(places, i)
 		}
 	}
