@@ -39,6 +39,7 @@ type CallOptions struct {
 //     runs, and permits of concurrency limits are given back when it has returned.
 //   - If no node may decide, or if no node answers and the mode is [FailClosed], the call ends
 //     with UNAVAILABLE.
+//   - An interceptor that stands twice in a chain counts a call once.
 func UnaryServerInterceptor(c Checker, request CallRequest, opts CallOptions) grpc.UnaryServerInterceptor {
 	g := newGate(c, request, opts)
 	return func(ctx context.Context, req any, info *grpc.UnaryServerInfo, handler grpc.UnaryHandler) (any, error) {
@@ -98,6 +99,7 @@ func StreamClientInterceptor(c Checker, request CallRequest, opts CallOptions) g
 			return nil, err
 		}
 		stream, err := open(own, desc, conn, method, callOpts...)
+		passageOf(own, g).close() // further calls may use the stream's context
 		if err != nil {
 			end()
 			return nil, err
@@ -142,11 +144,17 @@ func newGate(c Checker, request CallRequest, opts CallOptions) *gate {
 
 // enter decides a call. If it may go on, end is to be called when it is over.
 func (g *gate) enter(ctx context.Context, method string) (own context.Context, end func(), err error) {
-	end = func() {}
 	if g.opts.Skip(method) {
-		return ctx, end, nil
+		return ctx, func() {}, nil
 	}
 	request := checkable(g.request(ctx, method))
+	p := &passage{request: request}
+	end = p.close
+	outer := passageOf(ctx, g)
+	if outer != nil && p.continues(outer) {
+		return p.inherit(ctx, g, outer), end, nil
+	}
+	ctx = context.WithValue(ctx, g, p)
 	request.fallsBack = g.opts.NoAnswer == FailLocal
 	v, err := g.checker.Check(ctx, request)
 	if err != nil {
@@ -169,6 +177,7 @@ func (g *gate) enter(ctx context.Context, method string) (own context.Context, e
 		var kept *renewal
 		ctx, kept = keepDuring(checked, &v, func(err error) { g.opts.OnError(checked, method, err) })
 		end = func() {
+			p.close()
 			kept.stop()
 			g.release(checked, method, held)
 		}
@@ -182,6 +191,7 @@ func (g *gate) enter(ctx context.Context, method string) (own context.Context, e
 		end()
 		return nil, nil, status.FromContextError(err).Err()
 	}
+	p.verdict = &v
 	return context.WithValue(ctx, verdictKey{}, v), end, nil
 }
 

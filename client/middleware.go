@@ -94,6 +94,8 @@ type MiddlewareOptions struct {
 //   - A denied request is answered 429 with a problem+json body and a Retry-After that
 //     is never earlier than the verdict's, except that a busy permit asks for 2 s. If no waiting would help there is no
 //     Retry-After, and the body says so.
+//   - A request that passes the same middleware again with the same check, as in nested muxes,
+//     counts once. If a handler calls the middleware n times, the request counts at least n times.
 //   - A leaky bucket's wait is slept before the handler runs.
 //   - Permits of concurrency limits are renewed while the handler runs, and given back when it has
 //     returned. OnError and [PermitLost] tell of one that is lost.
@@ -158,14 +160,14 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 		write(w, httpverdict.StatusMalformed, httpverdict.Malformed(httpverdict.StatusMalformed, "attribute "+name))
 		return
 	}
-	if m.opts.hasCosts() {
-		var billed bool
-		r, billed = m.enter(w, r, request)
-		if billed {
-			next.ServeHTTP(w, r)
-			return
-		}
+	own := &passage{request: request, requestHeader: r.Header, responseHeader: w.Header()}
+	defer own.close()
+	outer := passageOf(r.Context(), m)
+	if outer != nil && m.sameExchange(outer, own) && own.continues(outer) {
+		next.ServeHTTP(w, r.WithContext(own.inherit(r.Context(), m, outer)))
+		return
 	}
+	r = r.WithContext(context.WithValue(r.Context(), m, own))
 	if m.opts.byResponse() && !request.Peek {
 		request.intent = reserve
 	}
@@ -189,6 +191,7 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 			v.from.comparePaths(request, other, v)
 		}
 	}
+	own.verdict = &v
 	m.decided(w, r, next, request, v)
 }
 

@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"math"
 	"net/http"
-	"reflect"
 	"regexp"
 	"strconv"
 	"sync/atomic"
@@ -97,25 +96,6 @@ func (m *middleware) warnOfNoStatus(r *http.Request) {
 		slog.Warn("weir: a handler has returned without a status, so its request stays counted: "+
 			"write the response, also that of an error, before the middleware returns", "path", r.URL.Path)
 	}
-}
-
-// A passage records in a request's context that the request has entered a middleware. That middleware is its key.
-type passage struct {
-	request Request
-	header  http.Header
-	// continued is set once the middleware was entered again. Further calls from the same handler count.
-	continued atomic.Bool
-}
-
-// enter reports whether the middleware also stands further out, and bills the same check by the same response there.
-func (m *middleware) enter(w http.ResponseWriter, r *http.Request, request Request) (_ *http.Request, billed bool) {
-	if outer, ok := r.Context().Value(m).(*passage); ok {
-		sameResponse := reflect.ValueOf(outer.header).Pointer() == reflect.ValueOf(w.Header()).Pointer()
-		if sameResponse && reflect.DeepEqual(outer.request, request) {
-			billed = !outer.continued.Swap(true)
-		}
-	}
-	return r.WithContext(context.WithValue(r.Context(), m, &passage{request: request, header: w.Header()})), billed
 }
 
 // costs returns the costs that a response changes. A request without a status stays counted, because a client

@@ -15,8 +15,10 @@ import (
 	"testing"
 
 	"connectrpc.com/connect"
+	"github.com/gin-gonic/gin"
 	"github.com/gofiber/fiber/v3"
 	"github.com/gofiber/fiber/v3/middleware/adaptor"
+	"github.com/labstack/echo/v4"
 
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/internal/test/poll"
@@ -172,5 +174,42 @@ func TestFibersOwnAdaptorIsReported(t *testing.T) {
 		r.Header.Set("X-User", "ann")
 		adaptor.FiberApp(f).ServeHTTP(httptest.NewRecorder(), r)
 		awaitWarning(t, warning)
+	}
+}
+
+// These frameworks keep the context that a middleware has made after that middleware has returned.
+func TestEachCallFromAHandlerCounts(t *testing.T) {
+	weir, _ := start(t)
+	threeAnHour := func() middleware {
+		request := inCode("calls", 3, rand.Text())
+		return client.Middleware(weir, func(*http.Request) client.Request { return request }, client.MiddlewareOptions{})
+	}
+	gin.SetMode(gin.TestMode)
+	g, e := gin.New(), echo.New()
+	served := map[string]int{}
+	g.GET("/", func(c *gin.Context) {
+		limit := ginLimit(threeAnHour())
+		for range 20 {
+			limit(c)
+			if !c.IsAborted() {
+				served["gin"]++
+			}
+		}
+	})
+	e.GET("/", func(c echo.Context) error {
+		resolve := echoLimit(threeAnHour())(func(echo.Context) error {
+			served["echo"]++
+			return nil
+		})
+		for range 20 {
+			must(t, resolve(c))
+		}
+		return nil
+	})
+	for framework, handler := range map[string]http.Handler{"gin": g, "echo": e} {
+		handler.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/", nil))
+		if served[framework] != 3 {
+			t.Errorf("%s: %d of 20 calls were served, want 3", framework, served[framework])
+		}
 	}
 }
