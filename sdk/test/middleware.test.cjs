@@ -195,17 +195,90 @@ test("late limiters from one line count apart", async (t) => {
   assert.deepEqual(weir.errors, []);
 });
 
-test("a limiter that stands twice on a route takes two hits of one count", async (t) => {
+test("a limiter that stands twice on a route takes one hit", async (t) => {
   const options = { rate: "4/h", clientIp };
   const twice = (make) => times(2, make(connect(), options));
   const withHooks = await fastify().get("/", { onRequest: twice(fastifyLimit) }, async () => "served").ready();
-  const handler = withLimit(connect(), options, (request, _, again) => (again ? handler(request) : new Response()));
   for (const send of [
     await listen(t, express().get("/", twice(middleware), served)),
     await listen(t, withHooks.routing),
     new Hono().get("/", ...twice(honoLimit), (c) => c.text("served")).request,
-    () => handler(new Request("http://shop/"), true),
-  ]) assert.deepEqual(await statuses(send, times(3, "GET /")), [200, 200, 429]);
+  ]) assert.deepEqual(await statuses(send, times(5, "GET /")), [...times(4, 200), 429]);
+});
+
+test("one limiter on several routers of Express takes one hit", async (t) => {
+  const paths = ["/users", "/orders", "/items"];
+  for (const make of [express, require("express4")]) {
+    const routers = (limit) => make().use("/api", paths.map((path) => make.Router().use(limit).get(path, served)));
+    const mounted = (limit) => make().use(limit).use("/api", make().use(limit).get("/items", served));
+    const routes = (limit) => make().all("/api/:any", limit).get("/api/items", limit, served);
+    for (const layout of [routers, mounted, routes]) {
+      for (const options of [{}, { name: "api" }, { counts: (status) => status === 200 }]) {
+        const send = await listen(t, layout(middleware(connect(), { rate: "2/h", ...options })));
+        assert.deepEqual(await statuses(send, times(3, "GET /api/items")), [200, 200, 429], layout.name);
+      }
+    }
+  }
+});
+
+test("one limiter on several routers of Hono and Fastify takes one hit", async (t) => {
+  const options = { rate: "2/h", clientIp };
+  const [limit, hook, hono] = [honoLimit(connect(), options), fastifyLimit(connect(), options), new Hono()];
+  for (const path of ["/users", "/items"]) hono.route("/api", new Hono().use(limit).get(path, (c) => c.text("served")));
+  const plugins = fastify().addHook("onRequest", hook).register(async (api) => {
+    api.addHook("preParsing", hook).get("/api/items", { preHandler: hook }, async () => "served");
+  });
+  for (const send of [hono.request, await listen(t, (await plugins.ready()).routing)]) {
+    assert.deepEqual(await statuses(send, times(3, "GET /api/items")), [200, 200, 429]);
+  }
+});
+
+test("a policy counts a request once for each limiter", async (t) => {
+  const weir = connect({ domain: "site" });
+  for (const limiters of [1, 2]) {
+    const budget = { user: randomUUID(), path: "/budget", tokens: 1 };
+    const limits = times(limiters, 0).map(() => middleware(weir, { attributes: () => budget }));
+    const send = await listen(t, express().use(times(3, 0).map(() => express.Router().use(limits)), served));
+    assert.deepEqual(await statuses(send, ["GET /"]), [200]);
+    assert.equal((await weir.peek(budget)).remaining, 100 - limiters);
+  }
+});
+
+test("each call from a handler of Express, Hono or Fastify counts", async (t) => {
+  const options = { rate: "9/h", name: "rows", clientIp };
+  const [limit, inHono, hook] = [middleware, honoLimit, fastifyLimit].map((make) => make(connect(), options));
+  const leftAfterFour = async (context, call) => {
+    for (let i = 0; i < 4; i++) await call();
+    return admissionOf(context).verdict.remaining;
+  };
+  const app = express();
+  app.route("/").post(limit).get(async (req, res) => {
+    res.json(await leftAfterFour(req, () => new Promise((resolve) => limit(req, res, resolve))));
+  });
+  const withHooks = fastify().get("/", (request, reply) => leftAfterFour(request, () => hook(request, reply)));
+  for (const send of [
+    await listen(t, app),
+    await listen(t, (await withHooks.ready()).routing),
+    new Hono().get("/", async (c) => c.json(await leftAfterFour(c, () => inHono(c, async () => {})))).request,
+  ]) assert.equal(await (await send("/")).json(), 5);
+});
+
+test("each function of withLimit that a handler calls counts", async () => {
+  const options = { rate: "9/h", name: "rows", key: () => "ann" };
+  const left = async (weir) => (await weir.peek(new Limit("ann", "9/h", { name: "rows" }))).remaining;
+  const inTurn = (parts, request) => parts.reduce((earlier, part) => earlier.then(() => part(request)), sleep(0));
+  const atOnce = (parts, request) => Promise.all(parts.map((part) => part(request)));
+  for (const callAll of [inTurn, atOnce]) {
+    const weir = connect();
+    const parts = times(4, 0).map(() => withLimit(weir, options, () => new Response()));
+    const batch = withLimit(weir, options, (request) => callAll(parts, request).then(() => new Response()));
+    await batch(new Request("http://shop/"));
+    assert.equal(await left(weir), 5, callAll.name);
+  }
+  const weir = connect();
+  const recursive = withLimit(weir, options, (request, _, n) => (n > 1 ? recursive(request, n - 1) : new Response()));
+  await recursive(new Request("http://shop/"), 4);
+  assert.equal(await left(weir), 5);
 });
 
 test("a handler's own calls of middleware count, also below the same middleware", async (t) => {

@@ -72,8 +72,9 @@ export class Visit {
   readonly tickets: Ticket[] = [];
   /** The numbers of those limiters, for each kind of key, rate and route. */
   readonly counts = new Map<string, Map<Identity, number>>();
-  /** The functions of withLimit that it has entered. */
-  readonly entered = new Set<Identity>();
+  /** The options of the functions of withLimit whose handlers are running, and have not called another such function. */
+  readonly calling = new Set<Terms>();
+  private readonly entered = new Set<string>();
   private readonly stoppedBy = new Set<Identity | undefined>();
 
   private constructor(readonly method: string) {}
@@ -97,6 +98,14 @@ export class Visit {
   /** A limiter that has denied only some of its calls has let the handler run for the others. */
   get handlerSkipped(): boolean {
     return [...this.stoppedBy].some((limiter) => !this.tickets.some((t) => t.limiter === limiter && t.verdict.allowed));
+  }
+
+  /** Records a call of a limiter from a place. A framework makes one call from each place, so further ones all count. */
+  isFirstCall(limiter: Identity, place: unknown = ""): boolean {
+    const call = `${place} ${limiter}`;
+    const first = !this.entered.has(call);
+    this.entered.add(call);
+    return first;
   }
 
   /** Records that a limiter, or something else, does not let the request reach its handler. */
@@ -168,10 +177,10 @@ export class Ticket implements Step {
     return new Ticket(outer.client, outer.terms, outer.limiter, outer.visit, [outer.verdict], [], 0, outer);
   }
 
-  /** Reports whether a further check would bill the cost of this one twice. */
+  /** Reports whether a further check on the way to the handler would count the request twice. */
   covers(client: BaseClient, terms: Terms, subjects: Subject[], hits: number): boolean {
-    const awaitsCost = estimates(this.terms) && this.verdict.allowed && !this.costs && !this.ending;
-    return client === this.client && terms === this.terms && awaitsCost && hits === this.hits &&
+    const onTheWay = this.verdict.allowed && !this.costs && !this.ending;
+    return client === this.client && terms === this.terms && onTheWay && hits === this.hits &&
       JSON.stringify(subjects) === JSON.stringify(this.subjects);
   }
 

@@ -76,6 +76,14 @@ function routeOf(req: ExpressRequest, next: unknown, place: string, own: object)
   return `${Object.keys(route.methods ?? {})} ${mount}${route.path}${methodApart(route, own)}`;
 }
 
+/** Returns the layers of a request's route that serve its method. Those of GET serve HEAD if that has none. */
+function layersOf({ route, method = "" }: ExpressRequest) {
+  const layers = route?.stack ?? [];
+  const servedByGet = method === "HEAD" && !layers.some((layer) => layer.method === "head");
+  const wanted = servedByGet ? "get" : method.toLowerCase();
+  return layers.filter((layer) => !layer.method || layer.method === wanted);
+}
+
 const watchedLayers = new WeakSet<object>();
 
 /** Tells the limiters of each error that Express passes to a handler. It offers no hook, so its Layer is wrapped. */
@@ -109,20 +117,22 @@ export function middleware<Req extends IncomingMessage = IncomingMessage, Res ex
   const origin = originOf(client, options, middleware, 1);
   const gate = new Gate(client, options, !options.exactPaths, origin);
   const { place } = origin;
-  const callsInRoutes = new WeakMap<object, number>();
+  const callsInRoutes = new WeakMap<object, { route?: Route; calls: number }>();
 
   /** Tells the calls of Express from those of a handler, which all count. */
   function calledByRouter(req: ExpressRequest, next: unknown): boolean {
     if (next === req.next) return true;
-    const calls = (callsInRoutes.get(req) ?? 0) + 1;
-    callsInRoutes.set(req, calls);
-    return calls <= (req.route?.stack?.filter(({ handle }) => handle === limit).length ?? 0);
+    const { route } = req;
+    const earlier = callsInRoutes.get(req);
+    const calls = (earlier && earlier.route === route ? earlier.calls : 0) + 1;
+    callsInRoutes.set(req, { route, calls });
+    return calls <= layersOf(req).filter(({ handle }) => handle === limit).length;
   }
 
   async function passes(req: Req, res: Res, next: unknown): Promise<boolean> {
     const visit = Visit.of(req);
     const route = () => routeOf(req, next, place, limit);
-    const inChain = Boolean(options.reserve || options.costFields) && calledByRouter(req, next);
+    const inChain = calledByRouter(req, next);
     // The address of a client that has left is no longer known.
     const ticket = req.socket.destroyed ? undefined : await gate.admit([req, res], visit, seen(req, route, inChain));
     if (!ticket || req.socket.destroyed || res.writableEnded) { // as by a timeout of another middleware

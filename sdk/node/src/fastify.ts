@@ -1,5 +1,5 @@
 import type { IncomingHttpHeaders, ServerResponse } from "node:http";
-import type { Ticket } from "./admission.js";
+import { Ticket, Visit } from "./admission.js";
 import type { BaseClient } from "./client.js";
 import { Gate, LimitOptions } from "./gate.js";
 import { originOf } from "./place.js";
@@ -49,11 +49,13 @@ export function fastifyLimit<
 >(client: BaseClient, options: FastifyOptions<Req, Reply> = {}): (request: Req, reply: Reply) => Promise<unknown> {
   const gate = new Gate(client, options, false, originOf(client, options, fastifyLimit, 2));
   const admit = stepOf(gate);
-  return async (request, reply) => {
+  return async (request, reply, ...rest: unknown[]) => {
     const { method, url, headers, ip: address, hostname: host } = request;
     gate.foldPaths = ignoresCase(request);
     const route = routeOf(request);
-    const ticket = await admit(request, { method, url, headers, address, host, route, inChain: true }) as Ticket;
+    const byFastify = typeof rest[rest.length - 1] === "function"; // it gives each hook a callback, also an async one
+    const inChain = byFastify || Visit.of(request).isFirstCall(gate.origin.identity);
+    const ticket = await admit(request, { method, url, headers, address, host, route, inChain }) as Ticket;
     endWithResponse(ticket, reply.raw as ServerResponse);
     for (const [name, value] of ticket.fields) {
       const earlier = name.startsWith("RateLimit") && reply.getHeader(name);

@@ -43,13 +43,20 @@ export function withLimit<Req extends Request, Rest extends unknown[]>(
     const url = new URL(request.url);
     const host = request.headers.get("host") ?? url.host;
     const seen = { address: "", method, target: url.pathname, host, forwardedFor: "", route: () => place, root: "" };
-    const inChain = !visit.entered.has(origin.identity); // further calls of this function all count
-    visit.entered.add(origin.identity);
+    const isFirst = visit.isFirstCall(origin.identity);
+    const inChain = visit.calling.delete(options) && isFirst;
     const ticket = await gate.admit([request, ...rest], visit, { ...seen, inChain }, signal);
 
-    return respond(ticket, request, () => {
-      if (ticket.verdict.allowed) return handler(request, ticket, ...rest);
-      return options.denied && ticket.limited ? options.denied(request, ticket.verdict) : denialResponse(ticket);
+    return respond(ticket, request, async () => {
+      if (!ticket.verdict.allowed) {
+        return options.denied && ticket.limited ? options.denied(request, ticket.verdict) : denialResponse(ticket);
+      }
+      visit.calling.add(options);
+      try {
+        return await handler(request, ticket, ...rest);
+      } finally {
+        visit.calling.delete(options);
+      }
     });
   }
 

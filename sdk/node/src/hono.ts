@@ -1,4 +1,4 @@
-import type { Ticket } from "./admission.js";
+import { Ticket, Visit } from "./admission.js";
 import type { BaseClient } from "./client.js";
 import { Gate, LimitOptions } from "./gate.js";
 import { originOf } from "./place.js";
@@ -8,7 +8,7 @@ import { denialResponse, respond } from "./web-response.js";
 
 /** The members of Hono's Context that the middleware uses. */
 export interface HonoContext {
-  req: { raw: Request; header(name: string): string | undefined };
+  req: { raw: Request; routeIndex?: number; header(name: string): string | undefined };
   res: Response;
   env?: unknown;
   error?: unknown;
@@ -24,11 +24,13 @@ export interface HonoOptions<Context> extends LimitOptions<[c: Context]> {
 export function honoLimit<Context extends HonoContext = HonoContext>(
   client: BaseClient, options: HonoOptions<Context> = {},
 ): (c: Context, next: () => Promise<void>) => Promise<void> {
-  const admit = stepOf(new Gate(client, options, false, originOf(client, options, honoLimit, 2)));
+  const origin = originOf(client, options, honoLimit, 2);
+  const admit = stepOf(new Gate(client, options, false, origin));
   return async (c, next) => {
     const { method, url, headers, signal } = c.req.raw;
     const address = (c.env as Json | undefined)?.incoming?.socket?.remoteAddress;
-    const ticket = await admit(c, { method, url, headers, address, signal, inChain: true }) as Ticket;
+    const inChain = Visit.of(c as object, method).isFirstCall(origin.identity, c.req.routeIndex);
+    const ticket = await admit(c, { method, url, headers, address, signal, inChain }) as Ticket;
     if (!ticket.verdict.allowed) {
       const own = options.denied && ticket.limited ? options.denied(c, ticket.verdict) : undefined;
       void c.res; // once it has been read, Hono keeps the headers that earlier middleware has set

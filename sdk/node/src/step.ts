@@ -17,7 +17,10 @@ export interface Incoming {
   host?: string;
   /** What a rate without a name counts by. By default, the limiter has one count for all routes. */
   route?: string;
-  /** Set it in middleware. A limiter with costs that stands twice before a handler then bills the request once. */
+  /**
+   * Set it in middleware, so that a limiter that stands twice before a handler counts the request once. Leave it out
+   * in calls from a handler, which must each count.
+   */
   inChain?: boolean;
   /** Ends the wait for a verdict. */
   signal?: AbortSignal;
