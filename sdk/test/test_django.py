@@ -32,9 +32,9 @@ recent = pytest.mark.skipif(django.VERSION < (5,), reason="it needs a recent Dja
 
 
 @contextlib.contextmanager
-def site(patterns, *middleware):
+def site(patterns, *middleware, **handlers):
     urls = types.ModuleType(uuid.uuid4().hex)
-    urls.urlpatterns = patterns
+    vars(urls).update(urlpatterns=patterns, **handlers)
     with override_settings(ROOT_URLCONF=urls, MIDDLEWARE=middleware), translation.override("en-us"):
         yield Browser()
 
@@ -162,3 +162,41 @@ def test_the_options_of_a_view_use_up_no_rate(fresh):
 
     with site([path("", Limiter(fresh(Client), "2/h")(Page.as_view()))]) as browser:
         assert [browser.generic(method, "/").status_code for method in ["OPTIONS", "POST"] * 3] == [200] * 5 + [429]
+
+
+@pytest.mark.parametrize("server", ["wsgi", "asgi"])
+def test_one_limiter_in_middleware_and_on_a_class_counts_once(fresh, monkeypatch, server):
+    limiter = Limiter(fresh(Client), "4/h", name="api")
+    monkeypatch.setitem(globals(), "limiter", limiter)
+
+    @method_decorator(limiter, name="dispatch")
+    class Page(View):
+        @method_decorator(limiter)
+        def get(self, request):
+            return home(request)
+
+    with site([path("", limiter(Page.as_view()))], f"{__name__}.limiter") as browser:
+        def get():
+            return browser.get("/") if server == "wsgi" else asyncio.run(django.test.AsyncClient().get("/"))
+
+        assert [get().status_code for _ in range(5)] == [200] * 4 + [429]
+
+
+def test_each_view_that_a_view_calls_counts(fresh):
+    limiter = Limiter(fresh(Client), "3/h", name="rows")
+    parts = [limiter(lambda request: home(request)) for _ in range(20)]
+
+    @limiter
+    def batch(request):
+        return HttpResponse([part(request).status_code for part in parts].count(200))
+
+    with site([path("", batch)]) as browser:
+        assert browser.get("/").content == b"3"
+
+
+@pytest.mark.parametrize("handler, target, status", [("handler404", "/unknown", 404), ("handler500", "/fails", 500)])
+def test_a_limited_error_handler_denies(fresh, handler, target, status):
+    page = Limiter(fresh(Client), "2/h")(lambda request, exception=None: HttpResponse(status=status))
+    with site([path("fails", lambda request: 1 / 0)], **{handler: page}) as browser:
+        browser.raise_request_exception = False
+        assert [browser.get(target).status_code for _ in range(3)] == [status, status, 429]

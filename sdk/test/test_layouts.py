@@ -10,13 +10,15 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import pytest
-from fastapi import APIRouter, Depends, FastAPI, HTTPException, Request, routing
+from fastapi import APIRouter, Depends, FastAPI, HTTPException, Request, Security, routing
 from fastapi.middleware.cors import CORSMiddleware
 from fastapi.responses import PlainTextResponse
-from flask import Flask, copy_current_request_context, g
+from flask import Blueprint, Flask, copy_current_request_context, g, make_response
+from flask.views import MethodView, View
 from weir_client import AsyncClient, Client, Limit, address_key, asgi, fastapi, flask, wsgi
 from weir_client.testing import AsyncUnlimitedClient, UnlimitedClient
 from werkzeug import exceptions
+from werkzeug.test import Client as Browser
 
 Fresh = Callable[[type], Any]
 
@@ -403,8 +405,214 @@ def test_code_reaches_a_count_by_address(fresh: Fresh, address: str) -> None:
         assert app.test_client().get("/", environ_base={"REMOTE_ADDR": address}).status_code == want
 
 
-def test_calls_below_the_same_limiter_count(fresh: Fresh) -> None:
-    app, limiter = Flask("shop"), flask.Limiter(fresh(Client), "3/h", name="rows", reserve=True)
+@pytest.mark.parametrize("reserve", [False, True])
+def test_calls_below_the_same_limiter_count(fresh: Fresh, reserve: bool) -> None:
+    app, limiter = Flask("shop"), flask.Limiter(fresh(Client), "3/h", name="rows", reserve=reserve)
     limiter.init_app(app)
     app.get("/")(lambda: str(served_of_twenty(limiter(home))))
     assert app.test_client().get("/").text == "3"
+
+
+@pytest.mark.parametrize("options", [{}, {"name": "api"}, {"counts": lambda status: status == 200}])
+@pytest.mark.parametrize("layout", ["nested blueprints", "application and blueprint", "application twice"])
+def test_one_limiter_on_several_blueprints_counts_once(fresh: Fresh, options: dict[str, Any], layout: str) -> None:
+    app, api, items = Flask("shop"), Blueprint("api", __name__), Blueprint("items", __name__)
+    limiter = flask.Limiter(fresh(Client), "4/h", **options)
+    for level in {"nested blueprints": (api, items), "application and blueprint": (app, api)}.get(layout, (app, app)):
+        limiter.init_app(level)
+    items.get("/")(home)
+    api.register_blueprint(items)
+    app.register_blueprint(api)
+    assert [app.test_client().get("/").status_code for _ in range(5)] == [200] * 4 + [429]
+
+
+@pytest.mark.parametrize("limiters, left", [(1, 99), (2, 98)])
+def test_a_policy_counts_once_for_each_limiter(node: str, limiters: int, left: int) -> None:
+    app, weir = Flask("shop"), Client(node, domain="site", timeout=10)
+    budget = {"user": uuid.uuid4(), "path": "/budget", "tokens": 1}
+    view = home
+    for _ in range(limiters):
+        limiter = flask.Limiter(weir, attributes=lambda request: budget)
+        limiter.init_app(app)
+        view = limiter(view)
+    app.get("/")(view)
+    assert (app.test_client().get("/").status_code, weir.peek(budget).remaining) == (200, left)
+
+
+@pytest.mark.parametrize("options", [{}, {"name": "api"}])
+@pytest.mark.parametrize("again", [
+    Depends, lambda limiter: Depends(limiter, use_cache=False), lambda limiter: Security(limiter, scopes=["read"]),
+])
+def test_one_dependency_on_a_router_and_its_route_counts_once(fresh: Fresh, options: dict[str, Any], again) -> None:
+    app, limiter = FastAPI(), fastapi.Limiter(fresh(AsyncClient), "4/h", **options)
+    router = APIRouter(dependencies=[Depends(limiter)])
+    router.get("/", dependencies=[again(limiter)])(home)
+    app.include_router(router)
+    assert [call(app) for _ in range(5)] == [200] * 4 + [429]
+
+
+def test_calls_below_the_same_dependency_count(fresh: Fresh) -> None:
+    app, limiter, left = FastAPI(), fastapi.Limiter(fresh(AsyncClient), "9/h"), []
+
+    @app.get("/", dependencies=[Depends(limiter)])
+    async def batch(request: Request) -> None:
+        for _ in range(3):
+            async with contextlib.asynccontextmanager(limiter.__call__)(request, None) as admission:
+                left.append(admission.verdict.remaining)
+
+    assert (call(app), left) == (200, [7, 6, 5])
+
+
+def test_one_limiter_on_an_application_and_its_mount_counts_once(fresh: Fresh) -> None:
+    app, mounted, limiter = FastAPI(), FastAPI(), asgi.Limiter(fresh(AsyncClient), "4/h")
+    mounted.get("/")(home)
+    app.mount("/api", mounted)
+    for level in (app, mounted):
+        level.add_middleware(limiter)
+    assert [call(app, "/api/") for _ in range(5)] == [200] * 4 + [429]
+
+
+@pytest.mark.parametrize("concurrent", [False, True])
+def test_each_asgi_application_that_a_handler_calls_counts(fresh: Fresh, concurrent: bool) -> None:
+    app, limiter, served = FastAPI(), asgi.Limiter(fresh(AsyncClient), "3/h"), []
+
+    async def ignore(message):
+        pass
+
+    @app.get("/")
+    async def batch(request: Request) -> None:
+        tasks, finish = [], asyncio.Event()
+        for _ in range(20):
+            decided = asyncio.Event()
+
+            async def part(scope, receive, send):
+                served.append(scope)
+                decided.set()
+                if concurrent:
+                    await finish.wait()
+
+            tasks.append(asyncio.create_task(limiter(part)(request.scope, None, ignore)))
+            tasks[-1].add_done_callback(lambda task, decided=decided: decided.set())
+            await decided.wait()
+        finish.set()
+        await asyncio.gather(*tasks)
+
+    assert (call(app), len(served)) == (200, 3)
+
+
+def wsgi_part():
+    """Returns a new WSGI application."""
+
+    def part(environ, start):
+        start("200 OK", [])
+        return [b"served"]
+
+    return part
+
+
+def test_one_limiter_around_a_wsgi_generator_counts_once(fresh: Fresh) -> None:
+    limiter = wsgi.Limiter(fresh(Client), "4/h")
+
+    def lazy(environ, start):
+        yield from limiter(wsgi_part())(environ, start)
+
+    responses = [Browser(limiter(lazy)).get("/") for _ in range(5)]
+    assert [response.status_code for response in responses] == [200] * 4 + [429]
+    assert len(responses[0].headers.getlist("RateLimit")) == 1
+
+
+@pytest.mark.parametrize("below_the_limiter", [False, True])
+def test_each_wsgi_application_that_a_handler_calls_counts(fresh: Fresh, below_the_limiter: bool) -> None:
+    limiter = wsgi.Limiter(fresh(Client), "3/h")
+
+    def batch(environ, start):
+        parts = [part for _ in range(20) for part in limiter(wsgi_part())(environ, lambda *head: None)]
+        start("200 OK", [])
+        return parts
+
+    assert Browser(limiter(batch) if below_the_limiter else batch).get("/").text.count("served") == 3
+
+
+@pytest.mark.parametrize("handled, path, status", [
+    (404, "/unknown", 404), (ZeroDivisionError, "/fails", 400), (500, "/fails", 500),
+])
+@pytest.mark.parametrize("form", ["handler", "helper of the handler", "handler of a blueprint"])
+def test_a_limited_error_handler_denies(fresh: Fresh, handled: Any, path: str, status: int, form: str) -> None:
+    app, pages = Flask("shop"), Blueprint("pages", __name__)
+    app.get("/fails")(lambda: 1 / 0)
+    page = flask.Limiter(fresh(Client), "2/h")(lambda error: ("failed", status))
+    register = pages.app_errorhandler if form == "handler of a blueprint" else app.errorhandler
+    register(handled)((lambda error: page(error)) if form == "helper of the handler" else page)
+    app.register_blueprint(pages)
+    responses = [app.test_client().get(path) for _ in range(4)]
+    assert [response.status_code for response in responses] == [status, status, 429, 429]
+    assert len(responses[-1].headers.getlist("Retry-After")) == 1
+
+
+@pytest.mark.parametrize("hook, function", [("before_request", lambda: None), ("after_request", lambda made: made)])
+def test_a_limited_hook_denies(fresh: Fresh, hook: str, function: Any) -> None:
+    app = Flask("shop")
+    app.get("/")(home)
+    getattr(app, hook)(flask.Limiter(fresh(Client), "2/h")(function))
+    assert [app.test_client().get("/").status_code for _ in range(3)] == [200, 200, 429]
+
+
+def answering_500(view):
+    """Turns any exception into status 500. Unlike most decorators, it hides the function that it wraps."""
+
+    def catch(*args):
+        try:
+            return view(*args)
+        except Exception:
+            return "failed", 500
+
+    return catch
+
+
+def with_header(view):
+    @functools.wraps(view)
+    def add(*args):
+        response = make_response(view(*args))
+        response.access_control_allow_origin = "*"
+        return response
+
+    return add
+
+
+@pytest.mark.parametrize("decorator", [answering_500, with_header])
+@pytest.mark.parametrize("method", ["GET", "HEAD"])
+@pytest.mark.parametrize("form", ["get", "inherited get", "dispatch_request", "decorators", "bound method"])
+def test_a_denial_passes_the_decorators_of_a_flask_class(fresh: Fresh, decorator: Any, method: str, form: str) -> None:
+    app, limiter = Flask("shop"), flask.Limiter(fresh(Client), "2/h")
+
+    class Orders(MethodView):
+        get = decorator(limiter(lambda self: "served"))
+
+    class Inherited(Orders):
+        pass
+
+    class Page(View):
+        dispatch_request = decorator(limiter(lambda self: "served"))
+
+    class Decorated(MethodView):
+        decorators = [limiter, decorator]
+        get = staticmethod(home)
+
+    class Resource(MethodView):
+        def get(self):
+            return "served"
+
+        def dispatch_request(self):  # as method_decorators of Flask-RESTful does
+            return decorator(limiter(self.get))()
+
+    views = {"get": Orders, "inherited get": Inherited, "dispatch_request": Page, "decorators": Decorated}
+    app.add_url_rule("/", view_func=views.get(form, Resource).as_view("orders"))
+    responses = [app.test_client().open("/", method=method) for _ in range(3)]
+    assert [response.status_code for response in responses] == [200, 200, 429]
+    assert decorator is answering_500 or responses[-1].access_control_allow_origin == "*"
+
+
+def test_a_crash_after_a_caught_denial_stays_status_500(fresh: Fresh) -> None:
+    app, resolve = Flask("shop"), flask.Limiter(fresh(Client), "2/h")(home)
+    app.get("/")(lambda: served_of_twenty(resolve) / 0)
+    assert app.test_client().get("/").status_code == 500

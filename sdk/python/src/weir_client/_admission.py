@@ -1,9 +1,11 @@
 """The life of an admission, which all frameworks share. docs/sdks.md has its rules as a table."""
 
+import contextlib
 import dataclasses
 import math
 import time
-from collections.abc import Hashable, Iterable, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Sequence
+from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any
 
 from . import _fields
@@ -18,6 +20,9 @@ if TYPE_CHECKING:
     from ._gate import Gate
 
 VISIT = "weir.visit"  # the key of a request's Visit in its scope or environ
+
+# This has a token for each limited application or view that the running code was called from.
+_callers: ContextVar[tuple[object, ...]] = ContextVar("weir.callers", default=())
 
 
 def merged(verdicts: Sequence[Verdict]) -> Verdict:
@@ -39,7 +44,8 @@ class Admission:
         self.fields: _fields.Fields = _fields.fields(self.verdict, beside)
         self._gate, self._visit = gate, visit
         self._asked = subjects, hits
-        self._guarded: list[object] = []  # the applications and views that it has let in, until one of them returns
+        self._guarded: list[object] = []  # the applications, routers and views that it has let the request into
+        self._caller: object = None  # the token of the last of those, if the limiter has called it
         self._cost: Json = {}
         self._set_among = 0  # how many admissions the request had when set_cost was last called on this one
         self._bad_cost = self._told = self._ended = False
@@ -94,9 +100,21 @@ class Admission:
             self._io.start(job())
 
     def _covers(self, gate: "Gate[Any]", subjects: Sequence[Subject], hits: int, guarded: object) -> bool:
-        """Reports whether the same limiter stands again on the way to the handler, and would bill its cost twice."""
-        on_the_way = bool(self._guarded) and guarded not in self._guarded and not (self._cost or self._ended)
+        """Reports whether the same limiter stands again on the way to the handler, and would count a request twice."""
+        nested = self._caller is None or self._caller in _callers.get()
+        on_the_way = nested and bool(self._guarded) and guarded not in self._guarded and not (self._cost or self._ended)
         return gate is self._gate and on_the_way and self.verdict.allowed and self._asked == (subjects, hits)
+
+    @contextlib.contextmanager
+    def _calling(self) -> Iterator[None]:
+        """Wraps the call of an application or a view. Limiters that run beside it or after it count again."""
+        self._caller = object()
+        earlier = _callers.get()
+        _callers.set((*earlier, self._caller))
+        try:
+            yield
+        finally:
+            _callers.set(earlier)
 
     def _speaks_for(self, other: "Admission") -> bool:
         """Reports whether a cost that is set on this admission is meant for another one too."""

@@ -187,7 +187,7 @@ class Gate(Generic[R]):
         return f"#{earlier}" if earlier else ""
 
     async def admit(self, request: R, visit: Visit, seen: Seen, route: str = "", guarded: object = None) -> Admission:
-        """guarded is the application or the view that the limiter wraps."""
+        """guarded stands for the application, router or view behind the limiter. Without it, the call always counts."""
         self.core.serving = True
         malformed = [Verdict(allowed=False, reason="malformed")]
         if AMBIGUOUS_PATH.search(seen.path):
@@ -207,7 +207,7 @@ class Gate(Generic[R]):
         subjects = await self.subjects(request, visit, seen, route)
         cost: int | None = await resolved(self.hits(request)) if self.hits else None
         hits = 1 if cost is None else cost
-        for outer in visit.everyone if self.estimates and guarded is not None else ():
+        for outer in visit.everyone if guarded is not None else ():
             if outer._covers(self, subjects, hits, guarded):
                 outer._guarded.append(guarded)
                 return outer
@@ -221,7 +221,8 @@ class Gate(Generic[R]):
         if verdicts[0]:
             await self.core.await_turn(verdicts[0])
         admission = Admission(self, visit, verdicts, subjects, hits)
-        admission._guarded.append(guarded)
+        if guarded is not None:
+            admission._guarded.append(guarded)
         return admission
 
     def count_name(self, visit: Visit, route: str, rate: Hashable, by_address: bool) -> str:

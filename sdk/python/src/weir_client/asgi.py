@@ -176,4 +176,5 @@ class Limiter(Gate[Scope]):
             if scope["type"] == "websocket":
                 return await send({"type": "websocket.close", "code": 1013})  # the server answers 403
             app = _with_cors(app, await self.own_denial(scope, admission.verdict) or deny)
-        await app(scope, receive, send)
+        with admission._calling():
+            await app(scope, receive, send)

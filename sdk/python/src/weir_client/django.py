@@ -139,9 +139,7 @@ class Limiter(Gate[Any]):
         route = route_name(request, view) if self.rate and not self.name else ""
         admission = request.weir = run(self.admit(request, visit, seen, route, view))
         if admission.verdict:
-            try:
+            with admission._calling():
                 return respond()
-            finally:
-                admission._guarded.clear()
         status, content_type, body = admission._denial()
         return run(self.own_denial(request, admission.verdict)) or HttpResponse(body, content_type, status)

@@ -38,6 +38,10 @@ def _route(scope: Scope) -> str:
     return f"{route_of(scope.get('endpoint'))} {methods} {mounts or ''}{getattr(route, 'path', '')}"
 
 
+async def _new_token() -> object:
+    return object()
+
+
 class Limiter(Gate[Any]):
     """Yields the request's Admission. Hooks get the Request or the WebSocket.
 
@@ -52,6 +56,9 @@ class Limiter(Gate[Any]):
         _follow_starlette()
         signature = inspect.signature(self.__call__)
         *parameters, _ = signature.parameters.values()
+        # Only FastAPI passes this argument, so a handler's own calls lack it.
+        parameters.append(inspect.Parameter("guarded", inspect.Parameter.KEYWORD_ONLY,
+                                            default=params.Depends(_new_token, use_cache=False)))
         for option in ("key", "attributes"):
             dependency = getattr(self, option)
             if isinstance(dependency, params.Depends):
@@ -64,7 +71,8 @@ class Limiter(Gate[Any]):
         followed = VISIT in request.scope  # it is not if this limiter was made during the first request
         visit = request.scope[VISIT] if followed else Visit(request.scope.get("method", "GET"))
         try:
-            admission = await self.admit(request, visit, _seen(request.scope), _route(request.scope))
+            seen, route = _seen(request.scope), _route(request.scope)
+            admission = await self.admit(request, visit, seen, route, resolved.get("guarded"))
             if not admission.verdict:
                 raise await self._refusal(request, admission)
             for name, value in () if followed else admission.fields:

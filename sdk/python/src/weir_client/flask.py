@@ -6,6 +6,7 @@ The check runs inside Flask, so it sees the address from ProxyFix, and after_req
 import functools
 import inspect
 import threading
+import traceback
 from collections.abc import Callable
 from typing import Any, TypeVar, cast
 
@@ -18,7 +19,10 @@ from .wsgi import _seen
 
 _View = TypeVar("_View", bound=Callable[..., Any])
 _OWN_VISIT = "weir.flask"  # the key in the environ of the Visit that this module ends
-_DENIAL = "weir.flask.denial"  # the key in the environ of the denial that the route's view has returned
+_DENIAL = "weir.flask.denial"  # the key in the environ of a denial that was returned
+_RAISED = "weir.flask.raised"  # the key in the environ of a denial that was raised
+# These methods of Flask call the error handlers and the functions of after_request. They answer an exception with 500.
+_AFTER_VIEW = ("handle_user_exception", "handle_exception", "process_response")
 _following = threading.Lock()
 
 
@@ -27,10 +31,29 @@ def _respond(visit: Visit, response: Response) -> Response:
     return response
 
 
-def _deny(view: Callable[..., Any], denial: Response) -> Response:
-    """Returns a denial to the decorators of a route, which may add fields. Raises it for any other caller."""
+def _innermost(function: Callable[..., Any]) -> object:
+    function = inspect.unwrap(function)
+    return getattr(function, "__func__", function)
+
+
+def _is_view(function: Callable[..., Any]) -> bool:
+    """Reports whether a function is that of the request's route, or a method by which its class serves requests."""
     routed = current_app.view_functions.get(request.endpoint or "")
-    if routed is None or inspect.unwrap(routed) is not inspect.unwrap(view):
+    view_class = getattr(routed, "view_class", None)
+    names = ["dispatch_request", *(method.lower() for method in getattr(view_class, "methods", None) or ())]
+    views = [routed, *(getattr(view_class, name, None) for name in names)]
+    return any(view is not None and _innermost(view) is _innermost(function) for view in views)
+
+
+def _is_after_view() -> bool:
+    return any(frame.f_code.co_name in _AFTER_VIEW and frame.f_globals.get("__name__") == Flask.__module__
+               for frame, _ in traceback.walk_stack(inspect.currentframe()))
+
+
+def _deny(function: Callable[..., Any], denial: Response) -> Response:
+    """Returns the denial of a view or an error handler. Raises any other, since a caller could take it for data."""
+    if not (_is_view(function) or _is_after_view()):
+        request.environ[_RAISED] = denial
         abort(denial)
     request.environ[_DENIAL] = denial
     return denial
@@ -51,6 +74,9 @@ def _follow(app: Flask) -> None:
         if _DENIAL in request.environ:  # a decorator may have taken it for data, or have failed on it
             made = app.make_response(rv)
             rv = made if 300 <= made.status_code < 500 else request.environ[_DENIAL]
+        elif _RAISED in request.environ and not kwargs.get("from_error_handler"):  # a decorator may have caught it
+            made = app.make_response(rv)
+            rv = request.environ[_RAISED] if made.status_code == 500 else made
         response = finalize(rv, *args, **kwargs)
         if _OWN_VISIT not in request.environ:
             return response
@@ -76,7 +102,8 @@ class Limiter(Gate[Request]):
 
     def init_app(self, app: Flask | Blueprint) -> None:
         """Limits all requests of an application, or of a blueprint."""
-        app.before_request(lambda: self._before(app))
+        guarded = object()
+        app.before_request(lambda: self._before(guarded))
 
     def __call__(self, view: _View) -> _View:
         @functools.wraps(view)
@@ -84,11 +111,8 @@ class Limiter(Gate[Request]):
             refusal = self._before(view, f"{route_of(view)} {current_app.name} {request.endpoint}")
             if refusal is not None:
                 return _deny(view, current_app.make_response(refusal))
-            admission = g.weir
-            try:
+            with g.weir._calling():
                 return current_app.ensure_sync(view)(*args, **kwargs)
-            finally:
-                admission._guarded.clear()
 
         return cast(_View, limited)
 

@@ -51,13 +51,13 @@ class Limiter(Gate[WSGIEnvironment]):
         def limited(environ: WSGIEnvironment, start_response: StartResponse) -> Iterable[bytes]:
             visit = environ[VISIT] = Visit(environ["REQUEST_METHOD"], environ.get(VISIT))
             admission = environ["weir"] = run(self.admit(environ, visit, _seen(environ), guarded=app))
-            if admission not in visit.admissions:  # the same limiter stands further out
-                return app(environ, start_response)
+            fields = admission.fields if admission in visit.admissions else []  # the same limiter may stand further out
 
             def start(status: str, headers: Fields, exc_info: Any = None) -> Any:
+                admission._guarded.clear()  # the handler has been reached, so later calls count
                 visit.raised |= exc_info is not None
                 visit.respond(int(status[:3]), headers)
-                return start_response(status, [*headers, *admission.fields], exc_info)
+                return start_response(status, [*headers, *fields], exc_info)
 
             answer = app if admission.verdict else run(self.own_denial(environ, admission.verdict))
             if answer is None:
