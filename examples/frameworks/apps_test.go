@@ -53,6 +53,8 @@ func newApp(weir *client.Client, denied http.Handler) *app {
 		calls:  hourly("calls", 3, client.MiddlewareOptions{}),
 		routes: map[string][]middleware{"/code/twice": {twice, twice}, "/code/login": {hourly("login", 3, failures)}},
 	}
+	routers := hourly("routers", 6, client.MiddlewareOptions{})
+	a.routes["/code/routers"] = []middleware{routers, routers, routers}
 	for _, name := range []string{"a", "b", "wrapped", "principal"} { // in Go, a key is always bytes
 		a.routes["/code/"+name] = []middleware{hourly(name, 1, client.MiddlewareOptions{})}
 	}

@@ -29,9 +29,11 @@ function respond(query, admission, reportLate) {
 /** Returns the paths below /code with their limiters. make returns the limiter of some options. */
 function inCode(make, key = ({ headers }) => headers["x-user"]) {
   const twice = make(weir, { rate: "100/h", key, name: "twice", reserve: true, costFields: { "": "X-Cost" } });
+  const routers = make(weir, { rate: "6/h", key, name: "routers" });
   return [
     ["/code/login", make(weir, { rate: "3/h", key, name: "login", counts: (status) => status === 401 })],
     ["/code/twice", twice, twice],
+    ["/code/routers", routers, routers, routers],
     ...["a", "b", "wrapped"].map((name) => [`/code/${name}`, make(weir, { rate: "1/h", key })]),
     ["/code/principal", make(weir, { rate: "1/h", key: () => ({ toString: () => String(Math.random()) }) })],
   ];

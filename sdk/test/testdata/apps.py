@@ -6,6 +6,7 @@ The query chooses the response: status, cost and tokens (headers), late (a cost 
 /code/login      counts the status 401, three times
 /code/calls      calls a limiter of three requests twenty times
 /code/twice      has one limiter with costs twice
+/code/routers    has one limiter of six requests three times
 /code/a, /code/b admit one request each, by limiters and routers that a loop has made
 /code/wrapped    admits one request, below code that takes the handler's result for data
 /code/principal  admits one request, and its key is a new object each time
@@ -54,6 +55,7 @@ def in_code(limiter: type, weir: Any, user: Callable[[Any], Any] = lambda r: r.h
         "login": [limiter(weir, "3/h", key=user, name="login", counts=lambda status: status == 401)],
         "calls": [limiter(weir, "3/h", key=user)],
         "twice": [limiter(weir, "100/h", key=user, name="twice", reserve=True, cost_fields={"": "X-Cost"})] * 2,
+        "routers": [limiter(weir, "6/h", key=user, name="routers")] * 3,
         **{name: [limiter(weir, "1/h", key=user)] for name in ("a", "b", "wrapped")},
         "principal": [limiter(weir, "1/h", key=lambda request: object())],
     }

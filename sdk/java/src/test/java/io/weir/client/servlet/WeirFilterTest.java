@@ -16,6 +16,7 @@ import jakarta.servlet.AsyncContext;
 import jakarta.servlet.DispatcherType;
 import jakarta.servlet.FilterRegistration;
 import jakarta.servlet.ServletContext;
+import jakarta.servlet.ServletException;
 import jakarta.servlet.http.HttpServlet;
 import jakarta.servlet.http.HttpServletRequest;
 import jakarta.servlet.http.HttpServletResponse;
@@ -141,6 +142,12 @@ class WeirFilterTest {
         for (String name : List.of("outer", "inner")) {
             context.addFilter(name, twice).addMappingForUrlPatterns(null, true, "/code/twice");
         }
+        WeirFilter routers =
+                WeirFilter.builder(weir).rate("routers", "6/h").key(user).build();
+        for (String name : List.of("users", "orders", "items")) {
+            context.addFilter(name, routers)
+                    .addMappingForUrlPatterns(EnumSet.allOf(DispatcherType.class), true, "/code/routers", "/error");
+        }
         filters.forEach((path, builder) -> {
             FilterRegistration.Dynamic filter = context.addFilter(path, builder.build());
             filter.setAsyncSupported(true);
@@ -161,12 +168,17 @@ class WeirFilterTest {
     @SuppressWarnings("serial")
     private static final class Shop extends HttpServlet {
         @Override
-        protected void service(HttpServletRequest request, HttpServletResponse response) throws IOException {
+        protected void service(HttpServletRequest request, HttpServletResponse response)
+                throws IOException, ServletException {
             if (request.getRequestURI().equals("/code/calls")) {
                 SharedCases.callTwentyTimes(calls, request, response);
                 return;
             }
             Map<String, String[]> query = request.getParameterMap();
+            if (query.containsKey("forward") && request.getDispatcherType() == DispatcherType.REQUEST) {
+                request.getRequestDispatcher(request.getRequestURI()).forward(request, response);
+                return;
+            }
             if (query.containsKey("raise") && request.getDispatcherType() == DispatcherType.REQUEST) {
                 throw request.getParameter("raise").equals("401")
                         ? new SecurityException()
@@ -301,6 +313,15 @@ class WeirFilterTest {
                         "/errors?raise=401",
                         "/errors?raise=401",
                         "/errors"));
+    }
+
+    @Test
+    void aForwardAndAnErrorPageDoNotCountAgain() throws IOException {
+        String forward = "/code/routers?forward=1";
+        String error = "/code/routers?raise=401";
+        assertEquals(
+                List.of(200, 401, 200, 401, 200, 401, 429, 429),
+                statuses(newKey(), forward, error, forward, error, forward, error, forward, error));
     }
 
     @Test

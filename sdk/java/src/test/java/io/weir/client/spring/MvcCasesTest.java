@@ -165,6 +165,16 @@ class MvcCasesTest {
     }
 
     @RestController
+    @RateLimit(value = "6/h", name = "routers")
+    static class Routers {
+        @RateLimit(value = "6/h", name = "routers")
+        @GetMapping("/code/routers")
+        String serve() {
+            return "served";
+        }
+    }
+
+    @RestController
     @RateLimit(value = "6/h", name = "reports")
     static class Reports {
         @GetMapping("/reports")
@@ -208,7 +218,9 @@ class MvcCasesTest {
     @BeforeAll
     static void start() {
         node = Nodes.start(Path.of("../test/policies.yaml"));
-        Class<?>[] sources = {Site.class, First.class, Second.class, Twice.class, Reports.class, Login.class};
+        Class<?>[] sources = {
+            Site.class, First.class, Second.class, Twice.class, Routers.class, Reports.class, Login.class
+        };
         app = Shop.run(sources, new String[] {
             "--server.port=0",
             "--server.address=127.0.0.1",
