@@ -96,8 +96,10 @@ func TestHandlerFindsTheVerdictOfTheClosestMiddleware(t *testing.T) {
 func TestInterceptorTakesOneHitInAChain(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		c, opts := dial(t, apitest.Open(t, hundredAnHour).Addr), client.CallOptions{}
-		unaryServer, streamServer := client.UnaryServerInterceptor(c, byMethod, opts), client.StreamServerInterceptor(c, byMethod, opts)
-		unaryClient, streamClient := client.UnaryClientInterceptor(c, byMethod, opts), client.StreamClientInterceptor(c, byMethod, opts)
+		unaryServer := client.UnaryServerInterceptor(c, byMethod, opts)
+		streamServer := client.StreamServerInterceptor(c, byMethod, opts)
+		unaryClient := client.UnaryClientInterceptor(c, byMethod, opts)
+		streamClient := client.StreamClientInterceptor(c, byMethod, opts)
 		_, greet := startGreeter(t,
 			[]grpc.ServerOption{
 				grpc.ChainUnaryInterceptor(unaryServer, client.UnaryServerInterceptor(c, byMethod, opts), unaryServer),
