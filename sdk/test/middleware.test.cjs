@@ -244,6 +244,22 @@ test("a policy counts a request once for each limiter", async (t) => {
   }
 });
 
+test("a limiter with costs bills once inside the application's own hooks", async (t) => {
+  const weir = connect({ domain: "site" });
+  let budget;
+  const options = { attributes: () => budget, clientIp, reserve: true };
+  const [limit, hook] = [honoLimit(weir, options), fastifyLimit(weir, options)];
+  const ownHooks = times(2, 0).map(() => async (request, reply) => hook(request, reply));
+  for (const send of [
+    await listen(t, (await fastify().get("/", { onRequest: ownHooks }, async () => "served").ready()).routing),
+    new Hono().get("/", (c, next) => limit(c, () => limit(c, next)), (c) => c.text("served")).request,
+  ]) {
+    budget = { user: randomUUID(), path: "/budget", tokens: 10 };
+    assert.deepEqual(await statuses(send, ["GET /"]), [200]);
+    assert.equal((await weir.peek(budget)).remaining, 90);
+  }
+});
+
 test("each call from a handler of Express, Hono or Fastify counts", async (t) => {
   const options = { rate: "9/h", name: "rows", clientIp };
   const [limit, inHono, hook] = [middleware, honoLimit, fastifyLimit].map((make) => make(connect(), options));

@@ -42,7 +42,7 @@ export interface Terms {
   reserve?: boolean;
 }
 
-const estimates = (terms: Terms) => Boolean(terms.reserve || terms.costFields);
+export const estimates = (terms: Terms): boolean => Boolean(terms.reserve || terms.costFields);
 
 /** A rate reserves a request with the method OPTIONS, since it gives back a preflight that the framework answers. */
 export const reserves = (terms: Terms, method = ""): boolean =>

@@ -1,5 +1,5 @@
 import type { IncomingHttpHeaders, ServerResponse } from "node:http";
-import { Ticket, Visit } from "./admission.js";
+import { estimates, Ticket, Visit } from "./admission.js";
 import type { BaseClient } from "./client.js";
 import { Gate, LimitOptions } from "./gate.js";
 import { originOf } from "./place.js";
@@ -54,7 +54,8 @@ export function fastifyLimit<
     gate.foldPaths = ignoresCase(request);
     const route = routeOf(request);
     const byFastify = typeof rest[rest.length - 1] === "function"; // it gives each hook a callback, also an async one
-    const inChain = byFastify || Visit.of(request).isFirstCall(gate.origin.identity);
+    // The application's own hooks may pass no callback. A cost must not be billed twice through them.
+    const inChain = byFastify || estimates(options) || Visit.of(request).isFirstCall(gate.origin.identity);
     const ticket = await admit(request, { method, url, headers, address, host, route, inChain }) as Ticket;
     endWithResponse(ticket, reply.raw as ServerResponse);
     for (const [name, value] of ticket.fields) {

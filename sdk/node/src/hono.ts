@@ -1,4 +1,4 @@
-import { Ticket, Visit } from "./admission.js";
+import { estimates, Ticket, Visit } from "./admission.js";
 import type { BaseClient } from "./client.js";
 import { Gate, LimitOptions } from "./gate.js";
 import { originOf } from "./place.js";
@@ -29,7 +29,8 @@ export function honoLimit<Context extends HonoContext = HonoContext>(
   return async (c, next) => {
     const { method, url, headers, signal } = c.req.raw;
     const address = (c.env as Json | undefined)?.incoming?.socket?.remoteAddress;
-    const inChain = Visit.of(c as object, method).isFirstCall(origin.identity, c.req.routeIndex);
+    // One middleware of the application may wrap this one twice. A cost must not be billed twice then.
+    const inChain = estimates(options) || Visit.of(c as object, method).isFirstCall(origin.identity, c.req.routeIndex);
     const ticket = await admit(c, { method, url, headers, address, signal, inChain }) as Ticket;
     if (!ticket.verdict.allowed) {
       const own = options.denied && ticket.limited ? options.denied(c, ticket.verdict) : undefined;
