@@ -38,6 +38,7 @@ type keeperConfig struct {
 	Voters    int // 1, 3 or 5
 	Log       Log
 	Quorum    Quorum
+	Proposer  Proposer
 	ClusterID func() string
 	Alive     func() []nodeinfo.Info
 	Peer      func(event.Process) peer.State
@@ -208,6 +209,10 @@ func (k *keeper) keepServers(ctx context.Context, now time.Duration, v *lead.Vie
 		if !ok || ctx.Err() != nil {
 			return
 		}
+		if change.Demote && change.Server.ID == v.Self {
+			k.transferLead(ctx)
+			return
+		}
 		err := k.change(ctx, change)
 		if err == nil {
 			v.Servers, err = k.cfg.Quorum.Servers()
@@ -216,6 +221,15 @@ func (k *keeper) keepServers(ctx context.Context, now time.Duration, v *lead.Vie
 			k.complain(err)
 			return
 		}
+	}
+}
+
+// transferLead makes another voter the leader, which can then take this node's vote.
+func (k *keeper) transferLead(ctx context.Context) {
+	call, cancel := context.WithTimeout(ctx, serverTimeout)
+	defer cancel()
+	if err := k.cfg.Proposer.TransferLead(call); err != nil {
+		k.complain(fmt.Errorf("give up the vote of this node, which is being drained: %w", err))
 	}
 }
 

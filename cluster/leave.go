@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -33,8 +34,9 @@ const (
 	goneTime = 2 * time.Second
 )
 
-// Leave drains the node: it transfers raft's leadership, moves its rows and their counts to other
-// members, and passes its vote to a successor. Late checks are answered with a redirect. Leave
+// Leave drains the node: it transfers raft's leadership, and moves its rows and their counts to other
+// members. The leader moves its vote to a successor as soon as the drain begins. If there is none, the
+// node asks again after the drain, and the number of voters may shrink. Late checks are answered with a redirect. Leave
 // returns when every reachable peer routes by the new table, or ctx ends. If no other member is up,
 // the node keeps its rows and Leave returns nil.
 func (n *Node) Leave(ctx context.Context) error {
@@ -47,6 +49,9 @@ func (n *Node) Leave(ctx context.Context) error {
 	}
 	cancel()
 	err := n.askLeaders(ctx, &weirv1.LeaveRequest{Node: n.nodeBoot()})
+	if err == nil && n.isOnlyVoter() { // the leader leaves that vote in place, since a drained node may keep running
+		n.passVote(ctx)
+	}
 	if err == nil {
 		err = n.awaitDrained(ctx)
 	}
@@ -57,11 +62,24 @@ func (n *Node) Leave(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := n.askLeaders(ctx, &weirv1.LeaveRequest{Node: n.nodeBoot(), Resign: true}); err != nil && !errors.Is(err, errNoOtherMember) {
-		n.log.Warn("if this node is a voter, it stops without a successor", "err", err, trouble.Event)
-	}
+	n.passVote(ctx)
 	n.awaitPeers(ctx, n.Table().Epoch)
 	return ctx.Err()
+}
+
+// passVote asks the leader to change the voters so that this node can stop.
+func (n *Node) passVote(ctx context.Context) {
+	err := n.askLeaders(ctx, &weirv1.LeaveRequest{Node: n.nodeBoot(), Resign: true})
+	if err != nil && !errors.Is(err, errNoOtherMember) {
+		n.log.Warn("if this node is a voter, it stops without a successor", "err", err, trouble.Event)
+	}
+}
+
+// isOnlyVoter reports whether this node votes and no other does.
+func (n *Node) isOnlyVoter() bool {
+	servers, err := n.cfg.Quorum.Servers()
+	otherVotes := slices.ContainsFunc(servers, func(s ring.Server) bool { return s.Voter && s.ID != n.cfg.Self.ID })
+	return err == nil && !otherVotes
 }
 
 // awaitDrained waits until no row names this node any more. It returns errNoOtherMember if all

@@ -132,7 +132,7 @@ func New(cfg Config) (*Node, error) {
 	n.keeper = newKeeper(keeperConfig{
 		Self: cfg.Self, Durable: cfg.Durable, Voters: cfg.Voters, Log: cfg.Log, Quorum: cfg.Quorum, ClusterID: cfg.Founder.ClusterID,
 		Alive: n.alive, Peer: n.peerState, PolicyVersion: func() bucket.PolicyVersion { return cfg.Policies().Version }, Logger: cfg.Logger,
-		Roster: cfg.Roster,
+		Roster: cfg.Roster, Proposer: cfg.Proposer,
 	})
 	plane, err := control.New(control.Config{
 		Self: event.Process{ID: cfg.Self.ID, Boot: cfg.Self.Boot}, ClusterID: cfg.Founder.ClusterID, Store: cfg.Store, Overlay: n.stores.Overlay, Clock: cfg.Clock, Timings: event.Defaults(),

@@ -44,7 +44,8 @@ type Servers struct {
 }
 
 // Next returns the most urgent change, if there is one. Each change must be made on the
-// configuration that the one before it gave.
+// configuration that the one before it gave. If the change demotes the leader, the leader must transfer
+// the lead instead, and the next leader makes the change.
 func (s *Servers) Next(now time.Duration, v *View) (Change, bool) {
 	s.gone.note(now, v)
 	answering := *v
@@ -67,9 +68,12 @@ func (s *Servers) Next(now time.Duration, v *View) (Change, bool) {
 }
 
 // isUp reports whether the table lists this very process as up.
-func isUp(table *ring.Table, n *Node) bool {
+func isUp(table *ring.Table, n *Node) bool { return hasState(table, n, ring.Up) }
+
+// hasState reports whether the table lists this very process in a state.
+func hasState(table *ring.Table, n *Node, state ring.MemberState) bool {
 	place := table.Find(n.ID)
-	return place >= 0 && table.Members[place].Boot == n.Boot && table.Members[place].State == ring.Up
+	return place >= 0 && table.Members[place].Boot == n.Boot && table.Members[place].State == state
 }
 
 // Join returns the change that lets a node follow the log, as a non-voter. ok is false if raft has

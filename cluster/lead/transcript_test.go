@@ -28,6 +28,7 @@ type term struct {
 //	node ID… [addr=A] [memory] [strange]  nodes that are alive; a strange one does not agree
 //	gone ID…, back ID…                    nodes that die, and come back
 //	table ID…                             the members of the table, all up
+//	drain ID…, undo ID…                   members that are marked as leaving, and as up again
 //	servers                               raft's configuration
 //	plan                                  make changes until none is left
 //	resign ID                             make changes until a node may stop
@@ -76,6 +77,11 @@ func TestTranscripts(t *testing.T) {
 				for _, id := range ids {
 					l.view.Table.Members = append(l.view.Table.Members, ring.Member{ID: id, Boot: 1, State: ring.Up})
 				}
+			case "drain", "undo":
+				state := map[string]ring.MemberState{"drain": ring.Leaving, "undo": ring.Up}[d.Cmd]
+				for _, id := range ids {
+					l.view.Table.Members[l.view.Table.Find(id)].State = state
+				}
 			case "servers":
 				for _, s := range l.view.Servers {
 					fmt.Fprintf(&out, "%s\n", describe(s))
@@ -88,6 +94,9 @@ func TestTranscripts(t *testing.T) {
 					}
 					if !ok {
 						return out.String()
+					}
+					if d.Cmd == "plan" && c.Demote && c.Server.ID == l.view.Self {
+						return out.String() + "transfer the lead\n"
 					}
 					l.apply(&out, c)
 				}

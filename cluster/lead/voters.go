@@ -12,6 +12,8 @@ import (
 type census struct {
 	voters    int
 	answering []ring.Server // the voters that answer
+	staying   []ring.Server // those of them that are not being drained
+	leaving   []ring.Server // those of them that are being drained
 	dead      []ring.Server // the voters that do not answer, and have lost their partitions
 	longDead  int           // how many of those have been silent for shrinkAfter
 	ready     []ring.Server // the non-voters that can vote
@@ -29,6 +31,11 @@ func (s *Servers) count(now time.Duration, v *View) (c census) {
 		c.voters++
 		if !silent {
 			c.answering = append(c.answering, server)
+			if hasState(v.Table, v.find(server.ID), ring.Leaving) {
+				c.leaving = append(c.leaving, server)
+			} else {
+				c.staying = append(c.staying, server)
+			}
 			continue
 		}
 		place := v.Table.Find(server.ID)
@@ -48,12 +55,17 @@ func (s *Servers) count(now time.Duration, v *View) (c census) {
 // A dead voter loses its vote before its successor gets one. The successor may have died a moment ago, and the quorum would
 // depend on it if both had a vote. Without a successor, a dead voter is still wanted back, unless two of five are
 // dead: the other three then survive one more failure by themselves.
+//
+// A voter that is being drained may be killed at any moment, so it is replaced at once. Its successor gets a vote first.
 func (s *Servers) nextVoter(now time.Duration, v *View) (Change, bool) {
 	c := s.count(now, v)
-	zones := countZones(v, c.answering)
+	zones := countZones(v, c.staying)
 	even, hasSuccessor := c.voters%2 == 0, len(c.ready) > 0
 	grows := c.voters < s.Voters && hasSuccessor
 	shrinks := c.voters > s.Voters || (c.voters == 5 && c.longDead == 2)
+	// The only voter of a cluster that should have more keeps its vote until it stops. Otherwise the drain would make the
+	// quorum depend on a single other member.
+	replacesLeaving := len(c.leaving) > 0 && hasSuccessor && (c.voters > 1 || s.Voters == 1)
 	switch {
 	case c.voters == 1 && !s.Durable:
 		return Change{}, false // the others could not replace what the leader forgets with its process
@@ -64,6 +76,10 @@ func (s *Servers) nextVoter(now time.Duration, v *View) (Change, bool) {
 			return Change{Server: c.dead[0], Remove: true, Why: "voter replaced"}, true
 		}
 		return demote(c.dead[0], "it is silent"), true
+	case even && len(c.leaving) > 0:
+		return demote(followerFirst(v, c.leaving), "it is being drained"), true
+	case replacesLeaving:
+		return promote(zones.successor(c.ready), "successor of a voter that is being drained"), true
 	case len(c.answering) < c.voters:
 		return Change{}, false
 	case grows && len(c.ready) >= 2:
@@ -76,6 +92,15 @@ func (s *Servers) nextVoter(now time.Duration, v *View) (Change, bool) {
 		return promote(zones.successor(c.ready), "its zone has too few voters"), true
 	}
 	return Change{}, false
+}
+
+// followerFirst returns the first of some voters that is not the leader, or else the leader. The leader loses its vote last,
+// so that it can transfer the lead to a voter that stays.
+func followerFirst(v *View, voters []ring.Server) ring.Server {
+	if voters[0].ID == v.Self && len(voters) > 1 {
+		return voters[1]
+	}
+	return voters[0]
 }
 
 // zoneVotes counts voters by their zones. Nodes without a zone count as one zone. All servers that it is given are alive.
