@@ -355,3 +355,29 @@ func testASlowDiskIsATrouble(t *testing.T) {
 		t.Errorf("got the troubles %v two minutes later", got)
 	}
 }
+
+// A leader with a read-only disk cannot store the next term, so the other voters must elect its successor without it.
+func TestLeaderWithAReadOnlyDiskTransfersTheLead(t *testing.T) {
+	bubble.Run(t, testLeaderWithAReadOnlyDiskTransfersTheLead)
+}
+
+func testLeaderWithAReadOnlyDiskTransfersTheLead(t *testing.T) {
+	c, disks := faulty(t)
+	nodes := c.voters(3)
+	agree(t, nodes...)
+	servers, err := nodes[0].Servers()
+	if err != nil {
+		t.Fatal(err)
+	}
+	diskOf(nodes[0], *disks).fail(syscall.EROFS)
+	done := bubble.Within(t, 3*time.Second)
+	if err := nodes[0].TransferLeadTo(within(t, 3*time.Second), servers[2]); err != nil {
+		t.Fatal(err)
+	}
+	next := c.leader(nodes[1:]...)
+	if next.id != servers[2].ID {
+		t.Errorf("%s leads, want %s", next.id, servers[2].ID)
+	}
+	next.mustApply(change(documentOf("shop", "a")))
+	done("the first change")
+}

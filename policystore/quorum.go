@@ -113,6 +113,22 @@ func (s *Store) change(ctx context.Context, start func(timeout time.Duration) ra
 // needs no network and returns at once.
 func (s *Store) Abstain(on bool) { s.group.voting.Abstain(on) }
 
+// TransferLeadTo transfers leadership to one voter, and returns once this node no longer leads. Unlike TransferLead, it
+// appends nothing to the log.
+func (s *Store) TransferLeadTo(ctx context.Context, voter ring.Server) error {
+	r := s.group.raft
+	err := s.wait(ctx, func() error {
+		return r.LeadershipTransferToServer(raft.ServerID(voter.ID), raftnet.Named(voter.ID, voter.Addr)).Error()
+	})
+	if err == nil {
+		err = s.await(ctx, func() bool { return r.State() != raft.Leader })
+	}
+	if err != nil && r.State() == raft.Leader {
+		return fmt.Errorf("transfer raft's lead to %s: %w", voter.ID, err)
+	}
+	return nil
+}
+
 // TransferLead transfers leadership to another voter and returns once this node no longer leads. It
 // returns at once if this node does not lead, and fails if it is the only voter.
 func (s *Store) TransferLead(ctx context.Context) error {

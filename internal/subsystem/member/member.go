@@ -22,6 +22,7 @@ import (
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/cluster"
 	"github.com/weir-io/weir/internal/base/format"
+	"github.com/weir-io/weir/internal/storage/dirfiles"
 	"github.com/weir-io/weir/internal/storage/statefile"
 	"github.com/weir-io/weir/internal/subsystem"
 	"github.com/weir-io/weir/policy"
@@ -64,6 +65,7 @@ type Member struct {
 	Regulator *adapt.Regulator
 
 	cfg      Config
+	dataDir  *dirfiles.Watch       // nil without a data directory
 	draining atomic.Bool           // Leave has been called
 	recalled atomic.Bool           // the counts that were expected at the start have come back
 	former   atomic.Pointer[error] // set if the cluster was recovered without this node
@@ -83,6 +85,11 @@ func Open(cfg Config) (*Member, error) {
 		return nil, err
 	}
 	m.expected.Store(&expected)
+	if cfg.Store.Dir != nil {
+		if m.dataDir, err = dirfiles.NewWatch(cfg.Dir.Path); err != nil {
+			return nil, err
+		}
+	}
 	if err := m.loadStore(); err != nil {
 		return nil, err
 	}
@@ -90,6 +97,7 @@ func Open(cfg Config) (*Member, error) {
 		return nil, errors.Join(err, m.Store.Close())
 	}
 	m.replacer.open(m)
+	writableTopic.Handle(m.Cluster, m.answerWritable)
 	id := cfg.Cluster.Identity
 	id.ClusterID, id.Refuse, id.Member, id.Met = m.Store.ClusterName, m.Cluster.Refuse, m.Cluster.IsMember, m.met
 	m.Regulator = adapt.New(adapt.Config{
@@ -157,7 +165,8 @@ func (m *Member) Start() error {
 	return errors.Join(register(m.Store), register(m.Regulator), register(voterMetrics{m}))
 }
 
-// Run adjusts adaptive limits, the clock and raft's timeouts, frees expired buckets and replaces members, until ctx ends.
+// Run adjusts adaptive limits, the clock and raft's timeouts, frees expired buckets, replaces members, and transfers
+// the lead if the audit log fails, until ctx ends.
 func (m *Member) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	wg.Go(func() { m.Regulator.Run(ctx) })
@@ -165,6 +174,7 @@ func (m *Member) Run(ctx context.Context) {
 	wg.Go(func() { m.tendKeys(ctx) })
 	wg.Go(func() { subsystem.Every(ctx, followEvery, m.followDistance) })
 	wg.Go(func() { subsystem.Every(ctx, rosterEvery, func() { m.replacer.step(ctx) }) })
+	wg.Go(func() { m.watchAuditLog(ctx) })
 	if m.cfg.ExpectedMembers != "" {
 		wg.Go(func() { m.followExpected(ctx) })
 	}
