@@ -235,6 +235,9 @@ func hasMeter(d policystore.Document) bool {
 
 // change plans a change and makes it, unless only the plan is wanted.
 func (a *Admin) change(ctx context.Context, change policystore.Change, dryRun bool) (*weirv1.ApplyPoliciesResponse, *limiter.Error) {
+	if bad := a.awaitStart(ctx); bad != nil {
+		return nil, bad
+	}
 	version := a.cfg.Snapshot().Version
 	plan, warnings, err := a.cfg.Policies.Plan(change)
 	if err != nil {

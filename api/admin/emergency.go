@@ -44,6 +44,9 @@ func (a *Admin) applyEmergency(ctx context.Context, change policystore.Change) (
 	if refused := a.confineEmergency(ctx, change.Emergency); refused != nil {
 		return 0, refused
 	}
+	if bad := a.awaitStart(ctx); bad != nil {
+		return 0, bad
+	}
 	bound, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	result, err := a.cfg.Policies.Apply(bound, change)

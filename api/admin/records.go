@@ -45,6 +45,9 @@ func (a *Admin) changeRecords(ctx context.Context, in *weirv1.ChangeRecordsReque
 	if refused := confineRecords(ctx, in.GetChanges(), true); refused != nil { // as the log will read them
 		return nil, refused
 	}
+	if bad := a.awaitStart(ctx); bad != nil {
+		return nil, bad
+	}
 	before := a.cfg.Policies.Records()
 	var clients []records.Position
 	for _, change := range in.GetChanges() {

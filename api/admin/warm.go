@@ -42,6 +42,9 @@ func (a *Admin) warm(ctx context.Context, in *weirv1.WarmRequest) (*weirv1.WarmR
 		return nil, &limiter.Error{Code: limiter.InvalidArgument, Field: "domain",
 			Message: fmt.Sprintf("%.64q is not a name: use %s", domain, bounds.NameRule)}
 	}
+	if bad := a.awaitStart(ctx); bad != nil {
+		return nil, bad
+	}
 	change := policystore.Change{Warm: &weirv1.Warm{Domain: domain}}
 	change.Actor, change.Reason = in.GetActor(), in.GetChangeReason()
 	bound, cancel := context.WithTimeout(ctx, writeTimeout)
