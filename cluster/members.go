@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/base/quorum"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
@@ -32,6 +33,9 @@ const (
 	findLeaderAgain = 50 * time.Millisecond
 )
 
+// followWait is how long an operator's request waits for its change to reach the node that was asked.
+const followWait = 3 * time.Second
+
 // Drain has the rows of a member move to others, with all that is counted in them, or with undo
 // some move to it again. It returns the epoch of the table that says so; the moves follow. Its
 // errors are gRPC's.
@@ -45,7 +49,8 @@ func (n *Node) Remove(ctx context.Context, id string) (epoch ring.Epoch, err err
 	return n.operate(ctx, &weirv1.LeaveRequest{Node: &weirv1.NodeBoot{NodeId: id}, Remove: true})
 }
 
-// operate sends an operator's request to the current leader, and retries while it is unavailable.
+// operate sends an operator's request to the current leader, and retries while it is unavailable. It returns once
+// this node shows the change too.
 func (n *Node) operate(ctx context.Context, in *weirv1.LeaveRequest) (epoch ring.Epoch, err error) {
 	// A call to a leader that is cut off hangs, so the search for a leader must be able to end it.
 	led, end := context.WithCancel(ctx)
@@ -60,6 +65,7 @@ func (n *Node) operate(ctx context.Context, in *weirv1.LeaveRequest) (epoch ring
 	defer again.Stop()
 	for {
 		if epoch, err = n.leave(led, in); err == nil {
+			n.awaitOwnCopy(ctx, in, epoch)
 			return epoch, nil
 		}
 		if led.Err() != nil && ctx.Err() == nil {
@@ -71,6 +77,24 @@ func (n *Node) operate(ctx context.Context, in *weirv1.LeaveRequest) (epoch ring
 		select {
 		case <-again.C:
 		case <-led.Done():
+		}
+	}
+}
+
+// awaitOwnCopy waits until this node's log has a change that the leader has made for a request. It gives up after
+// followWait without an error, because the change is made and must not be repeated.
+func (n *Node) awaitOwnCopy(ctx context.Context, in *weirv1.LeaveRequest, epoch ring.Epoch) {
+	ctx, cancel := context.WithTimeout(ctx, followWait)
+	defer cancel()
+	isRemoved := func(s ring.Server) bool { return in.GetRemove() && s.ID == in.GetNode().GetNodeId() }
+	for {
+		// The removal of a node that has left the table changes only raft's servers.
+		servers, _ := n.cfg.Quorum.Servers() // none if raft is down
+		if n.Table().Epoch >= epoch && !slices.ContainsFunc(servers, isRemoved) {
+			return
+		}
+		if await.Sleep(ctx, hearAgainIn) != nil {
+			return
 		}
 	}
 }

@@ -111,7 +111,6 @@ func testDrainAndRemove(t *testing.T) {
 		t.Error("gossip was not told of the removal")
 	}
 	settled(t, c)
-	c.Agree(poll.Patience) // the removal was answered by the leader
 	r, err := c.Nodes[0].Admin.ListMembers(t.Context(), &weirv1.ListMembersRequest{})
 	if err != nil || len(r.GetMembers()) != 2 {
 		t.Errorf("%d members, %v, want 2", len(r.GetMembers()), err)

@@ -191,7 +191,6 @@ func TestFleetKeepsTheMinuteUnderNewLeaders(t *testing.T) {
 		for _, m := range dead { // an operator's script need not know which one was replaced
 			f.run("cluster", "remove", m.NodeID)
 		}
-		time.Sleep(time.Second) // the leader has answered, and a follower learns of the commit with its next message
 		f.wantMembers(4)
 	})
 }

@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/attack/respond"
 	"github.com/weir-io/weir/internal/security/audit/chain"
 	"github.com/weir-io/weir/internal/security/auth"
@@ -41,6 +42,8 @@ type outcome struct {
 	Incident []byte
 	Code     limiter.Code // 0 if the order was carried out
 	Message  string
+	// Version is the leader's policy version after the order. A leader of v0.8.0 or earlier leaves it 0.
+	Version bucket.PolicyVersion
 }
 
 func (o *order) origin() state.Origin {
@@ -114,7 +117,7 @@ func (t *Tracker) Undo(ctx context.Context, in *weirv1.AnswerIncidentRequest) (*
 	return &weirv1.AnswerIncidentResponse{Incident: m}, nil
 }
 
-// send has the leader carry an order out.
+// send has the leader carry an order out, and waits until its change is active at this node too.
 func (t *Tracker) send(ctx context.Context, o *order) (*weirv1.AnswerIncidentResponse, error) {
 	if t.blind() {
 		return nil, errNoNames
@@ -134,6 +137,7 @@ func (t *Tracker) send(ctx context.Context, o *order) (*weirv1.AnswerIncidentRes
 	if out.Code != 0 {
 		return nil, &limiter.Error{Code: out.Code, Message: out.Message}
 	}
+	_ = t.cfg.Store.Follow(ctx, out.Version) // the order is carried out even if this node's log lags
 	return &weirv1.AnswerIncidentResponse{Incident: m}, nil
 }
 
@@ -152,7 +156,7 @@ func (t *Tracker) answerOrder(ctx context.Context, question []byte) (answer []by
 			out.Code, out.Message = bad.Code, bad.Error()
 		} else {
 			j.hand(ctx)
-			out.Incident = pack(c.Incident)
+			out.Incident, out.Version = pack(c.Incident), t.cfg.Store.State().Version
 		}
 		answer, err = json.Marshal(out)
 	})

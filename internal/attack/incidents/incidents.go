@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"github.com/weir-io/weir/broadcast"
+	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/internal/attack/detect"
 	"github.com/weir-io/weir/internal/base/ask"
@@ -28,6 +29,7 @@ type Store interface {
 	Term() uint64
 	State() *state.State
 	Apply(ctx context.Context, change state.Change) (state.Result, error)
+	Follow(ctx context.Context, version bucket.PolicyVersion) error
 }
 
 // Config is what a Tracker is made of.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/charge/chargetest"
 	"github.com/weir-io/weir/internal/attack/detect"
 	"github.com/weir-io/weir/internal/attack/incidents"
@@ -109,6 +110,8 @@ func (s store) Leader() (id, addr string) { return fmt.Sprint(s.m.leader), "" }
 func (s store) Leading() bool             { return s.m.leader == s.m.place }
 func (s store) Term() uint64              { return uint64(s.m.leader + 1) }
 func (s store) State() *state.State       { return &s.m.state }
+
+func (store) Follow(context.Context, bucket.PolicyVersion) error { return nil }
 
 func (s store) Apply(ctx context.Context, c state.Change) (state.Result, error) {
 	r, e, verb := s.m.rig, c.Emergency, "end"
