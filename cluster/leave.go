@@ -17,11 +17,11 @@ import (
 )
 
 const (
-	leaveTry    = 2 * time.Second        // for one leader to answer
-	leaveRetry  = 100 * time.Millisecond // between two tries
-	leaderless  = 5 * time.Second        // without a leader for so long there is no quorum
-	hearTime    = 2 * time.Second        // for peers to hear of the table
-	handOnTime  = 2 * time.Second        // for raft's lead to go to another
+	leaveTry    = 2 * time.Second       // for one leader to answer
+	leaveRetry  = 20 * time.Millisecond // between two tries
+	leaderless  = 5 * time.Second       // without a leader for so long there is no quorum
+	hearTime    = 2 * time.Second       // for peers to hear of the table
+	handOnTime  = 2 * time.Second       // for raft's lead to go to another
 	hearAgainIn = 20 * time.Millisecond
 
 	leaveTrips = 8 // round trips on top of leaveTry and handOnTime: both may take new connections and commits

@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -52,7 +53,8 @@ func stopTogether(t *testing.T, c *nodetest.Cluster, grace time.Duration, nodes 
 }
 
 // wantRecovery waits 30 s at most until a change works and every key has its hits, in responses that are not degraded.
-func wantRecovery(t *testing.T, c *nodetest.Cluster, hits int) {
+// It leaves out the keys that are lost.
+func wantRecovery(t *testing.T, c *nodetest.Cluster, hits int, lost ...int) {
 	t.Helper()
 	began, nodes := time.Now(), c.Running()
 	poll.Within(t, 30*time.Second, "changes and exact checks", func() error {
@@ -60,14 +62,48 @@ func wantRecovery(t *testing.T, c *nodetest.Cluster, hits int) {
 			return err
 		}
 		for key := range sharedKeys {
+			if slices.Contains(lost, key) {
+				continue
+			}
 			got, err := peekShared(t, nodes[key%len(nodes)].Limiter, key)
 			if err != nil || got.GetDegraded() || int(got.GetRemaining()) != 100-hits {
-				return fmt.Errorf("key %d: %v, %w", key, got, err)
+				return errors.Join(err, fmt.Errorf("key %d: %v", key, got))
 			}
 		}
 		return nil
 	})
 	t.Logf("the cluster works after %v", time.Since(began))
+}
+
+// partitionsOfKeys returns the partition of each shared key.
+func partitionsOfKeys(t *testing.T, n *nodetest.Node) (partitions []uint32) {
+	for key := range sharedKeys {
+		got, err := n.Admin.InspectKey(t.Context(), &weirv1.InspectKeyRequest{Domain: "shop", Attributes: attributes("client", fmt.Sprint(key))})
+		if err != nil {
+			t.Fatal(err)
+		}
+		partitions = append(partitions, got.GetBuckets()[0].GetPartition())
+	}
+	return partitions
+}
+
+// lostKeys returns the shared keys whose owner and replica have both stopped.
+func lostKeys(t *testing.T, c *nodetest.Cluster, partitions []uint32) (keys []int) {
+	table, err := c.Running()[0].Admin.GetTable(t.Context(), &weirv1.GetTableRequest{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	runs := func(place int32) bool {
+		return place >= 0 && slices.ContainsFunc(c.Running(), func(n *nodetest.Node) bool {
+			return n.ID() == table.GetMembers()[place].GetNodeId()
+		})
+	}
+	for key, partition := range partitions {
+		if row := table.GetRows()[partition]; !runs(row.GetOwner()) && !runs(row.GetReplica()) {
+			keys = append(keys, key)
+		}
+	}
+	return keys
 }
 
 func TestQuorumSurvivesInterruptedDrainsOfAllVoters(t *testing.T) {
@@ -92,7 +128,7 @@ func TestQuorumSurvivesInterruptedDrainsOfAllVoters(t *testing.T) {
 			settled(t, c)
 			chargeShared(t, c, 3)
 			replicated(t, c)
-			old := c.Nodes[:tt.old]
+			old, partitions := c.Nodes[:tt.old], partitionsOfKeys(t, c.Nodes[0])
 			if tt.byCommand {
 				for _, n := range old {
 					if err := drain(t, c.Nodes[tt.old], n.ID(), false); err != nil {
@@ -104,7 +140,13 @@ func TestQuorumSurvivesInterruptedDrainsOfAllVoters(t *testing.T) {
 			} else {
 				stopTogether(t, c, time.Second/2, old...)
 			}
-			wantRecovery(t, c, 3)
+			// The drains have not ended, so a few partitions may have no copy on a new node yet.
+			lost := lostKeys(t, c, partitions)
+			t.Log("lost keys:", lost)
+			if len(lost) > sharedKeys/2 {
+				t.Errorf("%d of %d keys have no copy on a new node", len(lost), sharedKeys)
+			}
+			wantRecovery(t, c, 3, lost...)
 		})
 	}
 }

@@ -41,12 +41,18 @@ type Servers struct {
 
 	gone   absences
 	silent absences // also counts nodes that gossip reports and that do not answer
+
+	// leaderStayed is the last time at which the leader was not being drained, or else the time of the first plan.
+	leaderStayed time.Duration
 }
 
 // Next returns the most urgent change, if there is one. Each change must be made on the
 // configuration that the one before it gave. If the change demotes the leader, the leader must transfer
 // the lead instead, and the next leader makes the change.
 func (s *Servers) Next(now time.Duration, v *View) (Change, bool) {
+	if self := v.find(v.Self); s.gone == nil || self == nil || !hasState(v.Table, self, ring.Leaving) {
+		s.leaderStayed = now
+	}
 	s.gone.note(now, v)
 	answering := *v
 	answering.Nodes = slices.DeleteFunc(slices.Clone(v.Nodes), func(n Node) bool { return !n.Answers })

@@ -20,6 +20,10 @@ const replaceAfter = 5 * time.Second
 // a restart of the process.
 const shrinkAfter = 30 * time.Second
 
+// leaderLeavesAfter is how long a leader that is being drained keeps its vote. A node transfers the lead before its drain, so this
+// leader got it from another voter that stops too. A second election at once would delay the moves of the other votes.
+const leaderLeavesAfter = 2 * time.Second
+
 // A Node is a live node of the leader's cluster, as gossip and pings show it. The leader is one
 // of them: it agrees and answers.
 type Node struct {

@@ -13,13 +13,14 @@ type census struct {
 	voters    int
 	answering []ring.Server // the voters that answer
 	staying   []ring.Server // those of them that are not being drained
-	leaving   []ring.Server // those of them that are being drained
+	leaving   []ring.Server // those of them that are being drained, and should lose their votes now
 	dead      []ring.Server // the voters that do not answer, and have lost their partitions
 	longDead  int           // how many of those have been silent for shrinkAfter
 	ready     []ring.Server // the non-voters that can vote
 }
 
 func (s *Servers) count(now time.Duration, v *View) (c census) {
+	var leader []ring.Server // the leader, if it is being drained
 	for _, server := range v.Servers {
 		since, silent := s.silent[server.ID]
 		if !server.Voter {
@@ -31,10 +32,13 @@ func (s *Servers) count(now time.Duration, v *View) (c census) {
 		c.voters++
 		if !silent {
 			c.answering = append(c.answering, server)
-			if hasState(v.Table, v.find(server.ID), ring.Leaving) {
-				c.leaving = append(c.leaving, server)
-			} else {
+			switch {
+			case !hasState(v.Table, v.find(server.ID), ring.Leaving):
 				c.staying = append(c.staying, server)
+			case server.ID != v.Self:
+				c.leaving = append(c.leaving, server)
+			default:
+				leader = []ring.Server{server}
 			}
 			continue
 		}
@@ -46,6 +50,11 @@ func (s *Servers) count(now time.Duration, v *View) (c census) {
 		if now-since >= shrinkAfter {
 			c.longDead++
 		}
+	}
+	// The leader loses its vote last, so that it can transfer the lead to a voter that stays. It waits for leaderLeavesAfter,
+	// unless the quorum needs its vote.
+	if c.voters <= 2 || now-s.leaderStayed >= leaderLeavesAfter {
+		c.leaving = append(c.leaving, leader...)
 	}
 	return c
 }
@@ -77,7 +86,7 @@ func (s *Servers) nextVoter(now time.Duration, v *View) (Change, bool) {
 		}
 		return demote(c.dead[0], "it is silent"), true
 	case even && len(c.leaving) > 0:
-		return demote(followerFirst(v, c.leaving), "it is being drained"), true
+		return demote(c.leaving[0], "it is being drained"), true
 	case replacesLeaving:
 		return promote(zones.successor(c.ready), "successor of a voter that is being drained"), true
 	case len(c.answering) < c.voters:
@@ -92,15 +101,6 @@ func (s *Servers) nextVoter(now time.Duration, v *View) (Change, bool) {
 		return promote(zones.successor(c.ready), "its zone has too few voters"), true
 	}
 	return Change{}, false
-}
-
-// followerFirst returns the first of some voters that is not the leader, or else the leader. The leader loses its vote last,
-// so that it can transfer the lead to a voter that stays.
-func followerFirst(v *View, voters []ring.Server) ring.Server {
-	if voters[0].ID == v.Self && len(voters) > 1 {
-		return voters[1]
-	}
-	return voters[0]
 }
 
 // zoneVotes counts voters by their zones. Nodes without a zone count as one zone. All servers that it is given are alive.
