@@ -26,9 +26,10 @@ func passageOf(ctx context.Context, limiter any) *passage {
 	return p
 }
 
-// continues reports whether outer has counted the same check and is still open. In that case it closes outer.
+// continues reports whether outer has admitted the same check and is still open. In that case it closes outer.
 func (p *passage) continues(outer *passage) bool {
-	return reflect.DeepEqual(p.request, outer.request) && !outer.closed.Swap(true)
+	admitted := outer.verdict == nil || outer.verdict.Allowed
+	return admitted && reflect.DeepEqual(p.request, outer.request) && !outer.closed.Swap(true)
 }
 
 // inherit gives p the verdict of outer, and returns a context with p and that verdict.

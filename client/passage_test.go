@@ -27,6 +27,28 @@ func wantHits(t *testing.T, c *client.Client, want int) {
 	}
 }
 
+func TestADeniedRequestDoesNotPassTheSameMiddlewareAgain(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		c := dial(t, apitest.Open(t, hundredAnHour).Addr)
+		site, served := http.NewServeMux(), 0
+		limit := client.Middleware(c, client.HTTPRequest("d", client.FromHTTP(nil)), client.MiddlewareOptions{
+			Denied: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				if r.Header.Get("Was-Denied") == "" {
+					r.Header.Set("Was-Denied", "once")
+					site.ServeHTTP(w, r)
+				}
+			}),
+		})
+		site.Handle("/", limit(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { served++ })))
+		for range 105 {
+			site.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/", nil))
+		}
+		if served != 100 {
+			t.Errorf("%d requests were served, want 100", served)
+		}
+	})
+}
+
 func TestMiddlewareTakesOneHitBeforeTheHandler(t *testing.T) {
 	type middleware = func(http.Handler) http.Handler
 	served := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusOK) })
