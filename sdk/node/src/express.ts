@@ -118,11 +118,15 @@ export function middleware<Req extends IncomingMessage = IncomingMessage, Res ex
   const gate = new Gate(client, options, !options.exactPaths, origin);
   const { place } = origin;
   const callsInRoutes = new WeakMap<object, { route?: Route; calls: number }>();
+  const lastRouters = new WeakMap<object, unknown>();
 
   /** Tells the calls of Express from those of a handler, which all count. */
   function calledByRouter(req: ExpressRequest, next: unknown): boolean {
-    if (next === req.next) return true;
     const { route } = req;
+    // Each router sets its own req.next. That still shows if a tracer or the application has wrapped next.
+    const inNewRouter = !route && req.next !== lastRouters.get(req);
+    lastRouters.set(req, req.next);
+    if (next === req.next || inNewRouter) return true;
     const earlier = callsInRoutes.get(req);
     const calls = (earlier && earlier.route === route ? earlier.calls : 0) + 1;
     callsInRoutes.set(req, { route, calls });
