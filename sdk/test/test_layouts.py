@@ -557,6 +557,37 @@ def test_a_limited_hook_denies(fresh: Fresh, hook: str, function: Any) -> None:
     assert [app.test_client().get("/").status_code for _ in range(3)] == [200, 200, 429]
 
 
+@pytest.mark.parametrize("caller", ["handler of 404", "handler of 500", "after_request", "get"])
+def test_a_denied_function_stops_its_caller_in_flask(fresh: Fresh, caller: str) -> None:
+    app, limiter, done = Flask("shop"), flask.Limiter(fresh(Client), "2/h"), []
+    guard = limiter(lambda: None)
+
+    def work(made: Any) -> Any:
+        guard()
+        done.append(True)
+        return made if caller == "after_request" else ("handled", 400)
+
+    class Orders(MethodView):
+        post = limiter(lambda self: "posted")
+
+        def get(self):
+            self.post()
+            done.append(True)
+            return "served"
+
+    if caller == "get":
+        app.add_url_rule("/", view_func=Orders.as_view("orders"))
+    elif caller == "after_request":
+        app.get("/")(home)
+        app.after_request(work)
+    else:
+        app.errorhandler(int(caller[-3:]))(work)
+        if caller == "handler of 500":
+            app.get("/")(lambda: 1 / 0)
+    statuses = [app.test_client().get("/").status_code for _ in range(5)]
+    assert (len(done), statuses[2:]) == (2, [429] * 3)
+
+
 def answering_500(view):
     """Turns any exception into status 500. Unlike most decorators, it hides the function that it wraps."""
 

@@ -6,11 +6,11 @@ The check runs inside Flask, so it sees the address from ProxyFix, and after_req
 import functools
 import inspect
 import threading
-import traceback
 from collections.abc import Callable
 from typing import Any, TypeVar, cast
 
 from flask import Blueprint, Flask, Request, Response, abort, after_this_request, current_app, g, request
+from werkzeug.exceptions import HTTPException
 
 from ._admission import VISIT, Visit
 from ._gate import Gate, route_of
@@ -21,8 +21,6 @@ _View = TypeVar("_View", bound=Callable[..., Any])
 _OWN_VISIT = "weir.flask"  # the key in the environ of the Visit that this module ends
 _DENIAL = "weir.flask.denial"  # the key in the environ of a denial that was returned
 _RAISED = "weir.flask.raised"  # the key in the environ of a denial that was raised
-# These methods of Flask call the error handlers and the functions of after_request. They answer an exception with 500.
-_AFTER_VIEW = ("handle_user_exception", "handle_exception", "process_response")
 _following = threading.Lock()
 
 
@@ -36,27 +34,35 @@ def _innermost(function: Callable[..., Any]) -> object:
     return getattr(function, "__func__", function)
 
 
-def _is_view(function: Callable[..., Any]) -> bool:
-    """Reports whether a function is that of the request's route, or a method by which its class serves requests."""
-    routed = current_app.view_functions.get(request.endpoint or "")
+def _makes_response(function: Callable[..., Any]) -> bool:
+    """Reports whether a function is the request's view, the method of a view class that serves it, or a hook whose
+    result Flask takes as the response."""
+    app = current_app
+    routed = app.view_functions.get(request.endpoint or "")
     view_class = getattr(routed, "view_class", None)
-    names = ["dispatch_request", *(method.lower() for method in getattr(view_class, "methods", None) or ())]
-    views = [routed, *(getattr(view_class, name, None) for name in names)]
-    return any(view is not None and _innermost(view) is _innermost(function) for view in views)
-
-
-def _is_after_view() -> bool:
-    return any(frame.f_code.co_name in _AFTER_VIEW and frame.f_globals.get("__name__") == Flask.__module__
-               for frame, _ in traceback.walk_stack(inspect.currentframe()))
+    method = request.method.lower()
+    if method == "head" and not hasattr(view_class, method):
+        method = "get"
+    known = [routed, getattr(view_class, "dispatch_request", None), getattr(view_class, method, None)]
+    for scope in (None, *request.blueprints):
+        known += app.after_request_funcs.get(scope, ())
+        for handlers in app.error_handler_spec.get(scope, {}).values():
+            known += handlers.values()
+    return any(other is not None and _innermost(other) is _innermost(function) for other in known)
 
 
 def _deny(function: Callable[..., Any], denial: Response) -> Response:
     """Returns the denial of a view or an error handler. Raises any other, since a caller could take it for data."""
-    if not (_is_view(function) or _is_after_view()):
+    if not _makes_response(function):
         request.environ[_RAISED] = denial
         abort(denial)
     request.environ[_DENIAL] = denial
     return denial
+
+
+def _is_raised_denial(error: Exception) -> bool:
+    denial = request.environ.get(_RAISED)
+    return denial is not None and isinstance(error, HTTPException) and error.response is denial
 
 
 def _tear_down(error: BaseException | None) -> None:
@@ -68,7 +74,17 @@ def _tear_down(error: BaseException | None) -> None:
 
 def _follow(app: Flask) -> None:
     """Ends each visit with the response as it is after the error handlers and the functions of after_request."""
-    finalize = app.finalize_request
+    finalize, handle = app.finalize_request, app.handle_exception
+
+    def handle_or_deny(error: Exception) -> Response:
+        """Responds with a denial that was raised in an error handler or a hook. Flask would respond with 500."""
+        if not _is_raised_denial(error):
+            try:
+                return handle(error)
+            except HTTPException as raised:
+                if not _is_raised_denial(raised):
+                    raise
+        return app.finalize_request(request.environ[_RAISED], from_error_handler=True)
 
     def finalize_and_end(rv: Any, *args: Any, **kwargs: Any) -> Response:
         if _DENIAL in request.environ:  # a decorator may have taken it for data, or have failed on it
@@ -94,6 +110,7 @@ def _follow(app: Flask) -> None:
         if __name__ not in app.extensions:
             app.teardown_request_funcs.setdefault(None, []).append(_tear_down)
             setattr(app, "finalize_request", finalize_and_end)
+            setattr(app, "handle_exception", handle_or_deny)
             app.extensions[__name__] = True
 
 
