@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/weir-io/weir/internal/base/advertise"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/listen"
 	"github.com/weir-io/weir/ring"
 )
@@ -25,7 +26,12 @@ func (n *Node) advertise(ctx context.Context, self *ring.Member) error {
 			return fmt.Errorf("a listener binds every address, but %w: give --advertise with the host that others dial", err)
 		}
 		n.host = choice.Addr.String()
-		n.log.Info("chose the address to advertise; set --advertise to use another", "host", n.host, "reason", choice.Reason)
+		const chosen = "chose the address to advertise; set --advertise to use another"
+		if choice.Guessed {
+			n.log.Warn(chosen, "host", n.host, "reason", choice.Reason, trouble.Event)
+		} else {
+			n.log.Info(chosen, "host", n.host, "reason", choice.Reason)
+		}
 	}
 	self.PeerAddr, self.GRPCAddr, self.HTTPAddr = n.advertised(n.addr.Peer), n.advertised(n.addr.GRPC), n.advertised(n.addr.HTTP)
 	return nil

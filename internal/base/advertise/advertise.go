@@ -36,6 +36,8 @@ type Choice struct {
 	Addr netip.Addr
 	// Reason tells an operator why the address was chosen.
 	Reason string
+	// Guessed is set if the machine has several addresses, and the node has seeds that did not decide between them.
+	Guessed bool
 }
 
 // Choose returns the address that the node advertises on this machine.
@@ -61,13 +63,13 @@ func choose(n Node, own []netip.Addr, sourcesToSeeds func() []netip.Addr) (Choic
 	switch {
 	case n.Gossip.IsValid() && first.Is4():
 		// Nodes of v0.8.0 and earlier start with these settings. They keep their address through an upgrade.
-		return Choice{first, "it is the first private address"}, nil
+		return Choice{Addr: first, Reason: "it is the first private address"}, nil
 	case n.Gossip.IsGlobalUnicast():
-		return Choice{n.Gossip, "it is the address of --gossip-addr"}, nil
+		return Choice{Addr: n.Gossip, Reason: "it is the address of --gossip-addr"}, nil
 	case n.Peer.IsGlobalUnicast():
-		return Choice{n.Peer, "it is the address of --peer-addr"}, nil
+		return Choice{Addr: n.Peer, Reason: "it is the address of --peer-addr"}, nil
 	case first.IsValid() && len(own) == 1:
-		return Choice{first, "it is the only address"}, nil
+		return Choice{Addr: first, Reason: "it is the only address"}, nil
 	}
 	routed := slices.DeleteFunc(sourcesToSeeds(), func(a netip.Addr) bool { return !a.IsGlobalUnicast() })
 	if len(routed) > 0 {
@@ -75,10 +77,10 @@ func choose(n Node, own []netip.Addr, sourcesToSeeds func() []netip.Addr) (Choic
 		if !best.IsValid() {
 			best = routed[0]
 		}
-		return Choice{best, "it has the route to the seeds"}, nil
+		return Choice{Addr: best, Reason: "it has the route to the seeds"}, nil
 	}
 	if first.IsValid() {
-		return Choice{first, "it is the first private address, and no route to a seed is known"}, nil
+		return Choice{Addr: first, Reason: "it is the first private address, and no route to a seed is known", Guessed: len(n.Seeds) > 0}, nil
 	}
 	return Choice{}, ErrNoAddress
 }

@@ -53,6 +53,15 @@ func TestChoose(t *testing.T) {
 	}
 }
 
+func TestSeedsThatDoNotResolveMakeTheChoiceAGuess(t *testing.T) {
+	for sources, want := range map[string]bool{"": true, "10.0.0.2": false} {
+		got, err := choose(Node{Seeds: []string{"weir:7946"}}, addrs("172.17.0.1 10.0.0.2"), func() []netip.Addr { return addrs(sources) })
+		if err != nil || got.Guessed != want {
+			t.Errorf("with the sources %q: got %+v and %v, want Guessed %t", sources, got, err, want)
+		}
+	}
+}
+
 func TestOneAddressNeedsNoLookup(t *testing.T) {
 	_, err := choose(Node{}, addrs("10.0.0.2"), func() []netip.Addr {
 		t.Error("the seeds were looked up")
