@@ -160,6 +160,7 @@ func (n *Node) Start() error {
 	g, err := gossip.Start(gossip.Config{
 		Self: self, Bind: n.cfg.GossipAddr, Advertise: n.cfg.Advertise, Join: n.cfg.Join, Changed: n.changed, Ends: n.cfg.Ends,
 		Met: n.cfg.Identity.Met, Keys: n.cfg.GossipKeys, Logger: n.log,
+		CannotDial: func(other nodeinfo.Info) { n.oneWay.hear(other.Process(), other.PeerAddr) },
 	})
 	if err != nil {
 		return err

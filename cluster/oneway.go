@@ -22,7 +22,8 @@ const (
 	maxOneWay   = 64
 )
 
-// A oneWayPeer is a process that this node hears, by gossip or by a request to join, and that does not respond to pings.
+// A oneWayPeer is a process that this node hears of, and that does not respond to pings. It is heard by gossip, in the
+// response of a seed, or by its request to join.
 type oneWayPeer struct {
 	addr string
 	// first and last are the times at which it was heard.

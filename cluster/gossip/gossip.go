@@ -55,8 +55,11 @@ type Config struct {
 	Ends func(why error)
 	// Met is called with the id of another cluster whenever one of its nodes is met. It must not block or call
 	// the Gossip back. May be nil.
-	Met    func(clusterID string)
-	Logger *slog.Logger // nil = discard
+	Met func(clusterID string)
+	// CannotDial is called with a live node that a seed has listed, whenever its advertised address cannot be dialled. It must
+	// not block. May be nil.
+	CannotDial func(nodeinfo.Info)
+	Logger     *slog.Logger // nil = discard
 	// Keys returns at least one key: the first encrypts, and all decrypt. It is called for every message, and must
 	// not block. nil = nothing is encrypted.
 	Keys func() []keyring.Key

@@ -204,14 +204,14 @@ func (g *Gossip) Clusters() (awaited string, uninvited []string) {
 // list then shows its cluster, since it has no nodes of others.
 //
 // It returns the address of a listed node to join, or "" if there is none. A second connection to a virtual address could
-// end at another node, or at this one.
-func (g *Gossip) askSeed(addr string) (direct string, err error) {
+// end at another node, or at this one. It also returns what that node tells of itself.
+func (g *Gossip) askSeed(addr string) (direct string, node nodeinfo.Info, err error) {
 	nodes, err := g.readList(addr)
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.downSeeds[addr] = err != nil
 	if err != nil {
-		return "", fmt.Errorf("ask the seed %s: %w", addr, err)
+		return "", node, fmt.Errorf("ask the seed %s: %w", addr, err)
 	}
 	if seed := nodes[addr]; clusterOf(&seed) != "" {
 		nodes = map[string]nodeinfo.Info{addr: seed}
@@ -226,7 +226,7 @@ func (g *Gossip) askSeed(addr string) (direct string, err error) {
 			g.awaited = cmp.Or(n.Awaits, g.awaited)
 		}
 	}
-	return direct, nil
+	return direct, nodes[direct], nil
 }
 
 // readList returns the live nodes that the node at an address knows, by their gossip addresses. It makes memberlist's push
@@ -257,6 +257,7 @@ func (g *Gossip) readList(addr string) (map[string]nodeinfo.Info, error) {
 	nodes := map[string]nodeinfo.Info{}
 	for range head.Nodes {
 		var n struct {
+			Name       string
 			Addr, Meta []byte
 			Port       int
 			State      memberlist.NodeStateType
@@ -264,7 +265,10 @@ func (g *Gossip) readList(addr string) (map[string]nodeinfo.Info, error) {
 		if err := decoder.Decode(&n); err != nil {
 			return nil, err
 		}
-		if told, err := nodeinfo.Decode(n.Meta); err == nil && n.State == memberlist.StateAlive {
+		process, errName := nodeinfo.ParseName(n.Name)
+		told, errMeta := nodeinfo.Decode(n.Meta)
+		if errName == nil && errMeta == nil && n.State == memberlist.StateAlive {
+			told.ID, told.Boot = process.ID, process.Boot
 			nodes[net.JoinHostPort(net.IP(n.Addr).String(), strconv.Itoa(n.Port))] = told
 		}
 	}

@@ -216,14 +216,19 @@ func (g *Gossip) rejoin() error {
 
 // join exchanges lists with the node at an address.
 func (g *Gossip) join(addr string) error {
-	if g.choosing() && g.isSeed(addr) && !g.isOwn(addr) {
-		direct, err := g.askSeed(addr)
-		if direct == "" {
-			return err
-		}
-		addr = direct
+	if !g.choosing() || !g.isSeed(addr) || g.isOwn(addr) {
+		_, err := g.list.Join([]string{addr})
+		return err
 	}
-	_, err := g.list.Join([]string{addr})
+	direct, node, err := g.askSeed(addr)
+	if direct == "" {
+		return err
+	}
+	_, err = g.list.Join([]string{direct})
+	dialFailed := err != nil && strings.Contains(err.Error(), "dial tcp") // memberlist keeps only the text
+	if dialFailed && g.cfg.CannotDial != nil {
+		g.cfg.CannotDial(node)
+	}
 	return err
 }
 

@@ -52,12 +52,28 @@ func TestDoctorNamesOnlyTheAddressesThatFoundersCannotDial(t *testing.T) {
 	})
 }
 
+// Gossip itself fails if the advertised host is wrong. Only the responses of the seeds then tell of the other nodes.
+func TestDoctorNamesTheAddressThatASeedAdvertises(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		addrs := startFounders(t, func(cfg *node.Config) {
+			cfg.Advertise = strings.Replace(cfg.Advertise, "127.0.1.", "127.0.2.", 1)
+		})
+		for _, wait := range []time.Duration{10 * time.Second, 5 * time.Minute} {
+			time.Sleep(wait)
+			r := weir(t, "doctor", "--addr", strings.Join(addrs, ",")).want(t, exitDenied, "from n2 to n1; from n3 to n1\n", "addr=127.0.2.1:7071")
+			if findings := strings.Count(r.out, "\n  effect "); findings != 1 {
+				t.Errorf("the doctor has %d findings, want one:\n%s", findings, r.out)
+			}
+		}
+	})
+}
+
 func TestFoundersThatCanDialAgainFormTheirCluster(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		open := bubble.Network().Add(memnet.Fault{Port: 7071, Drop: true})
 		all := strings.Join(startFounders(t, func(*node.Config) {}), ",")
 		time.Sleep(15 * time.Second)
-		weir(t, "doctor", "--addr", all).want(t, exitDenied, "no cluster has formed", "addr=127.0.1.3:7071")
+		weir(t, "doctor", "--addr", all).want(t, exitDenied, "nodes without a cluster cannot dial", "addr=127.0.1.3:7071")
 		open()
 		time.Sleep(20 * time.Second)
 		weir(t, "doctor", "--addr", all).want(t, exitOK, "all is well: 3 nodes")

@@ -9,7 +9,7 @@ import (
 var dialRule = rule{
 	name: "WeirCannotDial", severity: critical, page: "runbooks.md#nodes-that-cannot-dial-each-other",
 	remedy: remedy{
-		atOnce: true, explains: "NoLeader NotReady PeerUnreachable PolicyFilesDiffer",
+		atOnce: true, explains: "NoLeader NodeDown NotReady PeerUnreachable PolicyFilesDiffer",
 		effect: "These nodes do not become ready, and give no verdicts.",
 		next: "Each node must be reachable at the address above. Correct its `--advertise` and `--peer-addr`, or open that port " +
 			"in the firewall. A port cannot be mapped to another number.",
@@ -36,5 +36,5 @@ func dialProblems(views []*weirv1.DiagnoseResponse) []*weirv1.ClusterProblem {
 	if len(links) == 0 {
 		return nil
 	}
-	return []*weirv1.ClusterProblem{dialRule.problem("no cluster has formed, because dials between its nodes fail: " + describeLinks(links))}
+	return []*weirv1.ClusterProblem{dialRule.problem("nodes without a cluster cannot dial their peers: " + describeLinks(links))}
 }
