@@ -212,7 +212,8 @@ test("one limiter on several routers of Express takes one hit", async (t) => {
     const routers = (limit) => make().use("/api", paths.map((path) => make.Router().use(limit).get(path, served)));
     const mounted = (limit) => make().use(limit).use("/api", make().use(limit).get("/items", served));
     const routes = (limit) => make().all("/api/:any", limit).get("/api/items", limit, served);
-    const traced = (limit) => routers((req, res, next) => limit(req, res, (error) => next(error))); // as by OpenTelemetry
+    // OpenTelemetry wraps next in this way.
+    const traced = (limit) => routers((req, res, next) => limit(req, res, (error) => next(error)));
     for (const layout of [routers, mounted, routes, traced]) {
       for (const options of [{}, { name: "api" }, { counts: (status) => status === 200 }]) {
         const send = await listen(t, layout(middleware(connect(), { rate: "2/h", ...options })));
