@@ -369,14 +369,15 @@ func testLeaderWithAReadOnlyDiskTransfersTheLead(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	successor := servers[slices.IndexFunc(servers, func(s ring.Server) bool { return s.ID == nodes[2].id })]
 	diskOf(nodes[0], *disks).fail(syscall.EROFS)
 	done := bubble.Within(t, 3*time.Second)
-	if err := nodes[0].TransferLeadTo(within(t, 3*time.Second), servers[2]); err != nil {
+	if err := nodes[0].TransferLeadTo(within(t, 3*time.Second), successor); err != nil {
 		t.Fatal(err)
 	}
 	next := c.leader(nodes[1:]...)
-	if next.id != servers[2].ID {
-		t.Errorf("%s leads, want %s", next.id, servers[2].ID)
+	if next.id != successor.ID {
+		t.Errorf("%s leads, want %s", next.id, successor.ID)
 	}
 	next.mustApply(change(documentOf("shop", "a")))
 	done("the first change")

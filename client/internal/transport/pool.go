@@ -43,7 +43,7 @@ type pool struct {
 	lost   chan struct{}           // tells that a node has become unreachable
 
 	mu      sync.Mutex
-	retired []*node // have left the list, calls may be under way; guarded by mu
+	retired []*node // the nodes that have left the list, at which calls may be under way; guarded by mu
 	err     error   // of the last look-up; guarded by mu
 }
 
