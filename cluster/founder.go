@@ -35,6 +35,8 @@ type founderConfig struct {
 	// Changed returns a channel that is closed at the next change of what Alive returns.
 	Changed func() <-chan struct{}
 	Logger  *slog.Logger // nil = discard
+	// Stateless is set if the node starts over by itself when its cluster is gone.
+	Stateless bool
 }
 
 // A founder gets this node into a log: it steps a [founding.Machine] and carries out its
@@ -75,9 +77,13 @@ func (f *founder) wait(e founding.Effects) {
 	default:
 		f.log.Debug("no cluster yet", "waits_for", e.Waits)
 	}
+	f.setWaits(e.Waits)
+}
+
+func (f *founder) setWaits(waits string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.waits = e.Waits
+	f.waits = waits
 }
 
 // run returns once the node is in a log that names its cluster, or ctx ends.
@@ -140,6 +146,9 @@ func (f *founder) step(m *founding.Machine) founding.Effects {
 	v.Pinned = f.pinned
 	e := m.Step(f.now(), v)
 	f.chosen = e.Chosen
+	if f.cfg.Stateless && f.cfg.Awaits != "" && e.Waits != "" && e.Chosen == "" { // the machine's advice is for nodes with disks
+		e.Misconfigured, e.Waits = false, "it waits for a member of cluster "+f.cfg.Awaits+" to respond"
+	}
 	if e.Waits != "" && len(uncertified) > 0 {
 		e.Waits += "; heard by gossip, but not reached with a valid certificate: " + strings.Join(uncertified, ", ")
 	}

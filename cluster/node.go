@@ -24,6 +24,7 @@ import (
 	"github.com/weir-io/weir/cluster/nodeinfo"
 	"github.com/weir-io/weir/cluster/peer"
 	"github.com/weir-io/weir/cluster/route"
+	"github.com/weir-io/weir/internal/base/stateless"
 	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/security/keyring"
 	"github.com/weir-io/weir/ring"
@@ -72,6 +73,8 @@ type Config struct {
 	// AtRisk is called before the node answers with a booking that its owner lacks, and before it applies a table. No other
 	// member may notice what a crash loses then. It may block for some milliseconds; nil = nothing is done.
 	AtRisk func()
+	// Stateless is nil unless the node keeps nothing on disk and still votes. It then ignores Expect.
+	Stateless *stateless.Hooks
 }
 
 // A Node is one member of a cluster.
@@ -88,6 +91,9 @@ type Node struct {
 	oneWay  oneWayPeers
 	topics  sync.Map     // topic → Handler
 	led     atomic.Int64 // when CanAnswer saw a leader last, nanoseconds since began
+
+	// sendsMerge is set once this node has begun to tell the members that they have lost a merge.
+	sendsMerge atomic.Bool
 
 	view   atomic.Pointer[view] // stored under mu
 	tables broadcast.Broadcast  // a newer view is stored
@@ -154,11 +160,12 @@ func New(cfg Config) (*Node, error) {
 // Start joins gossip and starts answering peers.
 func (n *Node) Start() error {
 	self := nodeinfo.Info{Member: n.cfg.Self, Durable: n.cfg.Durable, Fresh: n.cfg.Founder.Fresh(), Expect: n.cfg.Expect, ClusterID: n.cfg.Founder.ClusterID()}
+	self.Stateless = n.cfg.Stateless != nil
 	if log, ok := n.cfg.Founder.(awaiter); ok && self.ClusterID == "" {
 		self.Awaits = log.Awaited()
 	}
 	g, err := gossip.Start(gossip.Config{
-		Self: self, Bind: n.cfg.GossipAddr, Advertise: n.cfg.Advertise, Join: n.cfg.Join, Changed: n.changed, Ends: n.cfg.Ends,
+		Self: self, Bind: n.cfg.GossipAddr, Advertise: n.cfg.Advertise, Join: n.seeds(), Changed: n.changed, Ends: n.cfg.Ends,
 		Met: n.cfg.Identity.Met, Keys: n.cfg.GossipKeys, Logger: n.log,
 		CannotDial: func(other nodeinfo.Info) { n.oneWay.hear(other.Process(), other.PeerAddr) },
 	})
@@ -167,7 +174,7 @@ func (n *Node) Start() error {
 	}
 	n.founder = newFounder(founderConfig{
 		Config:  founding.Config{Self: n.cfg.Self.ID, Expect: n.cfg.Expect, Voters: n.cfg.Voters, Joins: len(n.cfg.Join) > 0, Awaits: self.Awaits},
-		Founder: n.cfg.Founder, Uncertified: n.uncertified, Clusters: g.Clusters,
+		Founder: n.cfg.Founder, Uncertified: n.uncertified, Clusters: g.Clusters, Stateless: self.Stateless,
 		Alive: n.alive, Searched: g.Searched, Update: g.Update, Ask: n.askJoin, Changed: n.changes.Next, Logger: n.log,
 	})
 	n.gossip.Store(g) // after the founder, which Refuse uses once there is gossip
@@ -180,7 +187,12 @@ func (n *Node) Start() error {
 	n.wg.Go(func() { n.serve() })
 	n.wg.Go(func() { n.cfg.Listener.ServeStreams(n.serveFrames) })
 	n.wg.Go(func() { n.keeper.run(ctx) })
-	n.wg.Go(func() { n.founder.run(ctx) })
+	if self.Stateless {
+		n.Handle(mergeTopic, n.merged)
+		n.wg.Go(func() { n.runStateless(ctx) })
+	} else {
+		n.wg.Go(func() { n.founder.run(ctx) })
+	}
 	n.wg.Go(func() { n.followGossip(ctx) })
 	n.wg.Go(func() { n.report(ctx) })
 	n.wg.Go(func() { n.watchOneWayPeers(ctx) })

@@ -15,28 +15,49 @@ const (
 )
 
 // exposed returns the first listener that other machines can reach, with its flag. Both are empty if there is none.
+// For a stateless node it considers only the listeners for clients, since the gossip keys protect the others.
 func (c *Config) exposed() (flag, addr string) {
 	for _, l := range c.listeners() {
-		if _, ok := listen.Socket(l.addr); ok {
-			continue
-		}
-		if host, _, err := net.SplitHostPort(l.addr); err == nil && !loopback.Host(host) {
+		if l.isExposed() && (!c.Stateless || !l.isForNodes()) {
 			return l.flag, l.addr
 		}
 	}
 	return "", ""
 }
 
+func (l listener) isExposed() bool {
+	_, isSocket := listen.Socket(l.addr)
+	host, _, err := net.SplitHostPort(l.addr)
+	return !isSocket && err == nil && !loopback.Host(host)
+}
+
+// exposedWithoutKeys returns a listener of a stateless node that other machines can reach, and that no keys protect.
+func (c *Config) exposedWithoutKeys() (l listener, found bool) {
+	for _, l := range c.listeners() {
+		if c.Stateless && c.GossipKeys == "" && l.isForNodes() && l.isExposed() {
+			return l, true
+		}
+	}
+	return listener{}, false
+}
+
 // authOn reports whether callers need credentials. Insecure alone does not turn them off for a node with
 // a certificate: the image sets it.
 func (c *Config) authOn() bool {
 	flag, _ := c.exposed()
+	if c.Stateless && c.Auth == "" { // it has no principals, so only OpenID can authenticate a caller
+		return flag != "" && c.OIDCIssuer != ""
+	}
 	return c.Auth == authOn || c.Auth == "" && flag != "" && (!c.Insecure || c.TLSCert != "")
 }
 
 // plaintext reports whether other machines can reach a node that does not encrypt everything.
 func (c *Config) plaintext() bool {
 	flag, _ := c.exposed()
+	if c.Stateless {
+		_, lacksKeys := c.exposedWithoutKeys()
+		return lacksKeys || (flag != "" && c.TLSCert == "" && c.PublicCert == "")
+	}
 	return flag != "" && (c.TLSCert == "" || c.GossipKeys == "")
 }
 
@@ -67,8 +88,20 @@ func (c *Config) validateAccess(bad func(flag, format string, args ...any)) {
 	if c.Auth != "" && c.Auth != authOn && c.Auth != authOff {
 		bad("auth", "%.32q is not on or off", c.Auth)
 	}
-	if flag, addr := c.exposed(); !c.Insecure && (c.plaintext() || c.unguarded()) {
+	if c.Insecure || (!c.plaintext() && !c.unguarded()) {
+		return
+	}
+	const otherwise = "bind a loopback address, or give --insecure on a network you trust"
+	flag, addr := c.exposed()
+	switch l, lacksKeys := c.exposedWithoutKeys(); {
+	case lacksKeys:
+		bad(l.flag, "%q is beyond loopback, where a stateless node needs --gossip-keys: give that "+
+			"(`weir cert ca` makes the file), "+otherwise, l.addr)
+	case c.Stateless:
+		bad(flag, "%q is beyond loopback, where a stateless node needs --public-cert, --public-key and --oidc-issuer "+
+			"with auth on: give what is missing, "+otherwise, addr)
+	default:
 		bad(flag, "%q is beyond loopback, where a node needs %s: give what is missing (`weir cert` makes the files), "+
-			"bind a loopback address, or give --insecure on a network you trust", addr, strings.Join(c.lacks(), ", "))
+			otherwise, addr, strings.Join(c.lacks(), ", "))
 	}
 }

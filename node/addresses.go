@@ -50,7 +50,7 @@ func (l *listeners) close() {
 }
 
 // bind binds the listeners of clients and peers.
-func (n *Node) bind(l *listeners, self ring.Member) (err error) {
+func (n *instance) bind(l *listeners, self ring.Member) (err error) {
 	n.openConnections()
 	if n.cfg.GRPCAddr != "" {
 		if l.grpc, err = n.bindClients("grpc-addr", n.cfg.GRPCAddr, grpcConnectionBytes); err != nil {
@@ -88,7 +88,7 @@ func (n *Node) bind(l *listeners, self ring.Member) (err error) {
 }
 
 // bindClients binds a listener of clients and, if it cannot, names the flag to change.
-func (n *Node) bindClients(flag, addr string, connectionBytes int64) (net.Listener, error) {
+func (n *instance) bindClients(flag, addr string, connectionBytes int64) (net.Listener, error) {
 	l, err := listen.Listen(addr)
 	if err != nil {
 		return nil, taken(flag, addr, err)
@@ -117,9 +117,9 @@ func hostID() (string, error) {
 	return name, nil
 }
 
-// Dashboard returns the URL of the node's dashboard, "" if HTTP is served on a Unix socket.
-func (n *Node) Dashboard() string {
-	at := n.Addresses().HTTP
+// dashboard is [Node.Dashboard].
+func (n *instance) dashboard() string {
+	at := n.addr.HTTP
 	host, port, err := net.SplitHostPort(at)
 	if _, socket := listen.Socket(at); socket || err != nil {
 		return ""
@@ -128,7 +128,7 @@ func (n *Node) Dashboard() string {
 		host = n.host
 	}
 	u := url.URL{Scheme: "http", Host: net.JoinHostPort(host, port), Path: ui.Path}
-	if n.cfg.TLSCert != "" {
+	if n.security.Certs.ServesClients() {
 		u.Scheme = "https"
 	}
 	return u.String()

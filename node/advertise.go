@@ -15,7 +15,7 @@ import (
 )
 
 // advertise chooses the host for the listeners that bind all addresses, and sets the addresses that others dial in self.
-func (n *Node) advertise(ctx context.Context, self *ring.Member) error {
+func (n *instance) advertise(ctx context.Context, self *ring.Member) error {
 	n.host = n.cfg.Advertise
 	bound := []string{n.cfg.GossipAddr, n.addr.Peer, n.addr.GRPC, n.addr.HTTP}
 	if n.host == "" && slices.ContainsFunc(bound, isWildcard) {
@@ -39,7 +39,7 @@ func (n *Node) advertise(ctx context.Context, self *ring.Member) error {
 
 // advertised returns the host:port that others dial for a listener. It returns "" for a listener that is off or on a Unix
 // socket.
-func (n *Node) advertised(bound string) string {
+func (n *instance) advertised(bound string) string {
 	host, port, err := net.SplitHostPort(bound)
 	_, isSocket := listen.Socket(bound)
 	if isSocket || err != nil {
@@ -49,7 +49,7 @@ func (n *Node) advertised(bound string) string {
 }
 
 // advertisedHost returns the host that others dial for a listener, or "" if they dial the one that it binds.
-func (n *Node) advertisedHost(bound string) string {
+func (n *instance) advertisedHost(bound string) string {
 	if isWildcard(bound) {
 		return n.host
 	}

@@ -23,7 +23,7 @@ const (
 
 // sharedSettings returns, by name, what the node runs with for the settings in which all nodes must agree. The values may
 // hold secrets.
-func (n *Node) sharedSettings() map[string]string {
+func (n *instance) sharedSettings() map[string]string {
 	all := map[string]string{}
 	for field, value := range reflect.ValueOf(n.cfg).Fields() {
 		switch name := field.Tag.Get("yaml"); field.Tag.Get("nodes") {
@@ -46,7 +46,7 @@ func unset(value reflect.Value) bool {
 }
 
 // notes returns what a diagnosis says about this node besides its metrics. They hold no secret.
-func (n *Node) notes() alert.Notes {
+func (n *instance) notes() alert.Notes {
 	if !n.started.Load() { // peers are answered before the limiter exists
 		return alert.Notes{}
 	}
@@ -81,7 +81,7 @@ var (
 )
 
 // stateMetrics collects whether a node is ready, its lasting troubles, and the digests of its shared settings.
-type stateMetrics struct{ node *Node }
+type stateMetrics struct{ node *instance }
 
 // Describe implements [prometheus.Collector].
 func (stateMetrics) Describe(ch chan<- *prometheus.Desc) {

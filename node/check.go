@@ -35,7 +35,11 @@ func Check(ctx context.Context, cfg Config) (err error) {
 		return err
 	}
 	cfg.Clock, cfg.Registry = clock.NewSystem(), prometheus.NewRegistry()
-	n := &Node{cfg: cfg, log: cfg.Logger, metrics: &registry{shared: cfg.Registry}}
+	kept, err := openStateless(&cfg)
+	if err != nil {
+		return err
+	}
+	n := &instance{cfg: cfg, log: cfg.Logger, metrics: &registry{shared: cfg.Registry}, kept: kept}
 	if n.log == nil {
 		n.log = slog.New(slog.DiscardHandler)
 	}

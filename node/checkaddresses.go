@@ -114,7 +114,7 @@ func overlap(a, b string) bool {
 }
 
 // checkAdvertised returns why the node could not tell others where it is.
-func (n *Node) checkAdvertised(ctx context.Context, id string) error {
+func (n *instance) checkAdvertised(ctx context.Context, id string) error {
 	c := &n.cfg
 	bound := func(addr string) string {
 		at, err := net.ResolveTCPAddr("tcp", addr)

@@ -5,17 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/weir-io/weir/internal/base/connections"
 	"github.com/weir-io/weir/internal/base/trouble"
 )
 
-// Close drains the node, answers what it took, leaves the table and stops. It
-// returns when nothing of the node runs any more. Calls of clients that are still in flight after
-// finishTime are cancelled, which the log says and which is not an error: a client that reads no
-// answers must not make a stop fail. If the node cannot leave the table, for lack of a quorum, it
-// stops all the same: its rows move once the others have a leader again.
-func (n *Node) Close(ctx context.Context) error {
+// close is [Node.Close].
+func (n *instance) close(ctx context.Context) error {
 	var err error
 	n.closing.Do(func() {
 		n.log.Info("stopping: draining")
@@ -33,12 +30,16 @@ func (n *Node) Close(ctx context.Context) error {
 	return err
 }
 
-// Kill stops the node as a crash would: nothing is drained, no peer is told.
-func (n *Node) Kill() {
+// abort stops the instance without a drain. Calls in flight are cancelled after grace. If that is 0, no peer is told.
+func (n *instance) abort(grace time.Duration) {
 	n.closing.Do(func() {
-		now, cancel := context.WithCancel(context.Background())
-		cancel()
-		if err := n.shutdown(now); err != nil {
+		ctx, cancel := context.WithCancel(context.Background())
+		defer cancel()
+		if grace == 0 {
+			cancel()
+		}
+		defer time.AfterFunc(grace, cancel).Stop()
+		if err := n.shutdown(ctx); err != nil {
 			n.log.Warn("killed", "err", err, trouble.Event)
 		}
 	})
@@ -46,7 +47,7 @@ func (n *Node) Kill() {
 }
 
 // shutdown stops all that was started, and waits for it. Each step has its own time, and all end with ctx.
-func (n *Node) shutdown(ctx context.Context) error {
+func (n *instance) shutdown(ctx context.Context) error {
 	defer close(n.done)
 	defer n.metrics.unregisterAll()
 	n.stop()
@@ -78,7 +79,7 @@ func (n *Node) shutdown(ctx context.Context) error {
 
 // stopDeciding stops the servers of clients, whose calls may finish within finishTime, and then the cluster. No count
 // changes after that.
-func (n *Node) stopDeciding(ctx context.Context) error {
+func (n *instance) stopDeciding(ctx context.Context) error {
 	if n.member == nil {
 		return nil
 	}
@@ -115,7 +116,7 @@ func stopped(part string, err error) error {
 }
 
 // cut logs that a server of clients was stopped before its calls had ended.
-func (n *Node) cut(server string, err error) {
+func (n *instance) cut(server string, err error) {
 	if err != nil && !errors.Is(err, context.Canceled) {
 		n.log.Warn("client calls were cancelled at shutdown", "server", server, "err", err, trouble.Event)
 	}

@@ -62,7 +62,7 @@ func TestStalledClientLeavesTheClusterItsTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log strings.Builder
 		http := httpapi.New(httpapi.Config{})
-		n := &Node{log: slog.New(slog.NewTextHandler(&log, nil)), servers: []server{{service: http}}, watching: &watching.Watching{}}
+		n := &instance{log: slog.New(slog.NewTextHandler(&log, nil)), servers: []server{{service: http}}, watching: &watching.Watching{}}
 		n.member = &member.Member{Cluster: withUndeliveredHit(t, peers, n.log), Buckets: bucket.NewStore(bucket.Config{Memory: 1 << 20})}
 		clients := bufconn.Listen(1024)
 		n.wg.Go(func() { _ = http.Serve(clients) })

@@ -31,11 +31,15 @@ const (
 // equal value, must all set it or none, or may each have their own; weir doctor compares them.
 type Config struct {
 	// NodeID names the node for life: 1 to 64 characters of A-Z a-z 0-9 _ . : -
-	// Default: the data dir's, else the host name.
+	// Default: the data dir's, else the host name. A stateless node adds random characters to that.
 	NodeID string `yaml:"node_id" nodes:"own"`
 	// DataDir keeps the node's id, its cluster's id and raft's log, and a copy of its counts.
 	// Default: none, all in memory.
 	DataDir string `yaml:"data_dir" nodes:"set"`
+	// Stateless runs the node without a disk and without an operator. It keeps the raft log in memory, votes, and follows
+	// Policies. If its cluster loses the quorum, the node starts over, and all counts begin again. It forms a cluster only
+	// with other stateless nodes. With GossipKeys and no TLSCert, it derives the certificates of nodes from those keys.
+	Stateless bool `yaml:"stateless" nodes:"own"`
 	// NoLocalCopy keeps no counts in DataDir. A stop of all nodes then loses them, unless Snapshot is set.
 	NoLocalCopy bool `yaml:"no_local_copy" nodes:"equal"`
 	// GRPCAddr is where clients and admin come in: host:port, or unix:PATH. An empty address turns the listener off.
@@ -252,6 +256,9 @@ func (c *Config) listeners() []listener {
 		{"grpc-addr", c.GRPCAddr}, {"peer-addr", c.PeerAddr}, {"http-addr", c.HTTPAddr}, {"gossip-addr", c.GossipAddr}, {"resp-addr", c.RESPAddr},
 	}
 }
+
+// isForNodes reports whether only other nodes connect to a listener.
+func (l listener) isForNodes() bool { return l.flag == "peer-addr" || l.flag == "gossip-addr" }
 
 // auditFiles returns where the audit log and the access log are written, empty for nowhere. The access log lies
 // beside the audit log, or in the data directory if that is a device or a pipe.

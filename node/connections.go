@@ -49,7 +49,7 @@ func (c *Config) memoryForConnections(buckets int64) int64 {
 }
 
 // openConnections makes the pool of the clients' connections, and logs its bounds.
-func (n *Node) openConnections() {
+func (n *instance) openConnections() {
 	descriptors := connections.Descriptors()
 	n.connections = connections.New(connections.Config{
 		Descriptors: descriptors, Memory: n.cfg.memoryForConnections(0), MaxAge: connections.MaxAge, Shed: &n.shed, Logger: n.log,
@@ -59,7 +59,7 @@ func (n *Node) openConnections() {
 }
 
 // followBuckets gives connections the memory that buckets leave free, until ctx ends.
-func (n *Node) followBuckets(ctx context.Context) {
+func (n *instance) followBuckets(ctx context.Context) {
 	subsystem.Every(ctx, time.Second, func() {
 		n.connections.SetMemory(n.cfg.memoryForConnections(n.member.Buckets.Usage().Bytes))
 	})

@@ -3,77 +3,33 @@ package node
 import (
 	"cmp"
 	"context"
+	"errors"
 	"log/slog"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/weir-io/weir/api/admin"
-	"github.com/weir-io/weir/clock"
-	"github.com/weir-io/weir/internal/base/connections"
-	"github.com/weir-io/weir/internal/base/noverdict"
-	"github.com/weir-io/weir/internal/base/shed"
 	"github.com/weir-io/weir/internal/base/trouble"
-	"github.com/weir-io/weir/internal/subsystem/member"
-	"github.com/weir-io/weir/internal/subsystem/regions"
-	"github.com/weir-io/weir/internal/subsystem/security"
-	"github.com/weir-io/weir/internal/subsystem/sources"
-	"github.com/weir-io/weir/internal/subsystem/storage"
-	"github.com/weir-io/weir/internal/subsystem/watching"
-	"github.com/weir-io/weir/limiter"
-	"github.com/weir-io/weir/rollout"
-)
-
-// How long the steps of Close may take. They leave the last snapshot 2 s or more of the 30 s after
-// which a supervisor loses patience.
-const (
-	drainTime  = 20 * time.Second
-	finishTime = 5 * time.Second
-	peersTime  = 2 * time.Second // for the last hits on rights and hand-overs, the farewell in gossip and the calls of peers
+	"github.com/weir-io/weir/policystore/probation"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
 // A Node is one running node of weir.
 type Node struct {
-	cfg  Config
-	log  *slog.Logger
-	addr Addresses
-	// host is the host that others dial for the listeners that bind all addresses.
-	host string
+	// current is the latest instance. Only a stateless node ever replaces it.
+	current atomic.Pointer[instance]
+	// restarting is nil unless current has been stopped, and has no successor yet. It then holds what Ready returns.
+	restarting atomic.Pointer[error]
 
-	// metrics stands for cfg.Registry. All parts of the node register their collectors through it.
-	metrics *registry
+	// stopRestarts ends the goroutine of restarts, which only a stateless node has.
+	stopRestarts context.CancelFunc
+	restarts     sync.WaitGroup
 
-	// troubles is filled by the warnings of log.
-	troubles *trouble.List
-	refusals *noverdict.Tally
-
-	// The subsystems stand in the order in which they are opened. After a failed start, the later ones are nil.
-	sources  *sources.Sources
-	security *security.Security
-	storage  *storage.Storage
-	watching *watching.Watching
-	member   *member.Member
-	regions  *regions.Regions
-
-	limiter     *limiter.Limiter
-	rollouts    *rollout.Steerer
-	admin       *admin.Admin
-	servers     []server
-	connections *connections.Pool
-	shed        shed.Counts
-	started     atomic.Bool // all of the above are set
-
-	stop    context.CancelFunc // ends the goroutines of Start
-	wg      sync.WaitGroup     // the goroutines of Start
-	closing sync.Once
-	done    chan struct{} // closed when nothing of the node runs any more
-
-	broken chan struct{} // closed when a server of clients stopped by itself
+	broken chan struct{} // closed when the node cannot go on
 
 	mu  sync.Mutex
-	err error // guarded by mu: why it did
+	err error // guarded by mu: why it cannot
 }
 
 // Start starts a node. It returns once all listeners are bound and the node answers,
@@ -82,39 +38,117 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	n := &Node{cfg: cfg, log: cfg.Logger, done: make(chan struct{}), broken: make(chan struct{})}
-	if n.log == nil {
-		n.log = slog.New(slog.DiscardHandler)
+	if cfg.Logger == nil {
+		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	n.log, n.troubles = trouble.Attach(n.log)
-	n.refusals = noverdict.New(n.log)
-	var system *clock.System
-	if n.cfg.Clock == nil {
-		system = clock.NewSystem()
-		n.cfg.Clock = system
+	cfg.Logger, _ = trouble.Attach(cfg.Logger)
+	cfg.Version = cmp.Or(cfg.Version, buildVersion())
+	if cfg.Registry == nil {
+		cfg.Registry = prometheus.NewRegistry()
 	}
-	n.cfg.Version = cmp.Or(n.cfg.Version, buildVersion())
-	if n.cfg.Registry == nil {
-		n.cfg.Registry = prometheus.NewRegistry()
-	}
-	n.metrics = &registry{shared: n.cfg.Registry}
-	run, stop := context.WithCancel(context.Background())
-	n.stop = stop
-	err := n.serveProfiles(run)
-	if err == nil {
-		err = n.start(ctx, system)
-	}
+	kept, err := openStateless(&cfg)
 	if err != nil {
-		n.Kill()
 		return nil, err
 	}
-	n.wg.Go(func() { n.member.Run(run) })
-	n.wg.Go(func() { n.storage.Run(run) })
-	n.wg.Go(func() { n.security.Run(run) })
-	n.wg.Go(func() { n.watching.Run(run) })
-	n.wg.Go(func() { n.sources.Run(run) })
-	n.wg.Go(func() { n.regions.Run(run) })
-	n.wg.Go(func() { n.followBuckets(run) })
-	n.wg.Go(func() { n.rollouts.Run(run) })
+	n := &Node{broken: make(chan struct{})}
+	first, err := startInstance(ctx, cfg, kept, n.fail)
+	if err != nil {
+		return nil, err
+	}
+	n.current.Store(first)
+	run, stop := context.WithCancel(context.Background())
+	n.stopRestarts = stop
+	if kept != nil {
+		n.restarts.Go(func() { n.restartOnRequest(run, cfg, kept) })
+	}
 	return n, nil
+}
+
+// Addresses returns where the node's listeners are bound.
+func (n *Node) Addresses() Addresses { return n.current.Load().addr }
+
+// Dashboard returns the URL of the node's dashboard, "" if HTTP is served on a Unix socket.
+func (n *Node) Dashboard() string { return n.current.Load().dashboard() }
+
+// ID returns the node's id.
+func (n *Node) ID() string { return n.current.Load().ID() }
+
+// Members returns what the call ListMembers does, to the program that runs the node. It needs no credential.
+func (n *Node) Members(ctx context.Context) (*weirv1.ListMembersResponse, error) {
+	if why := n.restarting.Load(); why != nil {
+		return nil, *why
+	}
+	return n.current.Load().admin.ListMembers(ctx, &weirv1.ListMembersRequest{})
+}
+
+// Ready returns nil while the node decides as a member of its cluster, else what is
+// missing.
+func (n *Node) Ready() error {
+	if why := n.restarting.Load(); why != nil {
+		return *why
+	}
+	return n.current.Load().Ready()
+}
+
+// Seeded returns nil once the cluster has taken or refused the documents that were to
+// seed it. With PoliciesFollow, a cluster that never had a document waits for those of the files.
+func (n *Node) Seeded() error { return n.current.Load().sources.Seeded() }
+
+// Reload reads the files of [Config.Notify] and [Config.Feeds] again. If one is invalid, the node keeps its earlier
+// content. Certificates, gossip keys, geographic databases and followed policies need no call, since the node polls them.
+func (n *Node) Reload() error {
+	if n.restarting.Load() != nil { // the next instance reads all files
+		return nil
+	}
+	current := n.current.Load()
+	return errors.Join(current.watching.Reload(), current.sources.Reload())
+}
+
+// ReportCrashes has the Go runtime write the report of a crash to the data directory too, if there is one. By
+// that file the next start tells a crash during the first use of a policy version from a kill. It replaces the
+// crash output of the whole process, so it is for programs that run one node.
+func (n *Node) ReportCrashes() error {
+	dir := n.current.Load().storage.Dir
+	if dir == nil {
+		return nil
+	}
+	return probation.ReportCrashes(dir.ProbationFile())
+}
+
+// Close drains the node, answers what it took, leaves the table and stops. It
+// returns when nothing of the node runs any more. Calls of clients that are still in flight after
+// finishTime are cancelled, which the log says and which is not an error: a client that reads no
+// answers must not make a stop fail. If the node cannot leave the table, for lack of a quorum, it
+// stops all the same: its rows move once the others have a leader again.
+func (n *Node) Close(ctx context.Context) error { return n.lastInstance().close(ctx) }
+
+// Kill stops the node as a crash would: nothing is drained, no peer is told.
+func (n *Node) Kill() { n.lastInstance().abort(0) }
+
+// lastInstance ends all restarts, and returns the instance that is left.
+func (n *Node) lastInstance() *instance {
+	n.stopRestarts()
+	n.restarts.Wait()
+	return n.current.Load()
+}
+
+// Done is closed if the node cannot go on, because one of its servers broke, its log is damaged, another
+// node has its id or its cluster was recovered without it: Err says why, and Close is still to be called.
+func (n *Node) Done() <-chan struct{} { return n.broken }
+
+// Err returns why the node cannot go on, nil while it can.
+func (n *Node) Err() error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.err
+}
+
+// fail ends Done: the node cannot go on, and err says why.
+func (n *Node) fail(err error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.err == nil {
+		n.err = err
+		close(n.broken)
+	}
 }

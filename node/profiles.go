@@ -14,7 +14,7 @@ import (
 const maxDebugConnections = 16
 
 // serveProfiles binds DebugAddr, if it is set, and serves profiles there until ctx ends.
-func (n *Node) serveProfiles(ctx context.Context) error {
+func (n *instance) serveProfiles(ctx context.Context) error {
 	if n.cfg.DebugAddr == "" {
 		return nil
 	}

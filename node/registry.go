@@ -7,12 +7,16 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	dto "github.com/prometheus/client_model/go"
+
+	"github.com/weir-io/weir/internal/watch/totals"
 )
 
 // A registry registers a node's collectors in Config.Registry and remembers them, so that the node can remove them
 // when it stops. It never removes a collector of the program or of another node. It is safe for concurrent use.
 type registry struct {
 	shared *prometheus.Registry
+	// totals is nil unless the node is stateless. Counters then continue from those of its earlier instances.
+	totals *totals.Totals
 
 	mu sync.Mutex
 	// own holds the collectors that this node has registered. It is guarded by mu.
@@ -24,6 +28,14 @@ func (r *registry) Gather() ([]*dto.MetricFamily, error) { return r.shared.Gathe
 
 // Register implements [prometheus.Registerer].
 func (r *registry) Register(c prometheus.Collector) error {
+	if r.totals != nil {
+		c = r.totals.Continue(c)
+	}
+	return r.registerAsIs(c)
+}
+
+// registerAsIs registers a collector whose values outlast the instance.
+func (r *registry) registerAsIs(c prometheus.Collector) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err := r.shared.Register(c); err != nil {
@@ -49,8 +61,8 @@ func (*registry) Unregister(prometheus.Collector) bool { return false }
 // Prometheus's default registry has both.
 func (r *registry) registerRuntime() {
 	// A collector with other options does not give an AlreadyRegisteredError, so every conflict is ignored.
-	_ = r.Register(collectors.NewGoCollector())
-	_ = r.Register(collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	_ = r.registerAsIs(collectors.NewGoCollector())
+	_ = r.registerAsIs(collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 }
 
 // unregisterAll removes the node's collectors from the shared registry.
@@ -59,6 +71,9 @@ func (r *registry) unregisterAll() {
 	defer r.mu.Unlock()
 	for _, c := range r.own {
 		r.shared.Unregister(c)
+		if r.totals != nil {
+			r.totals.Record(c)
+		}
 	}
 	r.own = nil
 }

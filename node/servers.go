@@ -48,7 +48,7 @@ type server struct {
 }
 
 // makeServers makes the servers of clients over one limiter.
-func (n *Node) makeServers(bound *listeners) error {
+func (n *instance) makeServers(bound *listeners) error {
 	n.makeLimiter()
 	n.makeAdmin()
 	c, m, guard, tracer := &n.cfg, n.member, n.security.Guard, n.watching.Tracer
@@ -78,7 +78,7 @@ func (n *Node) makeServers(bound *listeners) error {
 }
 
 // makeBudget returns what bounds the memory and the processor time that clients take.
-func (n *Node) makeBudget() *admission.Budget {
+func (n *instance) makeBudget() *admission.Budget {
 	budget := admission.NewBudget(n.cfg.RequestMemory)
 	budget.Shed, budget.Domains, budget.Refusals = &n.shed, n.member, n.refusals
 	budget.Queue = fairqueue.New(fairqueue.Config{
@@ -88,7 +88,7 @@ func (n *Node) makeBudget() *admission.Budget {
 	return budget
 }
 
-func (n *Node) makeLimiter() {
+func (n *instance) makeLimiter() {
 	c, m := &n.cfg, n.member
 	n.limiter = limiter.New(n.watching.Observed(limiter.Config{
 		Policies: m.Store.Policies, Records: n.records, Geography: n.sources.Geography(), Signals: m.Regulator,
@@ -99,7 +99,7 @@ func (n *Node) makeLimiter() {
 	}))
 }
 
-func (n *Node) makeAdmin() {
+func (n *instance) makeAdmin() {
 	m := n.member
 	n.rollouts = rollout.New(rollout.Config{
 		Store: m.Store, Members: m.Cluster, Meter: n.limiter.Meter(), Clock: n.cfg.Clock, Logger: n.log,
@@ -114,13 +114,13 @@ func (n *Node) makeAdmin() {
 		Members: m.Cluster, Table: m.Cluster.Table, Export: m.Cluster.Export, Encrypter: encrypter, Cold: m.Cluster.Cold,
 		RotateGossipKeys: n.security.RotateGossipKeys, Recorder: n.security.Recorder,
 		WithoutGeo: n.sources.WithoutGeo, Followed: n.sources.Followed, NoDataDir: n.storage.Dir == nil,
-		Clock: n.cfg.Clock, Shed: &n.shed, Customers: n.watching.Customers,
+		Clock: n.cfg.Clock, Shed: &n.shed, Customers: n.watching.Customers, Stateless: n.cfg.Stateless,
 	})
 }
 
 // mountOperations mounts what operators and analysts use: the admin API, principals, the audit log, watching and the
 // dashboard.
-func (n *Node) mountOperations(grpc *grpcapi.Server, http *httpapi.Server, gate *admission.Gate) {
+func (n *instance) mountOperations(grpc *grpcapi.Server, http *httpapi.Server, gate *admission.Gate) {
 	c, m := &n.cfg, n.member
 	principals, audit := authapi.New(m.Store, c.Clock), admin.NewAudit(n.security.Audit, m.Store.AuditHead)
 	weirv1.RegisterAdminServer(grpc, n.admin)
@@ -143,7 +143,7 @@ func (n *Node) mountOperations(grpc *grpcapi.Server, http *httpapi.Server, gate 
 }
 
 // mountFrontEnds mounts the front ends that take checks in the protocols of other products.
-func (n *Node) mountFrontEnds(grpc *grpcapi.Server, http *httpapi.Server, gate *admission.Gate) {
+func (n *instance) mountFrontEnds(grpc *grpcapi.Server, http *httpapi.Server, gate *admission.Gate) {
 	c, m := &n.cfg, n.member
 	http.HandleBodiless(decide.Path, decide.New(decide.Config{
 		Limiter: n.limiter, Gate: gate, Proxies: c.TrustedProxies, Policies: m.Store.Policies, Logger: n.log,
@@ -164,7 +164,7 @@ func (n *Node) mountFrontEnds(grpc *grpcapi.Server, http *httpapi.Server, gate *
 }
 
 // records returns the clients and lists in force, or nil if there are none: checks then skip their look-up.
-func (n *Node) records() policy.Records {
+func (n *instance) records() policy.Records {
 	table := n.member.Store.Records()
 	if clients, lists := table.Counts(); clients+lists == 0 && !table.HasHistory() {
 		return nil
@@ -173,7 +173,7 @@ func (n *Node) records() policy.Records {
 }
 
 // editedSince reports whether the document of a domain, or that of all domains, has changed since a time.
-func (n *Node) editedSince(domain string, since int64) bool {
+func (n *instance) editedSince(domain string, since int64) bool {
 	for _, r := range slices.Backward(n.member.Store.State().History) {
 		if r.Time < since {
 			break
@@ -189,7 +189,7 @@ func (n *Node) editedSince(domain string, since int64) bool {
 }
 
 // served records why a server of clients stopped by itself.
-func (n *Node) served(err error) {
+func (n *instance) served(err error) {
 	if err == nil {
 		return
 	}

@@ -16,8 +16,8 @@ import (
 	"github.com/weir-io/weir/ring"
 )
 
-// start builds and starts the parts of the node, the lower ones first. If it fails, Kill closes the parts that were built.
-func (n *Node) start(ctx context.Context, system *clock.System) (err error) {
+// start builds and starts the parts of the node, the lower ones first. If it fails, abort closes the parts that were built.
+func (n *instance) start(ctx context.Context, system *clock.System) (err error) {
 	self, err := n.openFiles()
 	if err != nil {
 		return err
@@ -60,7 +60,7 @@ func (n *Node) start(ctx context.Context, system *clock.System) (err error) {
 
 // openFiles opens the subsystems that only need files, and returns who the node is. Certificates come before the data
 // directory, which keeps the first id that it is opened with.
-func (n *Node) openFiles() (self ring.Member, err error) {
+func (n *instance) openFiles() (self ring.Member, err error) {
 	if n.security, err = security.Open(n.securityConfig()); err != nil {
 		return self, err
 	}
@@ -79,7 +79,7 @@ func (n *Node) openFiles() (self ring.Member, err error) {
 }
 
 // chooseID returns the node's id: the given one, that of its certificate, or the host name.
-func (n *Node) chooseID(given string) (string, error) {
+func (n *instance) chooseID(given string) (string, error) {
 	id, err := n.security.CertifiedID(given)
 	if err == nil && id == "" {
 		return hostID()
@@ -88,7 +88,7 @@ func (n *Node) chooseID(given string) (string, error) {
 }
 
 // attach connects the other subsystems to the member.
-func (n *Node) attach() error {
+func (n *instance) attach() error {
 	dir := statefile.Dir{Path: n.cfg.DataDir, Keys: n.storage.Keys, Logger: n.log}
 	if err := errors.Join(n.storage.Attach(n.member), n.security.Attach(n.member), n.sources.Attach(n.member, dir)); err != nil {
 		return err
@@ -97,7 +97,7 @@ func (n *Node) attach() error {
 }
 
 // serve joins the cluster, brings saved counts back, and begins to answer clients.
-func (n *Node) serve() error {
+func (n *instance) serve() error {
 	if err := n.member.Cluster.Start(); err != nil {
 		return taken("gossip-addr", n.cfg.GossipAddr, err)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/cluster"
 	"github.com/weir-io/weir/internal/security/certs"
+	"github.com/weir-io/weir/internal/security/keyring"
 	"github.com/weir-io/weir/internal/security/login"
 	"github.com/weir-io/weir/internal/storage/statefile"
 	"github.com/weir-io/weir/internal/subsystem"
@@ -24,22 +25,31 @@ import (
 )
 
 // env returns what every subsystem gets. The other functions of this file hand each one its own settings.
-func (n *Node) env() subsystem.Env {
+func (n *instance) env() subsystem.Env {
 	return subsystem.Env{Clock: n.cfg.Clock, Log: n.log, Metrics: n.metrics, Version: n.cfg.Version}
 }
 
-func (n *Node) sourcesConfig() sources.Config {
+func (n *instance) sourcesConfig() sources.Config {
 	c := &n.cfg
-	return sources.Config{
+	cfg := sources.Config{
 		Env: n.env(), SeedDocument: c.SeedDocument, Policies: c.Policies, PoliciesFollow: c.PoliciesFollow,
 		Feeds: c.Feeds, GeoDB: c.GeoDB, Isolated: c.DataDir == "" && len(c.Join) == 0, RootCAs: n.security.RootCAs,
 	}
+	if n.kept != nil {
+		cfg.Stateless, cfg.StatelessPolicies = true, n.kept.policies
+	}
+	return cfg
 }
 
-func (n *Node) securityConfig() security.Config {
+func (n *instance) securityConfig() security.Config {
 	c := &n.cfg
 	auditFile, accessFile := c.auditFiles()
+	var knownKeys []keyring.Key
+	if n.kept != nil {
+		knownKeys = n.kept.gossipKeys
+	}
 	return security.Config{
+		Stateless: c.Stateless, KnownGossipKeys: knownKeys,
 		Env: n.env(), NodeID: c.NodeID, DataDir: c.DataDir, GossipKeys: c.GossipKeys, DataKey: c.DataKey, Refusals: n.refusals,
 		TLS: certs.Config{
 			CA: c.TLSCA, Own: certs.Files{Cert: c.TLSCert, Key: c.TLSKey},
@@ -56,7 +66,7 @@ func (n *Node) securityConfig() security.Config {
 	}
 }
 
-func (n *Node) storageConfig() storage.Config {
+func (n *instance) storageConfig() storage.Config {
 	c := &n.cfg
 	return storage.Config{
 		Env: n.env(), NodeID: c.NodeID, DataDir: c.DataDir, DataKey: c.DataKey, NoLocalCopy: c.NoLocalCopy,
@@ -66,7 +76,7 @@ func (n *Node) storageConfig() storage.Config {
 	}
 }
 
-func (n *Node) watchingConfig(id string) watching.Config {
+func (n *instance) watchingConfig(id string) watching.Config {
 	c := &n.cfg
 	return watching.Config{
 		Env: n.env(), NodeID: id, On: c.Watch, Prices: c.Prices, Shed: &n.shed,
@@ -82,7 +92,7 @@ func (n *Node) watchingConfig(id string) watching.Config {
 	}
 }
 
-func (n *Node) memberConfig(self ring.Member, bound *listeners, system *clock.System) member.Config {
+func (n *instance) memberConfig(self ring.Member, bound *listeners, system *clock.System) member.Config {
 	c := &n.cfg
 	return member.Config{
 		Env: n.env(), BucketMemory: c.BucketMemory, System: system, InlineDomain: n.inlineDomain, Fail: n.fail,
@@ -90,23 +100,24 @@ func (n *Node) memberConfig(self ring.Member, bound *listeners, system *clock.Sy
 		Store: policystore.Config{
 			Dir: n.storage.Dir, Snapshots: n.storage.KeepsCounts(),
 			Audit: n.security.Audit, TerseAudit: c.DataKey != "", ClientLabel: n.watching.ClientLabel,
-			OnEvent: n.watching.RecordEvent, Followed: n.sources.Followed,
+			OnEvent: n.watching.RecordEvent, Followed: n.sources.Followed, Stateless: c.Stateless,
 		},
 		Cluster: cluster.Config{
 			Self: self, Identity: bound.identity, Listener: bound.peers,
 			GossipAddr: c.GossipAddr, Advertise: n.advertisedHost(c.GossipAddr), Join: c.Join, GossipKeys: n.security.GossipKeys(),
 			Expect: c.expect(), Voters: c.Voters, ForwardTimeout: c.ForwardTimeout, Overloaded: n.shed.Overloaded,
 			SnapshotLag: n.storage.SnapshotLag(), Tracer: n.watching.ClusterTracer(), AtRisk: n.storage.AtRisk,
+			Stateless: n.statelessHooks(),
 		},
 	}
 }
 
-func (n *Node) regionsConfig(bound *listeners) regions.Config {
+func (n *instance) regionsConfig(bound *listeners) regions.Config {
 	return regions.Config{Env: n.env(), Listener: bound.regions, Served: n.served}
 }
 
 // inlineDomain is [member.Config.InlineDomain].
-func (n *Node) inlineDomain(id uint64) string {
+func (n *instance) inlineDomain(id uint64) string {
 	if id == bucket.DomainID(n.cfg.RESPDomain) {
 		return n.cfg.RESPDomain
 	}

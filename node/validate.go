@@ -48,6 +48,7 @@ func (c *Config) Validate() error {
 	c.validateAddresses(bad)
 	errs = append(errs, c.validateTLS())
 	c.validateAccess(bad)
+	c.validateStateless(bad)
 	for _, seed := range c.Join {
 		if err := gossip.ValidSeed(seed); err != nil {
 			bad("join", "%v", err)
@@ -57,6 +58,7 @@ func (c *Config) Validate() error {
 		bad("voters", "%d is not 1, 3 or 5", c.Voters)
 	}
 	switch {
+	case c.Stateless: // validateStateless refuses any value
 	case c.BootstrapExpect < 0:
 		bad("bootstrap-expect", "%d is negative: give the number of nodes that start the cluster", c.BootstrapExpect)
 	case c.BootstrapExpect > 1 && c.DataDir == "":
@@ -118,7 +120,10 @@ func (c *Config) validateTLS() error {
 	type setting struct{ flag, value string }
 	ca, cert, key := setting{"tls-ca", c.TLSCA}, setting{"tls-cert", c.TLSCert}, setting{"tls-key", c.TLSKey}
 	publicCert, publicKey := setting{"public-cert", c.PublicCert}, setting{"public-key", c.PublicKey}
-	all := []setting{cert, key, ca, {"tls-client-ca", c.TLSClientCA}, publicCert, publicKey}
+	all := []setting{cert, key, ca, {"tls-client-ca", c.TLSClientCA}}
+	if !c.Stateless { // a stateless node can derive the certificates of nodes
+		all = append(all, publicCert, publicKey)
+	}
 	var errs []error
 	for _, rule := range []struct {
 		needed setting
@@ -291,7 +296,7 @@ func (c *Config) validateTracing(bad func(flag, format string, args ...any)) {
 
 func (c *Config) validateAddresses(bad func(flag, format string, args ...any)) {
 	for _, a := range append(c.listeners(), listener{"region-addr", c.RegionAddr}) {
-		if a.addr == "" && a.flag != "peer-addr" && a.flag != "gossip-addr" {
+		if a.addr == "" && !a.isForNodes() {
 			continue // off
 		}
 		if path, ok := listen.Socket(a.addr); ok && path != "" && (a.flag == "grpc-addr" || a.flag == "http-addr" || a.flag == "resp-addr") {

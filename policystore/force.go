@@ -25,7 +25,7 @@ func (s *Store) startInForce() error {
 	s.past.time = s.cfg.Clock.Now()
 	s.compiler = inforce.NewCompiler(inforce.Config{
 		NodeID: s.cfg.NodeID, Snapshots: s.cfg.Snapshots, Admit: s.admit, Compiled: s.compiled, Protocol: s.cfg.Protocol,
-		ClientLabel: s.clientLabel, BeforeCompile: s.cfg.beforeCompile, Log: s.log,
+		ClientLabel: s.clientLabel, BeforeCompile: s.cfg.beforeCompile, Log: s.log, Stateless: s.cfg.Stateless,
 	})
 	if s.cfg.Dir == nil {
 		return nil

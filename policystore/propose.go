@@ -80,6 +80,9 @@ func (s *Store) proposeLocal(ctx context.Context, asked *Change) (Result, error)
 	if refused := s.checkKind(asked); refused.Err() != nil {
 		return refused, nil
 	}
+	if refused := s.checkStateless(asked); refused.Err() != nil {
+		return refused, nil
+	}
 	if refused := s.checkRemovals(asked); refused.Err() != nil {
 		return refused, nil
 	}

@@ -117,6 +117,8 @@ type Config struct {
 	// Snapshots says that this node keeps cold copies of counts. If it does not, plans warn of
 	// policies that rely on them.
 	Snapshots bool
+	// Stateless says that the cluster may lose its log at any time. Changes that must not be lost are refused.
+	Stateless bool
 	Clock     clock.Clock // dates changes; nil = the system's
 	Log       *slog.Logger
 

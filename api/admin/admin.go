@@ -102,6 +102,8 @@ type Config struct {
 	Regulator *adapt.Regulator // nil = no limit adapts
 	// NoDataDir is set if this node has no data directory.
 	NoDataDir bool
+	// Stateless is set if the cluster may start over. The response to each manual change then has a warning.
+	Stateless bool
 	// WithoutGeo returns the members that have no geographic database; nil = none lacks one.
 	WithoutGeo func(context.Context) []string
 	// Followed returns an error that says why, if one of the domains follows files; nil = none does.
@@ -253,6 +255,7 @@ func (a *Admin) change(ctx context.Context, change policystore.Change, dryRun bo
 		warnings = append(warnings, "a policy is metered, but node "+a.cfg.NodeID+" has no data directory: "+
 			"if all nodes stop, the ledger, balances and client records may be lost; start every node with --data-dir")
 	}
+	warnings = append(warnings, a.statelessWarnings()...)
 	if dryRun && a.cfg.Followed != nil && len(plan) > 0 {
 		if err := a.cfg.Followed(ctx, domainsOf(plan)); err != nil {
 			warnings = append(warnings, err.Error())
@@ -270,6 +273,14 @@ func (a *Admin) change(ctx context.Context, change policystore.Change, dryRun bo
 	out := &weirv1.ApplyPoliciesResponse{PolicyVersion: uint64(version), Warnings: warnings}
 	addPlan(out, plan)
 	return out, nil
+}
+
+// statelessWarnings returns the warning about a manual change, if the cluster is stateless.
+func (a *Admin) statelessWarnings() []string {
+	if !a.cfg.Stateless {
+		return nil
+	}
+	return []string{"this cluster is stateless, and forgets manual changes if it starts over: to keep one, put it in the policy files"}
 }
 
 // domainsOf returns the domains that a plan changes.

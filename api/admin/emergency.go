@@ -21,7 +21,7 @@ func (a *Admin) StartEmergency(ctx context.Context, in *weirv1.StartEmergencyReq
 	if err != nil {
 		return nil, problem.Status(err)
 	}
-	return &weirv1.StartEmergencyResponse{PolicyVersion: version}, nil
+	return &weirv1.StartEmergencyResponse{PolicyVersion: version, Warnings: a.statelessWarnings()}, nil
 }
 
 func (a *Admin) startEmergency(ctx context.Context, in *weirv1.StartEmergencyRequest) (uint64, *limiter.Error) {

@@ -54,6 +54,9 @@ func (e *delegate) NotifyAlive(n *memberlist.Node) error {
 	}
 	defer done()
 	told, err := nodeinfo.Decode(n.Meta)
+	if n.Name != e.name && (told.Stateless || e.cfg.Self.Stateless) {
+		return (*Gossip)(e).admitStateless(&told, n.Address())
+	}
 	if err != nil || n.Name == e.name {
 		return nil //nolint:nilerr // hear logs what cannot be read
 	}
@@ -86,6 +89,9 @@ func (e *delegate) NotifyMerge(nodes []*memberlist.Node) error {
 		return nil
 	}
 	defer done()
+	if e.cfg.Self.Stateless { // NotifyAlive refuses each node of another cluster
+		return nil
+	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	(*Gossip)(e).admitSeedsLocked(nodes)
@@ -93,7 +99,7 @@ func (e *delegate) NotifyMerge(nodes []*memberlist.Node) error {
 	var cluster string
 	for _, n := range nodes {
 		told, err := nodeinfo.Decode(n.Meta)
-		if err != nil || n.State != memberlist.StateAlive {
+		if err != nil || n.State != memberlist.StateAlive || told.Stateless {
 			continue
 		}
 		if !(*Gossip)(e).foreignLocked(&told) {

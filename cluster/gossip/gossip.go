@@ -24,6 +24,7 @@ import (
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/cluster/nodeinfo"
 	"github.com/weir-io/weir/collapse"
+	"github.com/weir-io/weir/internal/base/stateless"
 	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/security/keyring"
 )
@@ -115,6 +116,7 @@ type Gossip struct {
 	foreignErr  error                // guarded by mu; nodes of another cluster were met
 	met         time.Time            // guarded by mu; when that was
 	invitations                      // guarded by mu
+	probing                          // guarded by mu
 	left        bool                 // guarded by mu
 
 	// Timers of memberlist outlive its shutdown and call back: not after Close has returned.
@@ -155,6 +157,7 @@ func Start(cfg Config) (*Gossip, error) {
 		invited: map[string]time.Time{}, refused: map[string]time.Time{}, founders: map[string]uint64{},
 		downSeeds: map[string]bool{}, seedless: len(cfg.Join) == 0,
 	}
+	g.callers = map[string]time.Time{}
 	g.self.State = 0
 	if err := nodeinfo.Validate(&g.self); err != nil {
 		return nil, fmt.Errorf("start gossip: %w", err)
@@ -169,7 +172,10 @@ func Start(cfg Config) (*Gossip, error) {
 		return nil, err
 	}
 	g.own = net.JoinHostPort(g.net.advertise.String(), strconv.Itoa(g.net.port()))
-	<-clock.Beat(gossipEvery) // memberlist's tickers start now, and so wake the process together with its other loops
+	boot := stateless.Boot{ID: cfg.Self.ID, Number: uint64(cfg.Self.Boot)}
+	g.status = stateless.Status{Boot: boot, Phase: stateless.Fresh, Founder: boot, Addr: g.own}
+	g.net.serveProbe = g.serveProbe // memberlist reads no stream before it is created
+	<-clock.Beat(gossipEvery)       // memberlist's tickers start now, and so wake the process together with its other loops
 	if g.list, err = memberlist.Create(g.settings()); err != nil {
 		return nil, errors.Join(fmt.Errorf("start gossip: %w", err), g.net.Shutdown())
 	}
@@ -236,7 +242,7 @@ func (g *Gossip) Alive() []nodeinfo.Info {
 // all: its own cluster need not be that of a seed. g.mu is held.
 func (g *Gossip) visibleLocked() []heard {
 	all := slices.Collect(maps.Values(g.seen))
-	if g.self.ClusterID != "" || g.self.Founders != 0 {
+	if g.self.ClusterID != "" || g.self.Founders != 0 || g.self.Stateless {
 		return all
 	}
 	seeded := map[string]bool{}

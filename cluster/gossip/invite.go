@@ -127,7 +127,8 @@ func (g *Gossip) inDoubt() bool {
 // is the only sign which a cluster of v0.7.0 gives of a seed that is down.
 func (g *Gossip) admitSeedsLocked(list []*memberlist.Node) {
 	for _, n := range list {
-		if told, err := nodeinfo.Decode(n.Meta); err == nil && n.State != memberlist.StateLeft && g.isOtherSeedLocked(n.Address()) {
+		told, err := nodeinfo.Decode(n.Meta)
+		if err == nil && !told.Stateless && n.State != memberlist.StateLeft && g.isOtherSeedLocked(n.Address()) {
 			g.admitLocked(&told, n.Address(), false)
 		}
 	}
@@ -137,12 +138,7 @@ func (g *Gossip) isOtherSeedLocked(addr string) bool { return g.seeds[addr] && !
 
 // isDownLocked reports whether a seed did not answer when it was last asked, and has not shown up since.
 func (g *Gossip) isDownLocked(seed string) bool {
-	for _, h := range g.seen {
-		if h.addr == seed {
-			return false
-		}
-	}
-	return g.downSeeds[seed]
+	return g.downSeeds[seed] && !g.seesAddrLocked(seed)
 }
 
 // isOwn reports whether an address leads to this node. The name localhost may also stand for ::1.
@@ -267,6 +263,10 @@ func (g *Gossip) readList(addr string) (map[string]nodeinfo.Info, error) {
 		}
 		process, errName := nodeinfo.ParseName(n.Name)
 		told, errMeta := nodeinfo.Decode(n.Meta)
+		if told.Stateless {
+			g.warnOfOtherMode(addr)
+			return nil, errOtherMode
+		}
 		if errName == nil && errMeta == nil && n.State == memberlist.StateAlive {
 			told.ID, told.Boot = process.ID, process.Boot
 			nodes[net.JoinHostPort(net.IP(n.Addr).String(), strconv.Itoa(n.Port))] = told

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"sync"
@@ -33,6 +34,8 @@ type network struct {
 	advertise net.IP
 	keys      func() []keyring.Key // nil = nothing is encrypted
 	log       *slog.Logger
+	// serveProbe responds to the probe of a stateless node.
+	serveProbe func(in io.Reader, out io.Writer) error
 
 	oldRelease oldRelease
 	mismatch   mismatch

@@ -172,6 +172,9 @@ func (g *Gossip) pace() time.Duration {
 	if g.isAlone() || g.choosing() {
 		return rejoinAlone
 	}
+	if g.cfg.Self.Stateless {
+		return surveyEvery
+	}
 	return rejoinEvery
 }
 
@@ -186,6 +189,9 @@ func (g *Gossip) isAlone() bool {
 func (g *Gossip) rejoin() error {
 	if g.hasLeft() {
 		return nil
+	}
+	if g.cfg.Self.Stateless {
+		return g.probeAll()
 	}
 	addrs, err := g.absent()
 	var foreign, own atomic.Bool // where seeds have led

@@ -2,6 +2,7 @@ package gossip
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -91,7 +92,7 @@ func (s *stream) decrypted() (io.Reader, error) {
 	}
 	switch kind[0] {
 	case sealedMessage:
-	case pingMessage, ackMessage, errorMessage, pushPullMessage, compressedMessage:
+	case pingMessage, ackMessage, errorMessage, pushPullMessage, compressedMessage, probeMessage:
 		return nil, s.refuse(onlyHere)
 	default:
 		return nil, fmt.Errorf("a message of kind %d: %w", kind[0], errTooLarge)
@@ -115,6 +116,12 @@ func (s *stream) check(plain io.Reader) (head []byte, err error) {
 	switch kind[0] {
 	case pingMessage, ackMessage, errorMessage:
 		return read.Bytes(), nil
+	case probeMessage:
+		if !s.inbound {
+			return read.Bytes(), nil
+		}
+		s.in = bytes.NewReader(nil) // memberlist finds the stream empty, and closes it
+		return nil, cmp.Or(s.of.serveProbe(plain, s), io.EOF)
 	case pushPullMessage:
 	case sealedMessage:
 		return nil, s.refuse(onlyThere)

@@ -31,6 +31,10 @@ type Info struct {
 	Awaits string
 	// Missing has digests of the gossip addresses of its cluster's silent members. Encode cuts off what does not fit.
 	Missing string
+	// Stateless is set for a node that keeps nothing on disk. It forms clusters only with other such nodes.
+	Stateless bool
+	// HasLeader is set if a stateless node knows a leader.
+	HasLeader bool
 }
 
 // The name of a node in gossip is its id and boot; the rest travels as memberlist's
@@ -47,8 +51,12 @@ const (
 	flagResigned  = 1 << 4
 	flagAwaits    = 1 << 5
 	flagMissing   = 1 << 6
+	flagHasLeader = 1 << 7
 	nameSeparator = "#"
 )
+
+// statelessLayout has the same fields as layout. Releases without stateless nodes cannot decode it, and so ignore them.
+const statelessLayout = 2
 
 var errMalformed = errors.New("malformed gossip metadata")
 
@@ -111,7 +119,11 @@ func Encode(n *Info) ([]byte, error) {
 	set(flagAwaits, n.Awaits != "")
 	set(flagGRPCHost, grpcHost != peerHost)
 	set(flagHTTPHost, httpHost != peerHost)
+	set(flagHasLeader, n.HasLeader)
 	b := []byte{layout, flags}
+	if n.Stateless {
+		b[0] = statelessLayout
+	}
 	b = binary.AppendUvarint(b, uint64(max(n.Expect, 0)))
 	b = binary.BigEndian.AppendUint64(b, n.Founders)
 	b = binary.AppendUvarint(b, uint64(n.Round))
@@ -143,11 +155,12 @@ func Encode(n *Info) ([]byte, error) {
 // Decode reads what Encode returned, here or in a later version.
 func Decode(b []byte) (Info, error) {
 	var n Info
-	if len(b) > MaxBytes || len(b) < 2 || b[0] != layout {
+	if len(b) > MaxBytes || len(b) < 2 || (b[0] != layout && b[0] != statelessLayout) {
 		return Info{}, errMalformed
 	}
 	flags := b[1]
 	n.Durable, n.Fresh, n.Resigned = flags&flagDurable != 0, flags&flagFresh != 0, flags&flagResigned != 0
+	n.Stateless, n.HasLeader = b[0] == statelessLayout, flags&flagHasLeader != 0
 	r := varint.Reader{Rest: b[2:]}
 	text := func() string { return string(r.Next(r.Number())) }
 	expect := r.Number()

@@ -47,7 +47,7 @@ func (m *machine) check(ctx context.Context, policy string, key int, peek bool) 
 func (f *fleet) charge(via *machine) {
 	f.t.Helper()
 	for key := range countedKeys {
-		if got, err := via.check(f.t.Context(), "counted", key, false); !got.GetAllowed() {
+		if got, err := via.check(f.t.Context(), "counted", f.firstKey+key, false); !got.GetAllowed() {
 			f.t.Fatalf("key %d at %s: %v, %v", key, via.NodeID, got, err)
 		}
 	}
@@ -59,7 +59,7 @@ func (f *fleet) charge(via *machine) {
 func (f *fleet) exact() error {
 	for key := range countedKeys {
 		m := f.running[key%len(f.running)]
-		got, err := m.check(f.t.Context(), "counted", key, true)
+		got, err := m.check(f.t.Context(), "counted", f.firstKey+key, true)
 		if err != nil {
 			return err
 		}

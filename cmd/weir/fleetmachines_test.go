@@ -56,6 +56,7 @@ type fleet struct {
 	seedFile string
 	changes  int // of the policies
 	charged  int // the hits of each counted key
+	firstKey int // of the counted keys
 
 	mu      sync.Mutex
 	running []*machine // written under mu, by the test's goroutine

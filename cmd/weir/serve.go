@@ -23,6 +23,7 @@ import (
 	"github.com/weir-io/weir/internal/base/systemd"
 	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/file/jsonlog"
+	"github.com/weir-io/weir/internal/source/follow"
 	"github.com/weir-io/weir/internal/subsystem/sources"
 	"github.com/weir-io/weir/node"
 )
@@ -37,6 +38,11 @@ const (
 	stopTime = 29 * time.Second
 	// notReadyPause lies between two log lines that say what a node waits for.
 	notReadyPause = 5 * time.Second
+
+	// imageDataDir is the value of WEIR_DATA_DIR in the image.
+	imageDataDir = "/data"
+	// allPeerAddr and allGossipAddr are the default addresses of a stateless node that has seeds.
+	allPeerAddr, allGossipAddr = ":7071", ":7946"
 )
 
 // settingGroups are the headings of `weir serve --help`. They appear in the order of their first settings.
@@ -57,12 +63,13 @@ type serveCmd struct {
 	Policies       string `group:"basics" env:"WEIR_POLICIES" placeholder:"PATH" help:"File or folder of policies that a new cluster starts with (${env})."`
 	PoliciesFollow bool   `group:"basics" env:"WEIR_POLICIES_FOLLOW" help:"Keep the domains of --policies equal to those files, and refuse manual changes to them (${env})."`
 	DataDir        string `group:"basics" env:"WEIR_DATA_DIR" placeholder:"DIR" help:"Directory that keeps policies, counts and the node's identity across restarts; without it, they are only in memory (${env})."`
+	Stateless      bool   `group:"basics" env:"WEIR_STATELESS" help:"Run without a disk or an operator: follow --policies, and start over with empty counts if the cluster loses its quorum. With --join, peers and gossip bind all addresses by default (${env})."`
 	Check          bool   `group:"basics" help:"Only test the settings and the files that they name, and exit. A running node is not disturbed."`
 	CheckValues    bool   `group:"basics" help:"Only test the values of the settings, and the policies, and exit. No other file need exist."`
 	GRPCAddr       string `group:"basics" name:"grpc-addr" env:"WEIR_GRPC_ADDR" default:"127.0.0.1:7070" placeholder:"HOST:PORT" help:"Address for gRPC clients and weir's commands (default ${default}, ${env})."`
 	HTTPAddr       string `group:"basics" name:"http-addr" env:"WEIR_HTTP_ADDR" default:"127.0.0.1:7072" placeholder:"HOST:PORT" help:"Address for the HTTP API, the dashboard, metrics and health checks (default ${default}, ${env})."`
 
-	NodeID          string   `group:"cluster" name:"node-id" env:"WEIR_NODE_ID" placeholder:"NAME" help:"Permanent name of the node; default: the one in the data directory, else the host name (${env})."`
+	NodeID          string   `group:"cluster" name:"node-id" env:"WEIR_NODE_ID" placeholder:"NAME" help:"Permanent name of the node; default: the one in the data directory, else the host name, which gets a random end with --stateless (${env})."`
 	Join            []string `group:"cluster" env:"WEIR_JOIN" placeholder:"HOST:PORT" help:"Gossip addresses of any members: HOST:PORT is every address of the name, srv:NAME those of its SRV records, file:PATH those in a file; all are looked up repeatedly (${env})."`
 	BootstrapExpect int      `group:"cluster" env:"WEIR_BOOTSTRAP_EXPECT" default:"0" placeholder:"N" help:"How many fresh nodes must see each other before they start a cluster; with 0, a node starts its own cluster unless it has --join (${env})."`
 	PeerAddr        string   `group:"cluster" env:"WEIR_PEER_ADDR" default:"127.0.0.1:7071" placeholder:"HOST:PORT" help:"Address that other nodes connect to (default ${default}, ${env})."`
@@ -118,6 +125,7 @@ Examples:
   weir serve --check --config /etc/weir/weir.yaml
   weir serve --data-dir /var/lib/weir --policies policies/
   weir serve --data-dir /var/lib/weir --policies policies/ --policies-follow
+  weir serve --stateless --join weir.internal:7946 --policies policies/ --gossip-keys gossip.keys
   weir serve --node-id a --data-dir /var/lib/weir --bootstrap-expect 3 --join a:7946,b:7946,c:7946 \
       --grpc-addr :7070 --peer-addr :7071 --http-addr :7072 --gossip-addr :7946 \
       --tls-ca ca.crt --tls-cert a.crt --tls-key a.key --gossip-keys gossip.keys
@@ -131,7 +139,8 @@ A settings file:
 }
 
 // Run runs a node until it is told to stop.
-func (c *serveCmd) Run(ctx context.Context, s *console.Streams, env *environment) error {
+func (c *serveCmd) Run(ctx context.Context, s *console.Streams, env *environment, parsed *kong.Context) error {
+	c.applyStatelessDefaults(parsed)
 	cfg := c.config()
 	stdout, stderr := s.Out, s.Err
 	if systemd.IsJournal(os.Stderr) { // main has marked all of s.Err as errors
@@ -189,6 +198,22 @@ func (c *serveCmd) Run(ctx context.Context, s *console.Streams, env *environment
 	}
 }
 
+// applyStatelessDefaults replaces the defaults that do not suit a stateless node.
+func (c *serveCmd) applyStatelessDefaults(parsed *kong.Context) {
+	if !c.Stateless {
+		return
+	}
+	if c.DataDir == imageDataDir && os.Getenv("WEIR_DATA_DIR") == imageDataDir {
+		c.DataDir = ""
+	}
+	if len(c.Join) > 0 && !settings.IsGiven(parsed, "peer-addr") {
+		c.PeerAddr = allPeerAddr
+	}
+	if len(c.Join) > 0 && !settings.IsGiven(parsed, "gossip-addr") {
+		c.GossipAddr = allGossipAddr
+	}
+}
+
 // validateListeners refuses an empty address for gRPC or HTTP. Package node would turn that listener off. On a command
 // line or in the environment, an empty value usually comes from a variable that was not set.
 func (c *serveCmd) validateListeners() error {
@@ -205,9 +230,12 @@ func (c *serveCmd) validateListeners() error {
 // checkSettings is weir serve --check or --check-values, once the values are known to be valid.
 func (c *serveCmd) checkSettings(ctx context.Context, s *console.Streams, cfg node.Config) error {
 	var err error
-	if c.Check {
+	switch {
+	case c.Check:
 		err = node.Check(ctx, cfg)
-	} else {
+	case cfg.Stateless && cfg.Policies != "":
+		_, err = follow.OpenStateless(cfg.Policies, nil)
+	default:
 		err = sources.CheckPolicies(cfg.Policies)
 	}
 	if err != nil {
@@ -235,7 +263,7 @@ func (c *serveCmd) config() node.Config {
 	cfg.EnvoyHeaders, cfg.EnvoyCountRefused = c.EnvoyHeaders, c.EnvoyCountRefused
 	cfg.Snapshot, cfg.SnapshotPasswordFile, cfg.SnapshotInterval = c.Snapshot, c.SnapshotPasswordFile, c.SnapshotInterval
 	cfg.CountsWait, cfg.ExpectedMembers = c.CountsWait, c.ExpectedMembers
-	cfg.NoLocalCopy = c.NoLocalCopy
+	cfg.NoLocalCopy, cfg.Stateless = c.NoLocalCopy, c.Stateless
 	cfg.LogLevel, cfg.LogFormat = c.LogLevel, c.LogFormat
 	c.fillSecurity(&cfg)
 	c.fillWatch(&cfg)
@@ -247,7 +275,7 @@ func (c *serveCmd) config() node.Config {
 
 // plain reports whether nothing about data, cluster or policies was set.
 func (c *serveCmd) plain() bool {
-	return c.DataDir == "" && len(c.Join) == 0 && c.BootstrapExpect == 0 && c.Policies == ""
+	return c.DataDir == "" && len(c.Join) == 0 && c.BootstrapExpect == 0 && c.Policies == "" && !c.Stateless
 }
 
 // announce says where the node listens. Logs in JSON say it themselves, and are read together

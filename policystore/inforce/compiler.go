@@ -21,6 +21,8 @@ type Config struct {
 	// Snapshots says that this node keeps cold copies of counts. If it does not, plans warn of
 	// policies that rely on them.
 	Snapshots bool
+	// Stateless refuses the policies that need disks, and accepts those that name a missing list.
+	Stateless bool
 	// Admit is called before a stored document of a version is parsed. An error quarantines the
 	// document. nil = all are admitted.
 	Admit func(bucket.PolicyVersion) error

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/source/statelessdoc"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/records"
@@ -70,8 +71,16 @@ func (cp *Compiler) try(was *Set, known *records.Table, version bucket.PolicyVer
 			return nil, err
 		}
 	}
-	if err := missingLists(d.changed, known); err != nil {
-		return nil, err
+	missing := missingLists(d.changed, known)
+	if cp.cfg.Stateless {
+		if err := statelessdoc.Check(d.changed...); err != nil {
+			return nil, err
+		}
+		if missing != nil { // a cluster that has started over has no lists, and must still take its policies
+			d.warnings = append(d.warnings, "a missing list counts as empty: "+missing.Error())
+		}
+	} else if missing != nil {
+		return nil, missing
 	}
 	var err error
 	if d.snapshot, _, err = cp.compile(cp.drafts.compiled(was.Snapshot), d.after, version, secret); err != nil {

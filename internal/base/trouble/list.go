@@ -157,3 +157,10 @@ func (l *List) remove(k kind, e *entry) {
 		delete(l.entries, k)
 	}
 }
+
+// DropSince removes the troubles that began at a time or later.
+func (l *List) DropSince(t time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	maps.DeleteFunc(l.entries, func(_ kind, e *entry) bool { return !e.Since.Before(t) })
+}

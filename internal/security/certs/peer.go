@@ -32,6 +32,7 @@ func (s *Store) DialNode(raw net.Conn, want string) (_ *Conn, id string, err err
 // amongNodes returns the settings of either end of a connection between nodes. The handshake stores the other end's id.
 // Host names are not compared: a node is known by its id, wherever it runs.
 func (c *Conn) amongNodes(usage x509.ExtKeyUsage, want string, id *string) *tls.Config {
+	c.store.followKeys()
 	own := c.store.own.Load()
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, SessionTicketsDisabled: true, ClientAuth: tls.RequireAnyClientCert,

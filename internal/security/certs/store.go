@@ -18,6 +18,7 @@ import (
 	"github.com/weir-io/weir/internal/base/noverdict"
 	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/file/pemfile"
+	"github.com/weir-io/weir/internal/security/keyring"
 )
 
 // A Config names the PEM files of a node.
@@ -45,6 +46,12 @@ type Store struct {
 
 	nodeCAs, clientCAs *atomic.Pointer[anchors]         // the same if there is no ClientCA
 	own, public        *atomic.Pointer[tls.Certificate] // the same if there is no Public
+
+	// gossipKeys is nil unless the certificates of nodes are derived from those keys.
+	gossipKeys func() []keyring.Key
+	deriving   sync.Mutex
+	// derivedFrom has the keys of the current certificates. It is guarded by deriving.
+	derivedFrom []keyring.Key
 
 	mu    sync.Mutex
 	conns map[*Conn]struct{} // guarded by mu: open connections whose other end has shown a certificate
@@ -99,6 +106,7 @@ func (s *Store) Follow(ctx context.Context) { await.Loop(ctx, clock.Beat, lookEv
 
 // look reads all files once.
 func (s *Store) look() {
+	s.followKeys()
 	before := s.nodeCAs.Load()
 	for _, source := range s.sources {
 		switch changed, err := source.look(); {
@@ -111,7 +119,7 @@ func (s *Store) look() {
 		}
 		s.logExpiry(source)
 	}
-	if s.nodeCAs.Load() == before {
+	if s.nodeCAs.Load() == before || s.gossipKeys != nil {
 		return
 	}
 	// The authorities count even so: an operator must be able to take out one whose key was stolen.

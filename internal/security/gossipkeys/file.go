@@ -40,9 +40,14 @@ func Open(path string, log *slog.Logger) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
+	return Resume(path, keys, log), nil
+}
+
+// Resume returns a File that begins with keys which were read earlier. If path is empty, the keys never change.
+func Resume(path string, keys []keyring.Key, log *slog.Logger) *File {
 	f := &File{path: path, log: log}
 	f.keys.Store(&keys)
-	return f, nil
+	return f
 }
 
 // Keys returns the last good keys, of which the first encrypts. The caller must not change them.
@@ -50,7 +55,7 @@ func (f *File) Keys() []keyring.Key { return *f.keys.Load() }
 
 // Watch follows the file until ctx ends. It returns at once for a pipe, which can be read only once.
 func (f *File) Watch(ctx context.Context) {
-	if !filepoll.Irregular(f.path) {
+	if f.path != "" && !filepoll.Irregular(f.path) {
 		await.Loop(ctx, clock.Beat, watchEvery, f.reload)
 	}
 }

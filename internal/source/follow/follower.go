@@ -52,6 +52,8 @@ type Config struct {
 	Store   Store
 	Members Members
 	Logger  *slog.Logger
+	// Stateless is nil unless the node is stateless and has policies. It then replaces Path and Follow.
+	Stateless *Stateless
 }
 
 // A view is what other goroutines see of a Follower.
@@ -89,9 +91,15 @@ type Follower struct {
 
 // New returns a Follower, which reads nothing before [Follower.Run].
 func New(cfg Config) *Follower {
+	if cfg.Stateless != nil {
+		cfg.Path, cfg.Follow = cfg.Stateless.path, true
+	}
 	f := &Follower{cfg: cfg, log: cfg.Logger.With("path", cfg.Path), idle: map[string]bool{}}
 	f.asker = ask.NewAsker(cfg.Members, cfg.Logger)
 	f.files.path, f.now.good = cfg.Path, &set{}
+	if cfg.Stateless != nil {
+		f.files, f.now.good = cfg.Stateless.reader(), cfg.Stateless.last.Load()
+	}
 	f.publish()
 	return f
 }
@@ -102,6 +110,9 @@ func (f *Follower) publish() { f.view.Store(new(f.now)) }
 func (f *Follower) Run(ctx context.Context) {
 	if f.cfg.Path == "" {
 		return
+	}
+	if f.cfg.Stateless != nil {
+		f.seed(ctx)
 	}
 	round := f.compare
 	if f.cfg.Follow {
@@ -148,7 +159,8 @@ func (f *Follower) follow(ctx context.Context) {
 	}
 	f.publish() // this node answers its own question too
 	if t, ok := f.agreed(ctx, st); ok {
-		f.propose(ctx, st, t)
+		digest := f.now.good.digest
+		f.propose(ctx, st, fmt.Sprintf("files %s, at %d of %d nodes that follow", digest, len(t.holders(digest)), len(t)))
 	}
 }
 
@@ -244,12 +256,11 @@ func (f *Follower) firstTime(warning string) bool {
 }
 
 // propose proposes the difference. If several nodes do, the version of st lets only one succeed.
-func (f *Follower) propose(ctx context.Context, st *state.State, t tally) {
+func (f *Follower) propose(ctx context.Context, st *state.State, reason string) {
 	if f.retryIn--; f.retryIn > 0 {
 		return
 	}
 	digest := f.now.good.digest
-	reason := fmt.Sprintf("files %s, at %d of %d nodes that follow", digest, len(t.holders(digest)), len(t))
 	write, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	res, err := f.cfg.Store.ApplyFiles(write, f.cfg.Path, policystore.Change{

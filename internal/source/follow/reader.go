@@ -26,6 +26,8 @@ type reader struct {
 	listed []listed // at the last look
 	texts  []document.Source
 	err    error
+	// stateless is nil unless the node is stateless. It gets each valid set.
+	stateless *Stateless
 }
 
 type listed struct {
@@ -38,6 +40,10 @@ func (l listed) same(o listed) bool { return l.name == o.name && filepoll.Same(l
 // look looks at the files once more. A file that was written with the same text has changed too: its writer may
 // not have finished with the others.
 func (r *reader) look() {
+	if r.stateless != nil && r.stateless.texts != nil {
+		r.Steady, r.texts = settleRounds, r.stateless.texts
+		return
+	}
 	now, err := list(r.path)
 	same := slices.EqualFunc(now, r.listed, listed.same)
 	r.listed = now

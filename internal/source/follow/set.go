@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/source/statelessdoc"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/files"
@@ -42,6 +43,11 @@ func (r *reader) load() (*set, error) {
 	if err != nil {
 		return nil, err
 	}
+	if r.stateless != nil {
+		if err := statelessdoc.Check(parsed...); err != nil {
+			return nil, err
+		}
+	}
 	s := &set{docs: make(map[string]state.Document, len(parsed)), skipped: skipped}
 	if _, s.warnings, err = policy.Compile(nil, parsed, 1, policy.Secret{}); err != nil {
 		return nil, err
@@ -59,6 +65,9 @@ func (r *reader) load() (*set, error) {
 		_, _ = fmt.Fprintf(h, "%q %d\n%s", domain, len(text), text) // a hash takes all
 	}
 	s.digest = fmt.Sprintf("%x", h.Sum(nil)[:8])
+	if r.stateless != nil {
+		r.stateless.last.Store(s)
+	}
 	return s, nil
 }
 

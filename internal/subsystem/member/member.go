@@ -135,7 +135,7 @@ func (m *Member) makeCluster() (err error) {
 	m.Buckets.SetInForce(func() bucket.InForce { return m.Store.Policies().InForce() })
 
 	c := m.cfg.Cluster
-	c.Store, c.OverlayMemory, c.Durable = m.Buckets, rights, m.cfg.Store.Dir != nil
+	c.Store, c.OverlayMemory, c.Durable = m.Buckets, rights, m.cfg.Store.Dir != nil || c.Stateless != nil
 	c.Log, c.Quorum, c.Proposer, c.Roster = m.Store, m.Store, m.Store, &m.replacer
 	c.Founder = namedLog{m.Store, m.cfg.Dir.File("awaited", format.Awaited)}
 	c.Policies, c.Ends = m.policies, m.cfg.Fail

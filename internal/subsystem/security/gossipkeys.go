@@ -15,6 +15,10 @@ const gossipKeysTopic = "gossip-keys"
 
 // openGossipKeys reads the file of gossip keys, if there is one.
 func (s *Security) openGossipKeys() (err error) {
+	if s.cfg.KnownGossipKeys != nil {
+		s.gossipKeys = gossipkeys.Resume(s.cfg.GossipKeys, s.cfg.KnownGossipKeys, s.cfg.Log)
+		return nil
+	}
 	if s.cfg.GossipKeys == "" {
 		return nil
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/weir-io/weir/internal/security/certs"
 	"github.com/weir-io/weir/internal/security/gossipkeys"
 	"github.com/weir-io/weir/internal/security/jwks"
+	"github.com/weir-io/weir/internal/security/keyring"
 	"github.com/weir-io/weir/internal/security/login"
 	"github.com/weir-io/weir/internal/security/usertoken"
 	"github.com/weir-io/weir/internal/security/usertoken/tokenmetrics"
@@ -33,6 +34,10 @@ type Config struct {
 	TLS                 certs.Config // TLS is off if it names no certificate
 	GossipKeys, DataKey string
 	Refusals            *noverdict.Tally // follows the callers whose handshakes fail; may be nil
+	// KnownGossipKeys, if not nil, are used until the file of GossipKeys has been read.
+	KnownGossipKeys []keyring.Key
+	// Stateless derives the certificates of nodes from the gossip keys, if TLS names none.
+	Stateless bool
 
 	Auth, MetricsOpen   bool
 	OIDC                login.OIDC // Open fills in its Grants and RootCAs
@@ -64,10 +69,10 @@ type Security struct {
 // Open reads the certificates and the gossip keys. It writes no file.
 func Open(cfg Config) (*Security, error) {
 	s := &Security{cfg: cfg}
-	if err := s.openCerts(); err != nil {
+	if err := s.openGossipKeys(); err != nil {
 		return nil, err
 	}
-	if err := s.openGossipKeys(); err != nil {
+	if err := s.openCerts(); err != nil {
 		return nil, err
 	}
 	if err := s.openRoots(); err != nil {

@@ -16,11 +16,16 @@ import (
 // id that it is opened with.
 func (s *Security) openCerts() (err error) {
 	c := s.cfg.TLS
-	if c.Own.Cert == "" {
+	c.Clock, c.Logger = s.cfg.Clock, s.cfg.Log
+	switch {
+	case c.Own.Cert != "":
+		s.Certs, err = certs.Open(c)
+	case s.cfg.Stateless && s.gossipKeys != nil:
+		s.Certs, err = certs.OpenDerived(c, s.cfg.NodeID, s.gossipKeys.Keys)
+	default:
 		return nil
 	}
-	c.Clock, c.Logger = s.cfg.Clock, s.cfg.Log
-	if s.Certs, err = certs.Open(c); err != nil {
+	if err != nil {
 		return err
 	}
 	if _, err := s.CertifiedID(s.cfg.NodeID); err != nil {
@@ -67,10 +72,10 @@ func (s *Security) CertifiedID(id string) (string, error) {
 	return s.Certs.NodeID(), nil
 }
 
-// Secured returns a listener of clients with TLS, if the node has a certificate. A Unix socket stays plaintext:
-// its file's permissions protect it.
+// Secured returns a listener of clients with TLS, if the node has a certificate for them. A Unix socket stays
+// plaintext: its file's permissions protect it.
 func (s *Security) Secured(l net.Listener, p certs.Protocol) net.Listener {
-	if s.Certs == nil || l.Addr().Network() == "unix" {
+	if !s.Certs.ServesClients() || l.Addr().Network() == "unix" {
 		return l
 	}
 	return s.Certs.Listen(l, p)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/source/follow"
+	"github.com/weir-io/weir/internal/source/statelessdoc"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/files"
@@ -29,11 +30,14 @@ const (
 // that no cluster would take are an error: the node would start without any policy, and
 // allow everything.
 func seedDocuments(cfg *Config) (docs []policystore.Document, warnings []string, err error) {
+	if cfg.StatelessPolicies != nil {
+		return nil, nil, nil
+	}
 	if cfg.PoliciesFollow { // the follower brings the first documents too
 		return nil, nil, checkFirstFiles(cfg)
 	}
 	if cfg.SeedDocument != "" {
-		return seedOfText(cfg.SeedDocument)
+		return seedOfText(cfg.SeedDocument, cfg.Stateless)
 	}
 	if cfg.Policies == "" {
 		return nil, nil, nil
@@ -59,8 +63,11 @@ func seedDocuments(cfg *Config) (docs []policystore.Document, warnings []string,
 }
 
 // seedOfText validates Config.SeedDocument as the leader will, and returns it as a document.
-func seedOfText(text string) (docs []policystore.Document, warnings []string, err error) {
+func seedOfText(text string, stateless bool) (docs []policystore.Document, warnings []string, err error) {
 	parsed, err := document.ParseChange("SeedDocument", []byte(text))
+	if err == nil && stateless {
+		err = statelessdoc.Check(parsed)
+	}
 	if err == nil {
 		_, warnings, err = policy.Compile(nil, []*document.Document{parsed}, 1, policy.Secret{})
 	}

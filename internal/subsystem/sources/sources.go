@@ -30,6 +30,9 @@ type Config struct {
 	// Isolated says that the node has neither a data directory nor a cluster to get policies from.
 	Isolated bool
 	RootCAs  *x509.CertPool // verify the servers of feeds; nil = those of the system
+	// Stateless is set for a stateless node. StatelessPolicies then replaces Policies, and is nil if the node has none.
+	Stateless         bool
+	StatelessPolicies *follow.Stateless
 }
 
 // A Sources is the sources of one node.
@@ -113,11 +116,11 @@ func (s *Sources) Attach(m *member.Member, dir statefile.Dir) error {
 	}
 	s.files = follow.New(follow.Config{
 		NodeID: m.Self.ID, Path: s.cfg.Policies, Follow: s.cfg.PoliciesFollow,
-		Store: m.Store, Members: m.Cluster, Logger: s.cfg.Log,
+		Store: m.Store, Members: m.Cluster, Logger: s.cfg.Log, Stateless: s.cfg.StatelessPolicies,
 	})
 	m.Cluster.Handle(follow.Topic, s.files.Answer)
 	m.Cluster.Handle(geoTopic, s.answerGeo)
-	if !s.cfg.PoliciesFollow {
+	if !s.cfg.PoliciesFollow && s.cfg.StatelessPolicies == nil {
 		return nil
 	}
 	return s.cfg.Metrics.Register(s.files)

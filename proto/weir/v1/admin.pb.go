@@ -977,6 +977,8 @@ type StartEmergencyResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The policy version that it took.
 	PolicyVersion uint64 `protobuf:"varint,1,opt,name=policy_version,json=policyVersion,proto3" json:"policy_version,omitempty"`
+	// What the caller should know about the change.
+	Warnings      []string `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1016,6 +1018,13 @@ func (x *StartEmergencyResponse) GetPolicyVersion() uint64 {
 		return x.PolicyVersion
 	}
 	return 0
+}
+
+func (x *StartEmergencyResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 // Names an emergency to end.
@@ -5025,9 +5034,10 @@ const file_weir_v1_admin_proto_rawDesc = "" +
 	"\x06bypass\x18\x03 \x03(\tR\x06bypass\x12\x1b\n" +
 	"\tfor_nanos\x18\x04 \x01(\x03R\bforNanos\x12\x14\n" +
 	"\x05actor\x18\x05 \x01(\tR\x05actor\x12#\n" +
-	"\rchange_reason\x18\x06 \x01(\tR\fchangeReason\"?\n" +
+	"\rchange_reason\x18\x06 \x01(\tR\fchangeReason\"[\n" +
 	"\x16StartEmergencyResponse\x12%\n" +
-	"\x0epolicy_version\x18\x01 \x01(\x04R\rpolicyVersion\"d\n" +
+	"\x0epolicy_version\x18\x01 \x01(\x04R\rpolicyVersion\x12\x1a\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"d\n" +
 	"\x13EndEmergencyRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x12#\n" +

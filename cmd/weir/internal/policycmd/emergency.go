@@ -29,6 +29,9 @@ func startEmergency(ctx context.Context, s *console.Streams, flags *nodes.Flags,
 	if err != nil {
 		return err
 	}
+	for _, warning := range r.GetWarnings() {
+		s.Warn("%s", warning)
+	}
 	if s.JSON {
 		return s.PrintJSON(map[string]any{"name": req.GetName(), "policy_version": r.GetPolicyVersion()})
 	}

@@ -127,6 +127,11 @@ func settingOf(ctx *kong.Context, flag *kong.Flag) string {
 
 func namesSnapshot(flag *kong.Flag) bool { return slices.Contains(flag.Envs, "WEIR_SNAPSHOT") }
 
+// IsGiven reports whether the command line, the environment or the file has a flag of the selected command.
+func IsGiven(ctx *kong.Context, name string) bool {
+	return slices.ContainsFunc(ctx.Selected().Flags, func(f *kong.Flag) bool { return f.Name == name && isSet(ctx, f) })
+}
+
 // isSet reports whether the command line or the environment has a flag.
 func isSet(ctx *kong.Context, flag *kong.Flag) bool {
 	for _, env := range flag.Envs {

@@ -1,0 +1,107 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/weir-io/weir/cluster/nodeinfo"
+	"github.com/weir-io/weir/internal/base/stateless"
+	"github.com/weir-io/weir/ring"
+)
+
+const (
+	// mergeTopic carries the order to start over to the members of a cluster that has lost a merge.
+	mergeTopic = "stateless.merge"
+	// mergeTimeout bounds the delivery of that order. Members that miss it lose their leader, or meet the other cluster too.
+	mergeTimeout = time.Second
+)
+
+// runStateless steps a [stateless.Machine] and carries out its effects, until the node must start over or ctx ends.
+func (n *Node) runStateless(ctx context.Context) {
+	g, began := n.gossip.Load(), time.Now()
+	machine := stateless.New(stateless.Config{
+		Self:     stateless.Boot{ID: n.cfg.Self.ID, Number: uint64(n.cfg.Self.Boot)},
+		HasSeeds: len(n.seeds()) > 0, Previous: n.cfg.Stateless.Previous,
+	})
+	tick := time.NewTicker(stateless.StepEvery)
+	defer tick.Stop()
+	for ctx.Err() == nil {
+		news := n.changes.Next()
+		e := machine.Step(time.Since(began), n.statelessView())
+		switch {
+		case e.Restart != nil:
+			n.startOver(ctx, *e.Restart)
+			return
+		case e.Join != nil:
+			n.log.Info("joining a stateless cluster", "cluster", e.Join.Cluster, "via", e.Join.Addr)
+			g.SetStatus(e.Status, e.Join.Addr)
+			n.founder.cfg.Expect, n.founder.cfg.Awaits = 0, e.Join.Cluster
+			n.wg.Go(func() { n.founder.run(ctx) })
+		case e.Found:
+			g.SetStatus(e.Status, "")
+			n.founder.cfg.Expect, n.founder.cfg.Joins = 1, false
+			n.wg.Go(func() { n.founder.run(ctx) })
+		default:
+			g.SetStatus(e.Status, "")
+			if e.Waits != "" {
+				n.founder.setWaits(e.Waits)
+			}
+		}
+		select {
+		case <-ctx.Done():
+		case <-news:
+		case <-tick.C:
+		}
+	}
+}
+
+// seeds returns Config.Join, and the address that a merge has named.
+func (n *Node) seeds() []string {
+	if s := n.cfg.Stateless; s != nil && s.Previous.Join != "" {
+		return append(slices.Clone(n.cfg.Join), s.Previous.Join)
+	}
+	return n.cfg.Join
+}
+
+func (n *Node) statelessView() stateless.View {
+	v := stateless.View{
+		Date: n.clock.Now(), Survey: n.gossip.Load().TakeSurvey(), Cluster: n.cfg.Founder.ClusterID(),
+		HasLeader: n.leader() != "", Serves: n.cfg.Stateless.Serves(),
+	}
+	v.HearsLeader = slices.ContainsFunc(n.alive(), func(other nodeinfo.Info) bool {
+		return other.HasLeader && other.ID != n.cfg.Self.ID
+	})
+	for _, m := range n.Table().Members {
+		if m.State == ring.Up {
+			v.Members++
+		}
+	}
+	return v
+}
+
+// startOver ends this boot. After a merge it ends those of the other members too.
+func (n *Node) startOver(ctx context.Context, why stateless.Restart) {
+	if why.Reason == stateless.Merge {
+		order, _ := json.Marshal(why) // strings always have JSON
+		send, cancel := context.WithTimeout(ctx, mergeTimeout)
+		defer cancel()
+		n.sendsMerge.Store(true)
+		n.Gather(send, mergeTopic, order)
+	}
+	n.cfg.Stateless.StartOver(why)
+}
+
+// merged handles the order of a member that has met a better cluster. The node that sends it starts over afterwards.
+func (n *Node) merged(_ context.Context, order []byte) ([]byte, error) {
+	var why stateless.Restart
+	if err := json.Unmarshal(order, &why); err != nil {
+		return nil, fmt.Errorf("read the order to start over: %w", err)
+	}
+	if why.Cluster == n.cfg.Founder.ClusterID() && !n.sendsMerge.Load() {
+		n.cfg.Stateless.StartOver(why)
+	}
+	return nil, nil
+}

@@ -1,0 +1,214 @@
+package stateless
+
+import "time"
+
+const (
+	// StepEvery is the longest time that should pass between two steps of a machine.
+	StepEvery = 250 * time.Millisecond
+	// pauseAfter is the longest gap between two steps that counts in full. After a longer one, the process was paused.
+	pauseAfter = 2 * time.Second
+
+	// searchTime is how long a fresh node with seeds looks for other nodes before it founds a cluster.
+	searchTime = 5 * time.Second
+	// patienceTime is how long a new process waits for its seeds to resolve, or for their cluster to elect a leader.
+	patienceTime = 15 * time.Second
+	// deferTime is how long a new process waits for another node to found a cluster. That node may wait for patienceTime.
+	// A node that has started over waits only for patienceTime, because its clients are waiting too.
+	deferTime = 20 * time.Second
+	// clearSurveys is how many surveys in a row must show no reason to wait. A single one may be outdated or incomplete.
+	clearSurveys = 2
+
+	// leaderlessTime is how long a node that returns verdicts stays in a cluster without a leader.
+	leaderlessTime = 30 * time.Second
+	// stalledTime replaces leaderlessTime for a node that has never returned a verdict, and so has no counts to lose.
+	stalledTime = 8 * time.Second
+
+	// stableTime is how long both sides must have had a leader before two clusters merge.
+	stableTime = 10 * time.Second
+	// matureAge is the age at which a cluster becomes better than all younger ones.
+	matureAge = 10 * time.Minute
+)
+
+// A Config describes the boot that a machine belongs to.
+type Config struct {
+	Self Boot
+	// HasSeeds is set if the node has any address to probe.
+	HasSeeds bool
+	// Previous says why the previous boot of this process ended. It is zero for the first boot.
+	Previous Restart
+}
+
+// A View is what a node sees at one moment.
+type View struct {
+	// Date is the wall clock, in Unix nanoseconds.
+	Date int64
+	// Survey is nil unless a new survey has ended since the last step.
+	Survey *Survey
+	// Cluster is the id of the cluster in the node's log, or "".
+	Cluster string
+	// Members is the number of that cluster's members that are up.
+	Members int
+	// HasLeader is set if the node knows a leader. HearsLeader is set if a live member says that it knows one.
+	HasLeader, HearsLeader bool
+	// Serves is set if the node returns verdicts.
+	Serves bool
+}
+
+// Effects says what a node must do after a step. At most one of Found, Join and Restart is set.
+type Effects struct {
+	// Status is what the node reports from now on. The caller adds its address.
+	Status Status
+	// Found tells the node to found a cluster.
+	Found bool
+	// Join is a member of the cluster that the node must join.
+	Join *Status
+	// Restart tells the node to start over. After a merge, it first tells the other members to do the same. No step may follow.
+	Restart *Restart
+	// Waits says, for an operator, what a fresh node is waiting for.
+	Waits string
+}
+
+// A Machine applies the rules for one boot of a node. It is not safe for concurrent use.
+type Machine struct {
+	cfg    Config
+	status Status
+	// last is the time of the previous step.
+	last time.Duration
+	// age is how long the boot has run. leaderless is how long it has been in a cluster without hearing of a leader. Neither
+	// includes pauses of the process.
+	age, leaderless time.Duration
+	// clear counts the latest surveys that have shown no reason to wait.
+	clear int
+	// served is set once the node has returned verdicts.
+	served bool
+	waits  string
+}
+
+// New returns the machine of a fresh node.
+func New(cfg Config) *Machine {
+	return &Machine{cfg: cfg, status: Status{Boot: cfg.Self, Phase: Fresh, Founder: cfg.Self}, waits: waitSearching}
+}
+
+// Step returns what to do. now is the monotonic time since the machine was created.
+func (m *Machine) Step(now time.Duration, v View) Effects {
+	elapsed := now - m.last
+	m.last = now
+	if elapsed > pauseAfter { // all that the node has seen is outdated
+		elapsed, v.Survey = 0, nil
+		m.clear, m.status.LeaderFor = 0, 0
+	}
+	m.age += elapsed
+
+	var e Effects
+	if m.status.Phase == Fresh {
+		e = m.stepFresh(v)
+	} else {
+		e = m.stepMember(elapsed, v)
+	}
+	e.Status = m.status
+	return e
+}
+
+// What a fresh node waits for.
+const (
+	waitSearching  = "it looks for a cluster before it founds one"
+	waitUnresolved = "--join resolves to no address: it founds a cluster if that lasts for 15 s"
+	waitLeaderless = "the cluster of --join has no leader: it founds another if that lasts for 15 s"
+	waitFounder    = "another node is founding a cluster"
+)
+
+func (m *Machine) stepFresh(v View) Effects {
+	if v.Survey != nil {
+		// The members of a cluster that has lost a merge do not all start over at the same moment.
+		merged := m.cfg.Previous.Reason == Merge
+		member, found := v.Survey.best(func(s Status) bool { return !merged || s.Cluster != m.cfg.Previous.Cluster })
+		if found {
+			m.status = Status{Boot: m.cfg.Self, Phase: Entering, Cluster: member.Cluster, Founded: member.Founded}
+			return Effects{Join: &member}
+		}
+		m.status.Founder = m.oldestFresh(v.Survey)
+		m.waits = m.reasonToWait(v.Survey)
+		m.clear++
+		if m.waits != "" {
+			m.clear = 0
+		} else {
+			m.waits = waitSearching
+		}
+	}
+	if m.cfg.HasSeeds && (m.age < searchTime || m.clear < clearSurveys) {
+		return Effects{Waits: m.waits}
+	}
+	m.status = Status{Boot: m.cfg.Self, Phase: Entering, Founded: v.Date}
+	return Effects{Found: true}
+}
+
+// oldestFresh returns the oldest of this node and the nodes of a survey that have not become members. The oldest founds the
+// cluster, so a node that starts later never delays the others.
+func (m *Machine) oldestFresh(s *Survey) Boot {
+	oldest := m.cfg.Self
+	for _, node := range s.Nodes {
+		if node.Phase != Member && node.Boot.before(oldest) {
+			oldest = node.Boot
+		}
+	}
+	return oldest
+}
+
+// reasonToWait returns why a fresh node must not found a cluster yet, or "". No seed has a cluster that it could join.
+func (m *Machine) reasonToWait(s *Survey) string {
+	isNewProcess := m.cfg.Previous == (Restart{})
+	if m.age >= deferTime || (!isNewProcess && m.age >= patienceTime) {
+		return ""
+	}
+	patient := isNewProcess && m.age < patienceTime
+	if patient && !s.Resolved {
+		return waitUnresolved
+	}
+	for _, node := range s.Nodes {
+		switch {
+		case node.Phase == Member && patient:
+			return waitLeaderless
+		case node.Phase == Entering, node.Phase == Fresh && node.Founder.before(m.cfg.Self):
+			return waitFounder
+		}
+	}
+	return ""
+}
+
+func (m *Machine) stepMember(elapsed time.Duration, v View) Effects {
+	m.updateStatus(elapsed, v)
+	m.served = m.served || v.Serves
+	m.leaderless += elapsed
+	if v.HasLeader || v.HearsLeader {
+		m.leaderless = 0
+	}
+	if m.leaderless >= leaderlessTime || (!m.served && m.leaderless >= stalledTime) {
+		return Effects{Restart: &Restart{Reason: NoLeader, Cluster: m.status.Cluster}}
+	}
+	if v.Survey == nil || m.status.LeaderFor < stableTime {
+		return Effects{}
+	}
+	other, found := v.Survey.best(func(s Status) bool { return s.Cluster != m.status.Cluster && s.LeaderFor >= stableTime })
+	if found && compareClusters(other, m.status) > 0 {
+		return Effects{Restart: &Restart{Reason: Merge, Cluster: m.status.Cluster, Join: other.Addr}}
+	}
+	return Effects{}
+}
+
+func (m *Machine) updateStatus(elapsed time.Duration, v View) {
+	s := &m.status
+	if s.Cluster == "" {
+		s.Cluster = v.Cluster
+	}
+	s.Members, s.Mature = v.Members, time.Duration(v.Date-s.Founded) >= matureAge
+	hadLeader := s.HasLeader
+	s.HasLeader = v.HasLeader && v.Cluster != ""
+	if s.HasLeader {
+		s.Phase = Member
+	}
+	if s.HasLeader && hadLeader {
+		s.LeaderFor += elapsed
+	} else {
+		s.LeaderFor = 0
+	}
+}

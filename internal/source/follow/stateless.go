@@ -1,0 +1,76 @@
+package follow
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/weir-io/weir/internal/base/await"
+	"github.com/weir-io/weir/policy/document"
+	"github.com/weir-io/weir/policystore"
+)
+
+// seedPoll is how often a stateless node looks whether its new cluster can take the first policies.
+const seedPoll = 20 * time.Millisecond
+
+// Stateless holds the last valid policies of a stateless node. It lasts as long as the process, so a node that starts over
+// has policies even if its files are invalid by then. It is safe for concurrent use.
+type Stateless struct {
+	path string
+	// texts takes the place of files, unless it is nil.
+	texts []document.Source
+	last  atomic.Pointer[set]
+}
+
+// OpenStateless reads the files of a path. If texts is not nil, it is used instead, and path only names it in messages. It
+// returns an error if the policies are invalid, or need nodes with disks.
+func OpenStateless(path string, texts []document.Source) (*Stateless, error) {
+	s := &Stateless{path: path, texts: texts}
+	r := s.reader()
+	r.look()
+	if _, err := r.load(); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// Path returns the path or name of the policies.
+func (s *Stateless) Path() string { return s.path }
+
+func (s *Stateless) reader() reader { return reader{path: s.path, stateless: s} }
+
+// seed proposes the last valid policies until the cluster has some. It does not wait for most members to agree, since no
+// member returns verdicts without policies. If their files differ, the majority's replace these afterwards.
+func (f *Follower) seed(ctx context.Context) {
+	var lastRead time.Time
+	for ctx.Err() == nil {
+		if time.Since(lastRead) >= roundTime {
+			lastRead = time.Now()
+			if _, fresh := f.read(); fresh && f.now.invalid != nil {
+				f.reportInvalid()
+			}
+		}
+		isMember := f.cfg.Store.Table().Find(f.cfg.NodeID) >= 0 // first, so that the state is at least as new as the table
+		st := f.cfg.Store.State()
+		if len(st.Domains) > 0 {
+			return
+		}
+		pause := seedPoll
+		if isMember {
+			f.update(st)
+			f.now.inForce, f.retryIn = len(f.diff.docs) == 0, 0
+			if !f.now.inForce {
+				f.propose(ctx, st, "first policies of a stateless cluster")
+			}
+			f.publish()
+		}
+		if f.now.inForce {
+			return
+		}
+		if errors.Is(f.now.refused, policystore.ErrInvalid) {
+			pause = roundTime
+		}
+		_ = await.Sleep(ctx, pause) // the loop checks ctx
+	}
+}
