@@ -22,6 +22,8 @@ import (
 	"github.com/weir-io/weir/snapshot/snapshottest"
 )
 
+const benchPolicies = "../deploy/bench/policies.yaml"
+
 var programs = flag.String("programs", "../dist/bench-client", "the folder that deploy/bench/client.sh has filled")
 
 // BenchmarkBesideRedis compares the client and its nodes with those of the last release, and with go-redis and a script in
@@ -53,6 +55,7 @@ func BenchmarkBesideRedis(b *testing.B) {
 			released[s.Name] = group[0].Name
 		}
 	}
+	systems = append(systems, startCaller(b, "embedded, one copy", "caller", nil, "-embed", benchPolicies), startCopies(b))
 	for _, callers := range []int{64, 4, 1} {
 		b.Run(fmt.Sprint("callers=", callers), func(b *testing.B) {
 			rates := turns.Run(b, callers, systems...)
@@ -114,7 +117,7 @@ func replicatedRedis(b *testing.B) *redis.Client {
 
 // startNodes starts a cluster, and returns its addresses once each node gives exact verdicts.
 func startNodes(b *testing.B, program string, size int) (addrs []string) {
-	nodes := process.Cluster(b, b.TempDir(), size, "--policies", "../deploy/bench/policies.yaml")
+	nodes := process.Cluster(b, b.TempDir(), size, "--policies", benchPolicies)
 	for _, n := range nodes {
 		if size > 1 {
 			n.Args = append(n.Args, "--bootstrap-expect", fmt.Sprint(size))
@@ -135,6 +138,18 @@ func startNodes(b *testing.B, program string, size int) (addrs []string) {
 		})
 	}
 	return addrs
+}
+
+// startCopies starts three callers whose embedded nodes form a cluster, and returns the last. The others only own keys.
+func startCopies(b *testing.B) (last turns.System) {
+	var seeds []string
+	for range 3 {
+		gossip := process.Addr(b)
+		seeds = append(seeds, gossip)
+		last = startCaller(b, "embedded, three copies", "caller", seeds,
+			"-embed", benchPolicies, "-gossip-addr", gossip, "-peer-addr", process.Addr(b))
+	}
+	return last
 }
 
 // startCaller starts a build of testdata/caller, and waits until it has used each key.

@@ -34,7 +34,7 @@ func (l listener) isExposed() bool {
 // exposedWithoutKeys returns a listener of a stateless node that other machines can reach, and that no keys protect.
 func (c *Config) exposedWithoutKeys() (l listener, found bool) {
 	for _, l := range c.listeners() {
-		if c.Stateless && c.GossipKeys == "" && l.isForNodes() && l.isExposed() {
+		if c.Stateless && !c.hasGossipKeys() && l.isForNodes() && l.isExposed() {
 			return l, true
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/weir-io/weir/api/envoy"
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/base/inprocess"
 	"github.com/weir-io/weir/internal/security/audit"
 )
 
@@ -214,6 +215,8 @@ type Config struct {
 	// SeedDocument is the text of one policy document that seeds an empty cluster, as Policies does. If it is
 	// invalid, Start fails and names the line. A cluster that has policies keeps them.
 	SeedDocument string `yaml:"-"`
+	// InProcess is for package embedded and weir proxy, whose client runs in the node's process. Other programs leave it nil.
+	InProcess *inprocess.Options `yaml:"-"`
 	// Version is the version of weir that it tells others and its metrics; "" = that of the build.
 	Version string `yaml:"-"`
 	// Logger is where the node logs; nil discards.
@@ -245,6 +248,11 @@ func (c *Config) expect() int {
 		return 1
 	}
 	return c.BootstrapExpect
+}
+
+// hasGossipKeys reports whether gossip is encrypted.
+func (c *Config) hasGossipKeys() bool {
+	return c.GossipKeys != "" || (c.InProcess != nil && c.InProcess.GossipKey != nil)
 }
 
 // A listener is an address to bind, with the flag that sets it.

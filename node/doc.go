@@ -4,10 +4,11 @@
 //
 // # Embedding
 //
-// A program can run a node in its own process with [Start]. If its copies form a cluster, each one is a full member:
+// Package embedded is the short way to run a node inside a service. A program can also call [Start]. If its copies form a
+// cluster, each one is a full member:
 //
-//   - Each copy needs a [Config.DataDir] on a disk that outlasts the process. A cluster that loses the data of most of
-//     its voters has no quorum until an operator runs weir cluster recover.
+//   - Each copy needs [Config.Stateless], or a [Config.DataDir] on a disk that outlasts the process. A cluster with disks
+//     that loses the data of most of its voters has no quorum until an operator runs weir cluster recover.
 //   - Each copy must call [Node.Close] before it exits. Close hands the node's counts to the other members. An exit
 //     without it is a crash, and checks are degraded until the cluster has failed over.
 //

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/api/admin"
+	"github.com/weir-io/weir/api/grpcapi"
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/internal/base/connections"
 	"github.com/weir-io/weir/internal/base/noverdict"
@@ -59,6 +60,7 @@ type instance struct {
 	rollouts    *rollout.Steerer
 	admin       *admin.Admin
 	servers     []server
+	grpc        *grpcapi.Server
 	connections *connections.Pool
 	shed        shed.Counts
 	started     atomic.Bool // all of the above are set
@@ -99,6 +101,7 @@ func startInstance(ctx context.Context, cfg Config, kept *statelessState, fail f
 		n.abort(0)
 		return nil, err
 	}
+	n.serveInProcess(run)
 	n.wg.Go(func() { n.member.Run(run) })
 	n.wg.Go(func() { n.storage.Run(run) })
 	n.wg.Go(func() { n.security.Run(run) })

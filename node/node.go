@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/policystore/probation"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -65,7 +66,14 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 }
 
 // Addresses returns where the node's listeners are bound.
-func (n *Node) Addresses() Addresses { return n.current.Load().addr }
+func (n *Node) Addresses() Addresses {
+	current := n.current.Load()
+	bound := current.addr
+	if current.cfg.PeerAddr == netstack.Unbound {
+		bound.Peer, bound.Gossip = "", ""
+	}
+	return bound
+}
 
 // Dashboard returns the URL of the node's dashboard, "" if HTTP is served on a Unix socket.
 func (n *Node) Dashboard() string { return n.current.Load().dashboard() }

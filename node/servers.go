@@ -65,6 +65,7 @@ func (n *instance) makeServers(bound *listeners) error {
 			ID: n.ID(), Members: m.Cluster, Admin: n.admin, Draining: m.Draining, Answers: n.answers, Ready: n.Ready,
 		}),
 	})
+	n.grpc = grpc
 	n.servers = []server{{grpc, "gRPC", certs.GRPC, bound.grpc}, {http, "HTTP", certs.HTTP, bound.http}}
 	if bound.resp != nil {
 		redis := resp.New(resp.Config{

@@ -18,6 +18,7 @@ import (
 	"github.com/weir-io/weir/internal/source/follow"
 	"github.com/weir-io/weir/internal/watch/totals"
 	"github.com/weir-io/weir/listen"
+	"github.com/weir-io/weir/policy/document"
 )
 
 const (
@@ -62,6 +63,15 @@ func openStateless(cfg *Config) (kept *statelessState, err error) {
 		if kept.policies, err = follow.OpenStateless(cfg.Policies, nil); err != nil {
 			return nil, fmt.Errorf("--policies: %w", err)
 		}
+	}
+	if own := cfg.InProcess; own != nil && own.Policies != "" {
+		const name = "Config.Policies"
+		if kept.policies, err = follow.OpenStateless(name, []document.Source{{Name: name, Text: []byte(own.Policies)}}); err != nil {
+			return nil, err
+		}
+	}
+	if own := cfg.InProcess; own != nil && own.GossipKey != nil && cfg.GossipKeys == "" {
+		kept.gossipKeys = []keyring.Key{*own.GossipKey}
 	}
 	if cfg.NodeID == "" && cfg.TLSCert == "" {
 		cfg.NodeID = randomID()
@@ -164,6 +174,9 @@ func (c *Config) keepPorts(bound Addresses) {
 // validateStateless reports the settings that a stateless node cannot honour.
 func (c *Config) validateStateless(bad func(flag, format string, args ...any)) {
 	if !c.Stateless {
+		if own := c.InProcess; own != nil && (own.Policies != "" || own.GossipKey != nil) {
+			bad("stateless", "it is off, and an embedded node needs it: for a node with a disk, use package node")
+		}
 		return
 	}
 	for _, s := range []struct {
@@ -184,7 +197,7 @@ func (c *Config) validateStateless(bad func(flag, format string, args ...any)) {
 	if c.Auth == authOn && c.OIDCIssuer == "" {
 		bad("auth", "a stateless cluster cannot keep principals or API keys: authenticate callers with --oidc-issuer")
 	}
-	if c.PublicCert != "" && c.TLSCert == "" && c.GossipKeys == "" {
+	if c.PublicCert != "" && c.TLSCert == "" && !c.hasGossipKeys() {
 		bad("gossip-keys", "it is missing, and --public-cert needs it: give gossip.keys of weir cert ca")
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/api/problem"
+	"github.com/weir-io/weir/internal/base/inprocess"
 	"github.com/weir-io/weir/internal/security/access"
 )
 
@@ -62,7 +63,7 @@ func requestOf(ctx context.Context) access.Request {
 	}
 	r.Address = "unknown" // the empty address is that of a Unix socket
 	if p, ok := peer.FromContext(ctx); ok {
-		r.Address = p.Addr.String()
+		r.Address, r.InProcess = p.Addr.String(), p.Addr.Network() == inprocess.Network
 	}
 	return r
 }

@@ -70,6 +70,10 @@ type Server struct {
 	draining chan struct{}  // closed by Shutdown: streams end
 	wg       sync.WaitGroup // readers of streams and the watch of health
 
+	// inProcess is held for reading by each CheckInProcess. Shutdown locks it for good.
+	inProcess     sync.RWMutex
+	endsInProcess sync.Once
+
 	mu   sync.Mutex
 	shut bool // guarded by mu: Shutdown has begun
 }
@@ -178,6 +182,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		s.server.Stop()
 		<-done
 	}
+	s.endsInProcess.Do(s.inProcess.Lock) // each check has a deadline
 	s.wg.Wait()
 	return err
 }

@@ -74,7 +74,13 @@ func openNetwork(ctx context.Context, bind, advertise string, keys func() []keyr
 	return n, nil
 }
 
-func (n *network) bind(addr string) error {
+func (n *network) bind(addr string) (err error) {
+	if addr == netstack.Unbound {
+		if n.listener, err = netstack.Listen("tcp", addr); err == nil {
+			n.datagrams, err = netstack.ListenPacket("udp", addr)
+		}
+		return err
+	}
 	tcp, err := net.ResolveTCPAddr("tcp", addr)
 	if err != nil {
 		return err

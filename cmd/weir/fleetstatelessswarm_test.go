@@ -35,6 +35,9 @@ func TestFleetStatelessSwarm(t *testing.T) {
 
 func (s *statelessSwarm) play() {
 	s.chooseSeeds()
+	if s.random.IntN(8) > 0 { // TLS handshakes take most of the time of a run
+		s.keys = ""
+	}
 	for range 1 + s.random.IntN(largestFleet) {
 		s.launchAnywhere()
 		if isSlow := s.random.IntN(4) == 0; isSlow {

@@ -11,14 +11,18 @@ import (
 	"slices"
 	"time"
 
+	"github.com/alecthomas/kong"
+
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
 	"github.com/weir-io/weir/cmd/weir/internal/serverlog"
+	"github.com/weir-io/weir/cmd/weir/internal/settings"
 	"github.com/weir-io/weir/collapse"
 	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/attribute/httpsource"
+	"github.com/weir-io/weir/internal/base/inprocess"
 	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/base/socket"
 	"github.com/weir-io/weir/listen"
@@ -28,14 +32,14 @@ import (
 type proxyCmd struct {
 	Listen         string           `default:"127.0.0.1:8000" placeholder:"ADDR" help:"Address to listen on for clients: HOST:PORT or unix:PATH (default ${default})."`
 	Upstream       string           `required:"" placeholder:"URL" help:"URL of the service, such as http://127.0.0.1:8080; h2c:// is HTTP/2 without TLS, as for gRPC."`
-	Domain         string           `required:"" placeholder:"NAME" help:"Domain of the policies."`
+	Domain         string           `placeholder:"NAME" help:"Domain of the policies. It is required, unless --policies has only one."`
 	Addr           []string         `env:"WEIR_ADDR" default:"127.0.0.1:7070" placeholder:"HOST:PORT" help:"gRPC addresses of nodes; if one is unavailable, the others are used (default ${default}, ${env})."`
 	AskOwner       bool             `help:"Send each check to the node that owns its key, which saves a trip between nodes. Give all nodes in --addr."`
 	Timeout        time.Duration    `default:"500ms" placeholder:"TIME" help:"How long to wait for a verdict (default ${default})."`
 	Attribute      []string         `sep:"none" placeholder:"NAME=VALUE" help:"An extra attribute: NAME=header:FIELD, NAME=bearer:FIELD (a key without its scheme), NAME=query:PARAMETER, NAME=cookie:COOKIE, NAME=jwt:CLAIM, NAME=form:FIELD or NAME=json:POINTER from the request, or NAME=VALUE for all requests. With client_ip=header:FIELD, trusted proxies name the client in that field. Repeatable."`
 	ReadBody       []string         `sep:"none" placeholder:"ROUTE" help:"Read attributes of form: and json: from the bodies of this route, such as 'POST /login'. Repeatable."`
 	TrustedProxies httpattr.Proxies `placeholder:"CIDR,…" help:"Proxies that are trusted to name the client in X-Forwarded-For, and whose forwarding fields reach the service; default: none."`
-	NoAnswer       string           `enum:"open,closed,local" default:"open" placeholder:"MODE" help:"While no node answers, serve requests (open), refuse them (closed), or go on limiting by the last verdicts and count them later (local) (default ${default})."`
+	NoAnswer       string           `enum:"open,closed,local" default:"open" placeholder:"MODE" help:"While no node answers, serve requests (open), refuse them (closed), or go on limiting by the last verdicts and count them later (local) (default ${default}; local with --policies)."`
 	Async          bool             `help:"Let a request wait for a node only near its limit, and count the others afterwards. With several proxies, a client can slightly exceed its limit."`
 	DenyBody       string           `placeholder:"FILE" help:"File with the body of denials; its extension, such as .html, sets the content type. Default: an RFC 9457 problem document."`
 	MaxConnections int              `default:"20000" placeholder:"N" help:"Maximum number of concurrent client connections; further ones are closed (default ${default})."`
@@ -44,6 +48,8 @@ type proxyCmd struct {
 	LogFormat      string           `word:"" default:"text" placeholder:"FORMAT" help:"text or json (default ${default})."`
 
 	BeforeFirstVerdict string `enum:"open,closed" default:"open" placeholder:"MODE" help:"With --no-answer local, serve requests (open) or refuse them (closed) if no node has answered since the start (default ${default})."`
+
+	Node proxyNode `embed:"" group:"Its own node"`
 
 	Service proxyService `embed:"" group:"The service"`
 
@@ -62,6 +68,8 @@ type proxyCmd struct {
 func (proxyCmd) Help() string {
 	return `Runs as a reverse proxy in front of an HTTP service, and forwards the requests that the policies allow; the service is not changed. Denied requests are answered 429 with Retry-After, and clients see their quota in the fields RateLimit and RateLimit-Policy.
 
+With --policies, the proxy runs its own node, so nothing else has to run. Without that flag, it sends its checks to the nodes of --addr.
+
 Requests have the attributes client_ip, method, path and host. Requests of leaky buckets wait for their turn. Permits of concurrency limits are released when a request ends. Streams and WebSockets are passed through.
 
 With --public-cert and --public-key, clients connect over TLS, with HTTP/2 or HTTP/1.1. A renewed certificate is in use within a second.
@@ -72,6 +80,7 @@ SIGTERM lets requests in flight end, which takes --grace at most. SIGHUP reads -
 
 Examples:
 
+  weir proxy --policies policies/ --upstream http://127.0.0.1:8080
   weir proxy --upstream http://127.0.0.1:8080 --domain site --no-answer local
   weir proxy --listen :80 --upstream http://127.0.0.1:8080 --domain site --addr a:7070,b:7070 --attribute api_key=header:X-Api-Key
   weir proxy --upstream http://127.0.0.1:8080 --domain llm --api llm
@@ -79,7 +88,10 @@ Examples:
 }
 
 // Run runs the proxy until it is told to stop.
-func (c *proxyCmd) Run(ctx context.Context, s *console.Streams) (err error) {
+func (c *proxyCmd) Run(ctx context.Context, s *console.Streams, parsed *kong.Context, file *settings.File) (err error) {
+	if err := c.checkOwnNode(parsed); err != nil {
+		return err
+	}
 	log, err := serverlog.Open(s.Out, s.Err, "info", c.LogFormat)
 	if err != nil {
 		return &console.Exit{Code: console.ExitUsage, Err: err}
@@ -129,22 +141,27 @@ func (c *proxyCmd) Run(ctx context.Context, s *console.Streams) (err error) {
 		}
 		cfg.Denied = denial
 	}
-	stopReloading := catchHangups().serve(logger, denial.reload)
+	signals, reload := catchHangups(), denial.reload
+	var own *ownNode
+	if c.Node.Policies != "" {
+		if own, err = c.startNode(ctx, parsed, file, logger); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, own.Err(), stop(own.Node)) }() // last, after the requests are settled
+		if ctx.Err() != nil || own.Err() != nil {
+			return nil
+		}
+		var stopWatching func()
+		ctx, stopWatching = own.untilFailure(ctx)
+		defer stopWatching()
+		reload, c.Addr = func() error { return errors.Join(denial.reload(), own.Reload()) }, []string{"its own"}
+	}
+	stopReloading := signals.serve(logger, reload)
 	defer stopReloading()
 	repeated := slog.New(collapse.New(logger.Handler()))
-	secure, err := c.Options(func(err error) { repeated.Warn("a file cannot be used: keeping its last good content", "error", err) })
+	weir, err := c.newClient(own, repeated, client.WithTimeout(c.Timeout), client.WithBeforeFirstVerdict(modes[c.BeforeFirstVerdict]))
 	if err != nil {
 		return err
-	}
-	secure = append(secure, client.WithTimeout(c.Timeout), client.WithBeforeFirstVerdict(modes[c.BeforeFirstVerdict]))
-	if c.AskOwner {
-		secure = append(secure, client.WithAskOwner())
-	}
-	weir, err := client.New(nodes.Addresses(c.Addr), secure...)
-	if errors.Is(err, client.ErrPlaintextKey) {
-		return nodes.ErrPlaintextKey
-	} else if err != nil {
-		return console.Usage("--addr or --timeout: %v", err)
 	}
 	defer func() { err = errors.Join(err, weir.Close()) }()
 	cfg.Checker = weir
@@ -157,6 +174,27 @@ func (c *proxyCmd) Run(ctx context.Context, s *console.Streams) (err error) {
 	status := newProxyStatus(weir.Conn(), c.Domain, c.NoAnswer)
 	status.metrics.MustRegister(log.Dropped)
 	return c.serve(ctx, cfg, status)
+}
+
+// newClient returns a client of the proxy's own node, or of the nodes of --addr if own is nil.
+func (c *proxyCmd) newClient(own *ownNode, log *slog.Logger, options ...client.Option) (*client.Client, error) {
+	if own != nil {
+		return client.New([]string{inprocess.Target}, append(options, client.WithGRPC(own.link), client.WithSharedFrames())...)
+	}
+	secure, err := c.Options(func(err error) { log.Warn("a file cannot be used: keeping its last good content", "error", err) })
+	if err != nil {
+		return nil, err
+	}
+	if c.AskOwner {
+		options = append(options, client.WithAskOwner())
+	}
+	weir, err := client.New(nodes.Addresses(c.Addr), append(secure, options...)...)
+	if errors.Is(err, client.ErrPlaintextKey) {
+		return nil, nodes.ErrPlaintextKey
+	} else if err != nil {
+		return nil, console.Usage("--addr or --timeout: %v", err)
+	}
+	return weir, nil
 }
 
 // serve opens the access log and the listeners, and serves until ctx ends.

@@ -189,7 +189,9 @@ func (c *serveCmd) Run(ctx context.Context, s *console.Streams, env *environment
 	var telling sync.WaitGroup
 	defer telling.Wait()
 	telling.Go(func() { tellSystemd(ctx, n, logger) })
-	c.await(ctx, n, s, logger)
+	if awaitReady(ctx, n, logger) {
+		c.sayReady(n, s, logger)
+	}
 	select {
 	case <-ctx.Done():
 		return stop(n)
@@ -320,21 +322,25 @@ func (c *serveCmd) announce(s *console.Streams, at node.Addresses, dashboard str
 	return nil
 }
 
-// await waits until the node is ready, is told to stop or stops by itself, and says
+// sayReady tells whoever has started the node that it is ready.
+func (c *serveCmd) sayReady(n *node.Node, s *console.Streams, log *slog.Logger) {
+	if c.LogFormat == "json" {
+		log.Info("ready", "dashboard", n.Dashboard())
+	} else if !s.JSON {
+		s.Printf("ready\n")
+	}
+}
+
+// awaitReady waits until the node is ready, is told to stop or stops by itself, and says
 // now and then what it is waiting for.
-func (c *serveCmd) await(ctx context.Context, n *node.Node, s *console.Streams, log *slog.Logger) {
+func awaitReady(ctx context.Context, n *node.Node, log *slog.Logger) (ready bool) {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
 	said := time.Now().Add(time.Second - notReadyPause) // a second to start is nothing to talk about
 	for {
 		err := n.Ready()
 		if err == nil {
-			if c.LogFormat == "json" {
-				log.Info("ready", "dashboard", n.Dashboard())
-			} else if !s.JSON {
-				s.Printf("ready\n")
-			}
-			return
+			return true
 		}
 		if time.Since(said) >= notReadyPause {
 			said = time.Now()
@@ -344,9 +350,9 @@ func (c *serveCmd) await(ctx context.Context, n *node.Node, s *console.Streams, 
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			return
+			return false
 		case <-n.Done():
-			return
+			return false
 		}
 	}
 }

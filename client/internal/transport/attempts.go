@@ -74,6 +74,9 @@ func (f *failover) suspect(a *attempt) {
 
 // Ask has a node decide one request. late gets an allow that comes after the caller has stopped waiting.
 func (c *Client) Ask(ctx context.Context, op string, r *weirv1.CheckRequest, late LateHandler) (*weirv1.CheckResponse, error) {
+	if c.link != nil {
+		return c.askInProcess(ctx, op, r)
+	}
 	if _, ok := ctx.Deadline(); !ok {
 		bounded, cancel := context.WithTimeout(ctx, c.timeout)
 		defer cancel()

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/connectivity"
 
 	"github.com/weir-io/weir/client/internal/hints"
+	"github.com/weir-io/weir/internal/base/inprocess"
 )
 
 // A Life owns the goroutines of a Client.
@@ -56,6 +57,9 @@ type Client struct {
 	unary     bool
 	nodeError func(addr string, err error) error
 
+	// link is nil unless the only node runs in this process.
+	link *inprocess.Link
+
 	hints           *hints.Table // nil without AskOwner
 	warnedOfOneNode sync.Once
 }
@@ -63,6 +67,7 @@ type Client struct {
 // New returns a Client. It waits for no node. After an error, nothing is left to close.
 func New(cfg Config) (*Client, error) {
 	c := &Client{life: &cfg.Life, timeout: cfg.Timeout, unary: cfg.Unary, nodeError: cfg.NodeError}
+	c.link = cfg.useLink()
 	if cfg.AskOwner {
 		c.hints = hints.New()
 	}

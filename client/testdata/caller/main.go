@@ -22,12 +22,13 @@ const keys = 20_000
 var (
 	newKeys = flag.Bool("new-keys", false, "no key repeats")
 	options = []client.Option{client.WithTimeout(10 * time.Second)}
+	connect = func() (*client.Client, error) { return client.New(flag.Args(), options...) }
 	checks  atomic.Int64
 )
 
 func main() {
 	flag.Parse()
-	c, err := client.New(flag.Args(), options...)
+	c, err := connect()
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -56,6 +56,9 @@ func Hostname() (string, error) {
 
 // Listen is [net.Listen].
 func Listen(network, addr string) (net.Listener, error) {
+	if addr == Unbound {
+		return newUnbound(), nil
+	}
 	if s := replacement.Load(); s != nil {
 		return (*s).Listen(network, addr)
 	}
@@ -64,6 +67,9 @@ func Listen(network, addr string) (net.Listener, error) {
 
 // ListenPacket is [net.ListenPacket].
 func ListenPacket(network, addr string) (net.PacketConn, error) {
+	if addr == Unbound {
+		return newUnbound(), nil
+	}
 	if s := replacement.Load(); s != nil {
 		return (*s).ListenPacket(network, addr)
 	}

@@ -33,6 +33,8 @@ type Request struct {
 	Certificate *x509.Certificate // the verified one of the connection; nil = none
 	Address     string            // of the connection's other end: IP:PORT, or anything else for a Unix socket
 	Session     bool              // see [auth.Credentials]
+	// InProcess is set for a call of the program that runs the node, which needs no credential.
+	InProcess bool
 	// Connection, unless it is nil, is told of the caller once it is admitted.
 	Connection interface{ SetCaller(*auth.Caller) }
 
@@ -80,7 +82,7 @@ func (p *Pass) Caller() *auth.Caller { return p.caller }
 func (p *Pass) Renew(ctx context.Context) *limiter.Error {
 	c, g := p.call, p.call.guard
 	caller := auth.Caller{Roles: auth.Admin, Scope: everything}
-	if g.On() && !c.opensFor(&p.request) {
+	if g.On() && !p.request.InProcess && !c.opensFor(&p.request) {
 		var refused *limiter.Error
 		if caller, refused = g.Login(ctx, c.rule.Method, p.request); refused != nil {
 			return refused

@@ -73,6 +73,9 @@ func TestCommandsAreFound(t *testing.T) {
 	}
 }
 
+// statelessGuide stands for all files that print the command of a stateless cluster.
+const statelessGuide = "docs/stateless.md"
+
 // clusterTests has a test for each file that prints commands with --join. It runs all those commands of the file.
 var clusterTests = map[string]func(*testing.T, layout, []string){
 	"docs/operations.md": testOperationsGuide,
@@ -80,6 +83,7 @@ var clusterTests = map[string]func(*testing.T, layout, []string){
 	"docs/commands.md":   testClusterOfTheHelp,
 	"docs/security.md":   testSecurityGuide,
 	"docs/tutorial.md":   testTutorialOnAHost,
+	statelessGuide:       testStatelessCommands,
 }
 
 // whyNotRun returns why a command cannot run, or "".
@@ -101,7 +105,10 @@ func TestPrintedCommands(t *testing.T) {
 	build(t)
 	clusters := map[string][]string{}
 	for _, c := range printedCommands(t) {
-		if strings.Contains(c.text, "--join") {
+		if strings.Contains(c.text, "--join") && strings.HasPrefix(c.text, "weir ") {
+			if isStateless(c.text) {
+				c.file = statelessGuide
+			}
 			clusters[c.file] = append(clusters[c.file], c.text)
 			continue
 		}
@@ -133,7 +140,7 @@ func TestPrintedCommands(t *testing.T) {
 // namedFiles creates the files that the commands name, and that the pages tell their readers to create.
 const namedFiles = `
 mkdir -p policies examples/http /etc/weir/policies /etc/weir/keys /etc/letsencrypt/live/shop.example
-for file in policies/site.yaml /etc/weir/policies/site.yaml policies.yaml examples/http/policies.yaml; do cp site.yaml $file; done
+for file in policies/site.yaml /etc/weir/policies/site.yaml policies.yaml limits.yaml examples/http/policies.yaml; do cp site.yaml $file; done
 weir cert key /etc/weir/keys/data.key
 openssl rand -hex 32 | tee jwt.secret > /etc/weir/redis-password
 weir cert ca --dir certs
@@ -164,7 +171,11 @@ func testOnOneHost(t *testing.T, command string) {
 		h.await(h.launch(command), "weir healthcheck")
 	default:
 		// The node's own HTTP port stands in for the service.
-		h.await(h.launch("weir serve --http-addr 127.0.0.1:8080"), "weir healthcheck --http-addr 127.0.0.1:8080")
+		service := "weir serve --http-addr 127.0.0.1:8080"
+		if strings.Contains(command, "--policies") { // the proxy's own node has the default ports
+			service += " --grpc-addr 127.0.0.1:8081"
+		}
+		h.await(h.launch(service), "weir healthcheck --http-addr 127.0.0.1:8080")
 		url := "http://127.0.0.1:"
 		if strings.Contains(command, "--public-cert") {
 			url = "https://127.0.0.1:"

@@ -78,6 +78,20 @@ func (t *Tracer) GRPC(ctx context.Context, method string) (_ context.Context, en
 	return ctx, func(err error) { endGRPC(span, method, status.Code(err)) }
 }
 
+// InProcess is [Tracer.GRPC] for a call from the node's own process. The span in ctx, if there is one, is the parent.
+func (t *Tracer) InProcess(ctx context.Context, method string) (_ context.Context, end func(error)) {
+	if t == nil {
+		return ctx, nil
+	}
+	parent := trace.SpanContextFromContext(ctx)
+	isWanted := parent.IsSampled() || (!parent.IsValid() && t.wanted(""))
+	if !isWanted {
+		return ctx, nil
+	}
+	ctx, span := t.begin(ctx, method, "", nil)
+	return ctx, func(err error) { endGRPC(span, method, status.Code(err)) }
+}
+
 func endGRPC(span trace.Span, method string, c codes.Code) {
 	span.SetAttributes(
 		attribute.String("rpc.system.name", "grpc"), attribute.String("rpc.method", method),

@@ -111,6 +111,8 @@ func settingOf(ctx *kong.Context, flag *kong.Flag) string {
 		return ""
 	case ctx.Selected().Name == "serve":
 		return flag.Name
+	case ctx.Selected().Name == "proxy" && IsOnCommandLine(ctx, "policies"): // the whole file is for the proxy's own node
+		return ""
 	case flag.Name == "addr" && flag.HasDefault: // without a default, no address is a choice too
 		return "grpc-addr"
 	case flag.Name == "http-addr", flag.Name == "data-key", slices.Contains(trustFlags, flag.Name):
@@ -130,6 +132,21 @@ func namesSnapshot(flag *kong.Flag) bool { return slices.Contains(flag.Envs, "WE
 // IsGiven reports whether the command line, the environment or the file has a flag of the selected command.
 func IsGiven(ctx *kong.Context, name string) bool {
 	return slices.ContainsFunc(ctx.Selected().Flags, func(f *kong.Flag) bool { return f.Name == name && isSet(ctx, f) })
+}
+
+// IsOnCommandLine reports whether the command line itself has a flag.
+func IsOnCommandLine(ctx *kong.Context, name string) bool {
+	return slices.ContainsFunc(ctx.Path, func(p *kong.Path) bool { return p.Flag != nil && p.Flag.Name == name && !p.Resolved })
+}
+
+// IgnoreEnvironment makes all flags of a parser ignore their variables.
+func IgnoreEnvironment(parser *kong.Kong) error {
+	return kong.Visit(parser.Model, func(node kong.Visitable, next kong.Next) error {
+		if flag, ok := node.(*kong.Flag); ok {
+			flag.Envs, flag.Tag.Envs = nil, nil
+		}
+		return next(nil)
+	})
 }
 
 // isSet reports whether the command line or the environment has a flag.

@@ -1,0 +1,181 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+
+	"github.com/alecthomas/kong"
+
+	"github.com/weir-io/weir/cmd/weir/internal/console"
+	"github.com/weir-io/weir/cmd/weir/internal/settings"
+	"github.com/weir-io/weir/internal/base/inprocess"
+	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/node"
+	"github.com/weir-io/weir/policy/document"
+	"github.com/weir-io/weir/policy/files"
+)
+
+// proxyNode has the flags with which a proxy runs its own node. They do not read the environment, which may be meant for
+// another node on the machine.
+type proxyNode struct {
+	Policies   string   `placeholder:"PATH" help:"File or folder of policies. The proxy then runs its own node, and follows the files. The node's other settings come from --config."`
+	Join       []string `placeholder:"HOST:PORT" help:"With --policies, gossip addresses of the proxies that share their limits with this one, as for weir serve."`
+	GossipKeys string   `placeholder:"FILE" help:"With --join, the file of keys that all those proxies have."`
+}
+
+// flagsForOtherNodes have no meaning for a proxy's own node.
+var flagsForOtherNodes = []string{"addr", "ask-owner", "tls", "tls-ca", "tls-cert", "tls-key", "tls-server-name", "key-file"}
+
+// checkOwnNode refuses the flags that contradict --policies or need it, and fills in the defaults that depend on it.
+func (c *proxyCmd) checkOwnNode(parsed *kong.Context) (err error) {
+	if c.Node.Policies == "" {
+		switch {
+		case settings.IsOnCommandLine(parsed, "policies"):
+			return console.Usage("--policies: it is empty: give a file or folder of policies")
+		case len(c.Node.Join) > 0 || c.Node.GossipKeys != "":
+			return console.Usage("--join and --gossip-keys are for the proxy's own node: add --policies, or use --addr")
+		case c.Domain == "":
+			return console.Usage("missing flags: --domain=NAME\nsee weir proxy --help")
+		}
+		return nil
+	}
+	for _, flag := range flagsForOtherNodes {
+		if settings.IsOnCommandLine(parsed, flag) {
+			return console.Usage("--%s: with --policies, the proxy uses its own node and no other: remove one of the two flags", flag)
+		}
+	}
+	if c.Restart.ReusePort {
+		return console.Usage("--reuse-port: two proxies cannot share the ports and counts of the node that --policies runs: " +
+			"run weir serve and use --addr, or give each proxy its own address and --join")
+	}
+	if !settings.IsOnCommandLine(parsed, "no-answer") {
+		c.NoAnswer = "local"
+	}
+	c.Domain, err = chooseDomain(c.Node.Policies, c.Domain)
+	return err
+}
+
+// chooseDomain returns the given domain, or else the only one of the files. It refuses a domain that would have no policies.
+func chooseDomain(path, given string) (string, error) {
+	texts, err := files.ReadReporting([]string{path}, nil, func(string) {})
+	var docs []*document.Document
+	if err == nil {
+		docs, err = document.Load(texts)
+	}
+	if err != nil {
+		return "", console.Usage("--policies: %w", err)
+	}
+	var domains []string
+	for _, doc := range docs {
+		if doc.Domain != document.Global {
+			domains = append(domains, doc.Domain)
+		}
+	}
+	isOnlyGlobal := len(domains) == 0 && len(docs) > 0
+	switch {
+	case given == "" && len(domains) == 1:
+		return domains[0], nil
+	case given != "" && (isOnlyGlobal || slices.Contains(domains, given)):
+		return given, nil
+	case len(docs) == 0:
+		return "", console.Usage("--policies: %s has no policy document, so the proxy would limit nothing", path)
+	case isOnlyGlobal:
+		return "", console.Usage("--domain: it is missing, and %s has only policies for all domains: give a name", path)
+	}
+	return "", console.Usage("--domain: give one of the domains of %s: %s", path, strings.Join(domains, ", "))
+}
+
+// nodeConfig returns the settings of the proxy's own node, as weir serve would read them without an environment.
+func (c *proxyCmd) nodeConfig(parsed *kong.Context, file *settings.File, log *slog.Logger) (cfg node.Config, err error) {
+	args := []string{"serve", "--policies=" + c.Node.Policies, "--policies-follow"}
+	if len(c.Node.Join) > 0 {
+		args = append(args, "--join="+strings.Join(c.Node.Join, ","))
+	}
+	if c.Node.GossipKeys != "" {
+		args = append(args, "--gossip-keys="+c.Node.GossipKeys)
+	}
+	if settings.IsOnCommandLine(parsed, "timeout") {
+		args = append(args, "--check-timeout="+c.Timeout.String())
+	}
+	if settings.IsOnCommandLine(parsed, "config") {
+		args = append(args, "--config="+string(parsed.Model.Target.Addr().Interface().(*cli).Config))
+	}
+	var own cli
+	parser, err := newParser(context.Background(), &own, &console.Streams{}, file, &environment{}, withoutOtherCommands(args))
+	if err == nil {
+		err = settings.IgnoreEnvironment(parser)
+	}
+	if err != nil {
+		return cfg, fmt.Errorf("settings of the node: %w", err)
+	}
+	given, err := parser.Parse(args)
+	if err != nil {
+		return cfg, console.Usage("%w", err)
+	}
+	serve := &own.Serve
+	serve.Stateless = serve.Stateless || serve.DataDir == ""
+	serve.applyStatelessDefaults(given)
+	hasPeers := len(serve.Join) > 0 || settings.IsGiven(given, "peer-addr") || settings.IsGiven(given, "gossip-addr")
+	cfg = serve.config()
+	if cfg.Stateless && !hasPeers {
+		cfg.PeerAddr, cfg.GossipAddr = netstack.Unbound, netstack.Unbound
+	}
+	cfg.Logger, cfg.Version, cfg.InProcess = log, version(), &inprocess.Options{Link: new(inprocess.Link)}
+	if !settings.IsGiven(given, "log-level") || !slices.Contains([]string{"debug", "info"}, serve.LogLevel) {
+		cfg.Logger = inprocess.Warnings(log)
+	}
+	if err := errors.Join(serve.validateListeners(), cfg.Validate()); err != nil {
+		return cfg, console.Usage("%w\n%s", err, inConfigFile)
+	}
+	return cfg, nil
+}
+
+// inConfigFile follows an error that names a flag of weir serve.
+const inConfigFile = "the proxy's node takes the settings of weir serve from the file of --config, such as grpc_addr: 127.0.0.1:7170"
+
+// An ownNode is the node in a proxy's process.
+type ownNode struct {
+	*node.Node
+	link *inprocess.Link
+}
+
+// startNode starts the proxy's own node, and waits until that is ready, has failed, or ctx has ended.
+func (c *proxyCmd) startNode(ctx context.Context, parsed *kong.Context, file *settings.File, log *slog.Logger) (*ownNode, error) {
+	cfg, err := c.nodeConfig(parsed, file, log)
+	if err != nil {
+		return nil, err
+	}
+	n, err := node.Start(ctx, cfg)
+	if err != nil {
+		if strings.Contains(err.Error(), "-addr: ") {
+			err = fmt.Errorf("%w\n%s", err, inConfigFile)
+		}
+		return nil, err
+	}
+	if awaitReady(ctx, n, log) {
+		log.Info("the proxy's node is ready", "node", n.ID(), "grpc", n.Addresses().GRPC, "dashboard", n.Dashboard())
+	}
+	return &ownNode{n, cfg.InProcess.Link}, nil
+}
+
+// untilFailure returns a context that also ends if the node cannot go on. The caller must call stop.
+func (n *ownNode) untilFailure(ctx context.Context) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		defer cancel()
+		select {
+		case <-ctx.Done():
+		case <-n.Done():
+		}
+	}()
+	return ctx, func() {
+		cancel()
+		<-ended
+	}
+}

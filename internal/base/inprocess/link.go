@@ -1,0 +1,78 @@
+// Package inprocess connects a client to a node in the same process, so that neither package imports the other.
+//
+// A [Link] is safe for concurrent use. The package starts no goroutine.
+package inprocess
+
+import (
+	"context"
+	"net"
+	"sync/atomic"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/grpc/test/bufconn"
+
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+const (
+	// Target is the address to give to a client that has a [Link].
+	Target = "passthrough:///in-process"
+	// Network is the network of both addresses of a connection from [Link.Dial].
+	Network = "bufconn"
+	// bufferBytes is the size of each direction of such a connection.
+	bufferBytes = 64 << 10
+)
+
+// Options has the settings of a node that runs inside another program.
+type Options struct {
+	// Link is attached to each instance of the node.
+	Link *Link
+	// Policies is the text of policy documents. A stateless node follows it as it follows files.
+	Policies string
+	// GossipKey replaces the file of gossip keys, unless it is nil.
+	GossipKey *[32]byte
+}
+
+// A CheckFunc decides a check in the caller's goroutine. Its errors have a gRPC status. Unavailable means that the check
+// took no hits.
+type CheckFunc func(context.Context, *weirv1.CheckRequest) (*weirv1.CheckResponse, error)
+
+// A Link leads to the current instance of a node. It is a dial option so that it can be passed to client.WithGRPC.
+type Link struct {
+	grpc.EmptyDialOption
+	current atomic.Pointer[endpoint]
+}
+
+type endpoint struct {
+	check    CheckFunc
+	listener *bufconn.Listener
+}
+
+var errNoNode = status.Error(codes.Unavailable, "the node of this process has not started")
+
+// Attach makes the link lead to a new instance, which must serve gRPC on the returned listener.
+func (l *Link) Attach(check CheckFunc) net.Listener {
+	e := &endpoint{check, bufconn.Listen(bufferBytes)}
+	l.current.Store(e)
+	return e.listener
+}
+
+// Check is the [CheckFunc] of the current instance.
+func (l *Link) Check(ctx context.Context, r *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
+	e := l.current.Load()
+	if e == nil {
+		return nil, errNoNode
+	}
+	return e.check(ctx, r)
+}
+
+// Dial opens a connection in memory to the gRPC server of the current instance.
+func (l *Link) Dial(ctx context.Context, _ string) (net.Conn, error) {
+	e := l.current.Load()
+	if e == nil {
+		return nil, errNoNode
+	}
+	return e.listener.DialContext(ctx)
+}

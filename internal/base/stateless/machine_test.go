@@ -1,0 +1,139 @@
+package stateless
+
+import (
+	"testing"
+	"time"
+)
+
+var (
+	older = Boot{ID: "z", Number: 1}
+	self  = Boot{ID: "m", Number: 2}
+	newer = Boot{ID: "a", Number: 3}
+)
+
+// A run steps a machine.
+type run struct {
+	*Machine
+	now time.Duration
+}
+
+// until steps with one view until the machine acts or a time has passed. It returns the last effects, and how long that took.
+func (r *run) until(limit time.Duration, v View) (e Effects, took time.Duration) {
+	for took < limit && !e.Found && e.Join == nil && e.Restart == nil {
+		r.now, took = r.now+StepEvery, took+StepEvery
+		v.Date = int64(r.now)
+		e = r.Step(r.now, v)
+	}
+	return e, took
+}
+
+func survey(nodes ...Status) *Survey { return &Survey{Resolved: true, Nodes: nodes} }
+
+func led(cluster string, members int) Status {
+	return Status{Phase: Member, Addr: cluster + ":7946", Cluster: cluster, Members: members, HasLeader: true, LeaderFor: time.Minute}
+}
+
+func TestWhenAFreshNodeFounds(t *testing.T) {
+	restarted := Restart{Reason: NoLeader, Cluster: "old"}
+	leaderless := Status{Boot: older, Phase: Member, Cluster: "old"}
+	for name, tt := range map[string]struct {
+		previous Restart
+		survey   *Survey
+		want     time.Duration
+	}{
+		"alone":                                {survey: survey(), want: 5 * time.Second},
+		"before a newer node":                  {survey: survey(Status{Boot: newer, Phase: Fresh, Founder: self}), want: 5 * time.Second},
+		"seeds do not resolve":                 {survey: &Survey{}, want: 15*time.Second + StepEvery},
+		"seeds have no leader":                 {survey: survey(leaderless), want: 15*time.Second + StepEvery},
+		"an older node never founds":           {survey: survey(Status{Boot: older, Phase: Fresh, Founder: older}), want: 20*time.Second + StepEvery},
+		"restarted, seeds do not resolve":      {previous: restarted, survey: &Survey{}, want: 5 * time.Second},
+		"restarted, seeds have no leader":      {previous: restarted, survey: survey(leaderless), want: 5 * time.Second},
+		"merged, only the old cluster is left": {previous: Restart{Reason: Merge, Cluster: "old"}, survey: survey(led("old", 3)), want: 5 * time.Second},
+	} {
+		r := run{Machine: New(Config{Self: self, HasSeeds: true, Previous: tt.previous})}
+		if e, took := r.until(time.Minute, View{Survey: tt.survey}); !e.Found || took != tt.want {
+			t.Errorf("%s: Found = %v after %v, want it after %v", name, e.Found, took, tt.want)
+		}
+	}
+}
+
+func TestNodeWithoutSeedsFoundsAtOnce(t *testing.T) {
+	if e := New(Config{Self: self}).Step(0, View{}); !e.Found {
+		t.Errorf("got %+v, want Found", e)
+	}
+}
+
+func TestFreshNodeJoinsTheBestCluster(t *testing.T) {
+	with := func(s Status, mature bool, founded int64) Status {
+		s.Mature, s.Founded = mature, founded
+		return s
+	}
+	for name, tt := range map[string]struct{ better, worse Status }{
+		"mature":          {with(led("b", 1), true, 9), with(led("a", 9), false, 1)},
+		"more members":    {with(led("b", 3), true, 9), with(led("a", 2), true, 1)},
+		"founded earlier": {with(led("b", 2), false, 1), with(led("a", 2), false, 9)},
+		"lower id":        {led("a", 2), led("b", 2)},
+		"has a leader":    {led("b", 1), Status{Phase: Member, Cluster: "a", Members: 9, Mature: true}},
+	} {
+		for _, s := range []*Survey{survey(tt.better, tt.worse), survey(tt.worse, tt.better)} {
+			e := New(Config{Self: self, HasSeeds: true}).Step(0, View{Survey: s})
+			if e.Join == nil || *e.Join != tt.better {
+				t.Errorf("%s: Join = %+v, want %+v", name, e.Join, tt.better)
+			}
+		}
+	}
+}
+
+var healthy = View{Cluster: "own", Members: 2, HasLeader: true, Serves: true}
+
+// member returns a node that has founded a cluster, and has had a leader for a second.
+func member() *run {
+	r := &run{Machine: New(Config{Self: self})}
+	r.Step(0, View{})
+	r.until(time.Second, healthy)
+	return r
+}
+
+func TestMemberStartsOverWithoutALeader(t *testing.T) {
+	r := member()
+	if e, _ := r.until(time.Hour, View{Cluster: "own", HearsLeader: true}); e.Restart != nil {
+		t.Fatalf("it starts over although a member has a leader: %+v", e.Restart)
+	}
+	e, took := r.until(time.Hour, View{Cluster: "own"})
+	if want := (Restart{Reason: NoLeader, Cluster: "own"}); e.Restart == nil || *e.Restart != want || took != 30*time.Second {
+		t.Errorf("Restart = %+v after %v, want %+v after 30s", e.Restart, took, want)
+	}
+}
+
+func TestPauseOfTheProcessDoesNotCount(t *testing.T) {
+	r := member()
+	r.until(10*time.Second, View{Cluster: "own"})
+	r.now += time.Hour
+	if _, took := r.until(time.Hour, View{Cluster: "own"}); took != 20*time.Second+StepEvery {
+		t.Errorf("it starts over %v after the pause, want after the remaining 20s and one step", took)
+	}
+}
+
+func TestMerge(t *testing.T) {
+	justElected := led("other", 3)
+	justElected.LeaderFor = 9 * time.Second
+	for name, tt := range map[string]struct {
+		other Status
+		want  bool
+	}{
+		"a larger cluster":            {led("other", 3), true},
+		"a smaller cluster":           {led("other", 1), false},
+		"a cluster with a new leader": {justElected, false},
+		"a lost member of its own":    {led("own", 3), false},
+	} {
+		v := healthy
+		v.Survey = survey(tt.other)
+		e, took := member().until(time.Minute, v)
+		if (e.Restart != nil) != tt.want {
+			t.Errorf("%s: Restart = %+v, want one: %v", name, e.Restart, tt.want)
+		}
+		if want := (Restart{Merge, "own", "other:7946"}); e.Restart != nil && (*e.Restart != want || took < 9*time.Second) {
+			t.Errorf("%s: Restart = %+v after %v, want %+v once it has had a leader for 10s", name, e.Restart, took, want)
+		}
+	}
+}

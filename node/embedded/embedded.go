@@ -1,0 +1,85 @@
+// Package embedded runs a node of weir inside a Go service, so that there is nothing else to deploy.
+//
+// Alone, the node opens no port and writes no file. With [Config.Join] and [Config.Secret], the copies of the service form a
+// stateless cluster, and share their limits. Counts survive rolling deployments and scaling. If most copies are lost at once,
+// the others start over with empty counts. Above 50 copies, run a separate cluster instead.
+//
+// The package changes nothing for the whole process. It handles no signals, does not tune the garbage collector, and does not
+// use Prometheus's default registry. A [Node] is safe for concurrent use.
+package embedded
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/base/await"
+	"github.com/weir-io/weir/internal/base/inprocess"
+	"github.com/weir-io/weir/node"
+)
+
+// readyPoll is how often Start looks whether the node is ready.
+const readyPoll = 10 * time.Millisecond
+
+// A Node is a node of weir in this process, with a client of it.
+type Node struct {
+	node   *node.Node
+	client *client.Client
+}
+
+// Start starts a node, and waits until it is ready. That takes about 5 s for the first copy of a service with seeds, and less
+// otherwise. ctx bounds only the start. If the policies are invalid, the error names the line.
+func Start(ctx context.Context, cfg Config) (*Node, error) {
+	settings, err := cfg.nodeConfig(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("start weir: %w", err)
+	}
+	n := new(Node)
+	if n.node, err = node.Start(ctx, settings); err != nil {
+		return nil, fmt.Errorf("start weir: %w", settingError{err})
+	}
+	err = n.awaitReady(ctx)
+	if err == nil {
+		n.client, err = client.New([]string{inprocess.Target},
+			client.WithGRPC(settings.InProcess.Link), client.WithSharedFrames(), client.WithNoAnswer(client.FailLocal))
+	}
+	if err != nil { // the node may own counts by now, so it is drained
+		return nil, errors.Join(fmt.Errorf("start weir: %w", err), n.node.Close(context.WithoutCancel(ctx)))
+	}
+	return n, nil
+}
+
+func (n *Node) awaitReady(ctx context.Context) error {
+	for {
+		missing := n.Ready()
+		if missing == nil || n.node.Err() != nil {
+			return missing
+		}
+		if err := await.Sleep(ctx, readyPoll); err != nil {
+			return fmt.Errorf("%w while the node was not ready: %w", err, missing)
+		}
+	}
+}
+
+// Client returns the client of the node, which is valid until Close. Its checks are decided in the caller's goroutine. While
+// the node starts over, it limits by its last verdicts, as with [client.FailLocal].
+func (n *Node) Client() *client.Client { return n.client }
+
+// Ready returns nil while the node decides as a member of its cluster. Otherwise it says what is missing.
+func (n *Node) Ready() error {
+	if err := n.node.Err(); err != nil {
+		return err
+	}
+	return n.node.Ready()
+}
+
+// Addresses returns where the node's listeners are bound. The address of a listener that is off is empty.
+func (n *Node) Addresses() node.Addresses { return n.node.Addresses() }
+
+// Close closes the client, hands the node's counts to the other copies, and stops the node. Call it after the service has
+// finished its requests. An exit without Close is a crash, which costs the last hits.
+func (n *Node) Close(ctx context.Context) error {
+	return errors.Join(n.client.Close(), n.node.Close(ctx))
+}

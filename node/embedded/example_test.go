@@ -1,0 +1,41 @@
+package embedded_test
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"net/http"
+	"net/http/httptest"
+
+	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/node/embedded"
+)
+
+const policies = `domain: shop
+policies:
+  - name: per-address
+    key: [client_ip]
+    limits: [{algorithm: token_bucket, rate: 2/h}]
+`
+
+// This service allows each client address two requests per hour. To share that limit among its copies, add Join and Secret.
+func Example() {
+	ctx := context.Background()
+	weir, err := embedded.Start(ctx, embedded.Config{Policies: policies})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer func() { _ = weir.Close(ctx) }()
+
+	limit := client.Middleware(weir.Client(), client.HTTPRequest("shop", client.FromHTTP(nil)), client.MiddlewareOptions{})
+	service := limit(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	for range 3 {
+		response := httptest.NewRecorder()
+		service.ServeHTTP(response, httptest.NewRequestWithContext(ctx, http.MethodGet, "/", nil))
+		fmt.Println(response.Code)
+	}
+	// Output:
+	// 200
+	// 200
+	// 429
+}
