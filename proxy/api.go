@@ -27,7 +27,9 @@ var keyFields = []string{"Authorization", "X-Api-Key", "Api-Key"}
 
 // An apiRequest is what the proxy has read of a request for a model or an MCP server.
 type apiRequest struct {
-	// route is 0 unless the request uses tokens.
+	// isMetered is set if the usage in the response is billed.
+	isMetered bool
+	// route is 0 unless the request's tokens can be estimated.
 	route     modelapi.Route
 	call      modelapi.Call
 	isMessage bool
@@ -67,6 +69,7 @@ func (p *Proxy) classify(r *http.Request) (a apiRequest) {
 	for _, path := range appendRoutedPaths(nil, r) {
 		if p.cfg.API == apiLLM && a.route == 0 {
 			a.route = modelapi.RouteOf(path)
+			a.isMetered = a.isMetered || !modelapi.RepeatsUsage(path) || a.route != 0
 		}
 	}
 	a.isMessage = p.cfg.API == apiMCP

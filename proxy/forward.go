@@ -55,7 +55,7 @@ func (x *exchange) forward(r *httputil.ProxyRequest) {
 func recordAnswer(answer *http.Response) error {
 	x := exchangeOf(answer.Request)
 	x.fromService, x.succeeded = true, answer.StatusCode/100 == 2
-	if x.succeeded && x.api.route != 0 {
+	if x.succeeded && x.api.isMetered {
 		x.meterAnswer(answer)
 	}
 	if answer.StatusCode/100 == 3 && answer.Header.Get("Location") != "" {
@@ -149,7 +149,7 @@ func (p *Proxy) newTransport() *http.Transport {
 func (p *Proxy) rewrite(r *httputil.ProxyRequest) {
 	x := exchangeOf(r.In)
 	x.forward(r)
-	if x.api.route != 0 {
+	if x.api.isMetered {
 		r.Out.Header.Del("Accept-Encoding") // the usage must be readable
 	}
 	r.Out.URL.RawQuery = r.In.URL.RawQuery // ReverseProxy has dropped what it cannot parse

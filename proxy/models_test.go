@@ -40,6 +40,7 @@ policies:
 	streamCall = `{"max_tokens":50,"stream": true}`
 	withUsage  = `{"usage":{"prompt_tokens":9,"completion_tokens":3,"prompt_tokens_details":{"cached_tokens":2}}}`
 	wordEvent  = `data: {"choices":[{"delta":{"content":"a"}}]}` + "\n\n"
+	doneEvent  = "data: [DONE]\n\n"
 )
 
 // modelServer behaves as the query of a request says.
@@ -55,6 +56,13 @@ func modelServer(w http.ResponseWriter, r *http.Request) {
 		} else if strings.Contains(string(body), `"include_usage":true`) {
 			_, _ = io.WriteString(w, "data: "+withUsage+"\n\n")
 		}
+	case "done":
+		w.Header().Set("Content-Type", "text/event-stream")
+		_, _ = io.WriteString(w, wordEvent+doneEvent)
+	case "half":
+		_, _ = io.WriteString(w, "{")
+		_ = http.NewResponseController(w).Flush()
+		<-r.Context().Done()
 	case "wait":
 		<-r.Context().Done()
 	case "break":
@@ -105,11 +113,19 @@ var modelCalls = []struct {
 	{"POST " + chatPath + "?silent", wholeCall, "200 {}", [2]uint64{24, 50}},
 	{"POST " + chatPath + "?pause", streamCall, "200 " + wordEvent, [2]uint64{24, 1}},
 	{"POST " + chatPath + "?wait", streamCall, "", [2]uint64{24, 0}},
-	{"POST " + chatPath + "?wait", wholeCall, "", [2]uint64{24, 50}},
+	{"POST " + chatPath + "?wait", wholeCall, "", [2]uint64{24, 0}},
+	{"POST " + chatPath + "?half", wholeCall, "200 {", [2]uint64{24, 50}},
+	{"POST " + chatPath + "?done", streamCall, "200 " + wordEvent + doneEvent, [2]uint64{24, 1}},
 	{"POST " + chatPath + "?fail", wholeCall, "503 ", [2]uint64{}},
 	{"POST " + chatPath + "?break", wholeCall, "502 Bad Gateway\n", [2]uint64{}},
 	{"GET /v1/responses/stored", "", "200 " + withUsage, [2]uint64{}},
 	{"POST " + chatPath + "/stored", "{}", "200 " + withUsage, [2]uint64{}},
+	{"POST /v1/responses/stored/cancel", "", "200 " + withUsage, [2]uint64{}},
+	{"POST " + chatPath + "/batch", "{}", "200 " + withUsage, [2]uint64{7, 3}},
+	{"POST /v1/rerank", "no JSON", "200 " + withUsage, [2]uint64{7, 3}},
+	{"POST /v1/rerank?silent", "{}", "200 {}", [2]uint64{}},
+	{"POST /v1/rerank?done", "{}", "200 " + wordEvent + doneEvent, [2]uint64{}},
+	{"POST /v1/rerank?wait", "", "", [2]uint64{}},
 }
 
 // A call costs the same, whether or not a node has answered its reservation.
@@ -141,7 +157,7 @@ func TestTokensOfCalls(t *testing.T) {
 			}
 			err := s.stop()
 			wasAway := strings.Contains(log.String(), "was not decided")
-			if err != nil || strings.Count(log.String(), "has no usage") != 1 || wasAway != (mode != "answered") {
+			if err != nil || strings.Count(log.String(), "has no usage") != 2 || wasAway != (mode != "answered") {
 				t.Errorf("stop: %v, with the log\n%s", err, &log)
 			}
 		})

@@ -61,11 +61,14 @@ func (p *Proxy) usedTokens(r *http.Request) map[string]float64 {
 	switch {
 	case x.meter != nil:
 		used, known = x.meter.Used()
-		if !known && x.meter.Ended() {
-			p.log.Warn("a model's response has no usage, so the call costs its estimate", "model", x.api.call.Model)
+		if x.api.route == 0 {
+			used, known = x.meter.Reported(), true
+		}
+		if used != x.meter.Reported() && x.meter.Ended() {
+			p.log.Warn("a model's response has no usage, so the call costs an estimate", "model", x.api.call.Model)
 		}
 	case clientLeft:
-		used, known = modelapi.NewMeter(x.api.call, x.api.call.Stream).Used()
+		used.Input = x.api.call.Estimate.Input
 	}
 	if v, decided := client.FromContext(r.Context()); !known && decided && !v.Degraded {
 		return nil // the ledger then shows the estimate as unsettled

@@ -14,6 +14,16 @@ const (
 
 // A usage has the counts of both APIs. Those in events are cumulative, so each event is decoded over the earlier ones.
 type usage struct {
+	counts
+	Total float64 `json:"total_tokens"`
+	// Iterations are the steps of a call to Anthropic. The other counts leave out those of the type compaction.
+	Iterations []struct {
+		counts
+		Type string `json:"type"`
+	} `json:"iterations"`
+}
+
+type counts struct {
 	Prompt        float64 `json:"prompt_tokens"`
 	Completion    float64 `json:"completion_tokens"`
 	Input         float64 `json:"input_tokens"`
@@ -29,12 +39,27 @@ type details struct {
 }
 
 func (u *usage) tokens() Tokens {
+	t := u.counts.tokens()
+	if t == (Tokens{}) { // rerankers report only a total
+		t.Input = count(u.Total)
+	}
+	t.Output = max(t.Output, count(u.Total)-t.Input-t.Cached) // some servers count reasoning only in the total
+	for _, step := range u.Iterations {
+		if step.Type == "compaction" {
+			more := step.tokens()
+			t = Tokens{t.Input + more.Input, t.Cached + more.Cached, t.Output + more.Output}
+		}
+	}
+	return Tokens{min(t.Input, maxTokens), min(t.Cached, maxTokens), min(t.Output, maxTokens)}
+}
+
+func (u *counts) tokens() Tokens {
 	input, output := count(cmp.Or(u.Prompt, u.Input)), count(cmp.Or(u.Completion, u.Output))
 	within := min(count(cmp.Or(u.PromptDetails.Cached, u.InputDetails.Cached)), input)
 	if u.Prompt > 0 || within > 0 { // OpenAI's input includes the cache, and Anthropic's does not
 		return Tokens{Input: input - within, Cached: within, Output: output}
 	}
-	return Tokens{Input: min(input+count(u.CacheWritten), maxTokens), Cached: count(u.CacheRead), Output: output}
+	return Tokens{Input: input + count(u.CacheWritten), Cached: count(u.CacheRead), Output: output}
 }
 
 // A Meter reads the successful response to a call, and finds what the call has used.
@@ -46,6 +71,8 @@ type Meter struct {
 	// textEvents and textBytes measure the generated text since the last report of output.
 	textEvents, textBytes int64
 	ended, failed         bool
+	// relayedBody is set once a response that is no stream has had more than white space.
+	relayedBody bool
 
 	// column counts the bytes of the present line, up to the length of dataPrefix. notData is set if they differ from it.
 	column  int
@@ -74,6 +101,7 @@ func (m *Meter) Feed(p []byte, atEnd bool) (relay []byte) {
 		m.feedLines(p)
 	} else {
 		m.value.feed(p)
+		m.relayedBody = m.relayedBody || len(bytes.TrimSpace(p)) > 0
 	}
 	if atEnd {
 		m.endEvent()
@@ -158,27 +186,28 @@ func (m *Meter) endEvent() {
 	m.value, m.held, m.eventSize = scanner{}, 0, 0
 }
 
-// Ended reports whether the response was read to its end, which for a stream is its final event.
-func (m *Meter) Ended() bool { return m.ended }
+// Ended reports whether the response was read to its end without an error. The end of a stream is its final event.
+func (m *Meter) Ended() bool { return m.ended && !m.failed }
 
-// Used returns what the call costs, once no more is fed. If the response does not tell, it returns the estimate and false.
-// A stream that broke off costs its input, and an estimate of the text that was relayed.
+// Reported returns the usage that the server has reported. Call it after [Meter.Used].
+func (m *Meter) Reported() Tokens { return m.reported.tokens() }
+
+// Used returns what the call costs, once no more is fed. Without reported usage, that is its input and the relayed text.
+// Only the text of a stream is measured, so any other relayed body gives the call's estimate and false.
 func (m *Meter) Used() (t Tokens, known bool) {
 	m.endEvent()
-	t = m.reported.tokens()
-	brokeOff := m.isStream && (!m.ended || m.failed)
-	switch hasUsage := t != (Tokens{}); {
+	t = m.Reported()
+	hasUsage := t != (Tokens{})
+	switch {
 	case !hasUsage && m.failed && m.textEvents == 0:
 		return Tokens{}, true
-	case !hasUsage && !brokeOff:
+	case !hasUsage && m.relayedBody:
 		return m.call.Estimate, false
-	case brokeOff && t.Input+t.Cached == 0:
+	case t.Input+t.Cached == 0 && (!hasUsage || !m.Ended()):
 		t.Input = m.call.Estimate.Input
 	}
-	most := int64(maxTokens)
-	if m.call.bounded {
-		most = max(m.call.Estimate.Output, t.Output)
-	}
-	t.Output = min(t.Output+max(m.textEvents, m.textBytes/bytesPerToken), most)
+	// Some servers ignore the maximum, so it bounds only the guess from bytes. Each event has a token at least.
+	byBytes := min(t.Output+m.textBytes/bytesPerToken, cmp.Or(m.call.maxOutput, maxTokens))
+	t.Output = min(max(t.Output+m.textEvents, byBytes), maxTokens)
 	return t, true
 }

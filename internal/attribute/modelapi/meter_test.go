@@ -4,11 +4,12 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
 
-var hiding = Call{Estimate: Tokens{Input: 50, Output: 100}, bounded: true, addedUsage: true}
+var hiding = Call{Estimate: Tokens{Input: 50, Output: 100}, maxOutput: 100, addedUsage: true}
 
 // recordings has the usage in the responses of llama.cpp, which internal/test/models/record.py writes.
 var recordings = map[string]Tokens{
@@ -89,29 +90,52 @@ func TestUsed(t *testing.T) {
 		"both sets of names": {[]string{
 			`{"usage":{"prompt_tokens":9,"prompt_tokens_details":{"cached_tokens":5},"cache_read_input_tokens":5}}`,
 		}, true, Tokens{4, 5, 0}},
-		"several lines":         {[]string{"{\"usage\":\n: {\"\ndata:{\"input_tokens\":\ndata: 3}}"}, true, Tokens{3, 0, 0}},
-		"a large event":         {[]string{`{"response":{"a":` + text(1<<20) + `,"usage":{"input_tokens":3}}}`}, true, Tokens{3, 0, 0}},
-		"usage in a string":     {[]string{fmt.Sprintf(`{"a":%q}`, `\","usage":{"input_tokens":1}`), "[DONE]"}, true, hiding.Estimate},
-		"usage in metadata":     {[]string{`{"response":{"metadata":` + output("1") + `},"type":"response.completed"}`}, true, hiding.Estimate},
-		"no usage":              {[]string{word, `{"type":"message_stop"}`}, true, hiding.Estimate},
-		"closed early":          {[]string{word, `{"delta":"message_stop"}`}, true, Tokens{50, 0, 3}},
-		"usage of zeros":        {[]string{word, output("0"), "[DONE]"}, true, hiding.Estimate},
-		"left after [DONE]":     {[]string{word, "[DONE]"}, false, hiding.Estimate},
-		"a huge count":          {[]string{output("1e30"), "[DONE]"}, true, Tokens{0, 0, maxTokens}},
-		"stopped":               {[]string{word, word, `{"delta":"b"}`}, false, Tokens{50, 0, 3}},
-		"stopped at once":       {nil, false, Tokens{50, 0, 0}},
-		"stopped, with input":   {[]string{start, text(40)}, false, Tokens{7, 5, 10}},
-		"stopped, at maximum":   {[]string{text(4000)}, false, Tokens{50, 0, 100}},
-		"an error":              {[]string{failure}, true, Tokens{}},
-		"an error after a word": {[]string{word, failure}, true, Tokens{50, 0, 1}},
+		"several lines":          {[]string{"{\"usage\":\n: {\"\ndata:{\"input_tokens\":\ndata: 3}}"}, true, Tokens{3, 0, 0}},
+		"a large event":          {[]string{`{"response":{"a":` + text(1<<20) + `,"usage":{"input_tokens":3}}}`}, true, Tokens{3, 0, 0}},
+		"usage in a string":      {[]string{fmt.Sprintf(`{"a":%q}`, `\","usage":{"input_tokens":1}`), "[DONE]"}, true, Tokens{50, 0, 0}},
+		"usage in metadata":      {[]string{`{"response":{"metadata":` + output("1") + `},"type":"response.completed"}`}, true, Tokens{50, 0, 0}},
+		"no usage":               {[]string{word, `{"type":"message_stop"}`}, true, Tokens{50, 0, 1}},
+		"closed early":           {[]string{word, `{"delta":"message_stop"}`}, true, Tokens{50, 0, 3}},
+		"usage of zeros":         {[]string{word, output("0"), "[DONE]"}, true, Tokens{50, 0, 1}},
+		"left after [DONE]":      {[]string{word, "[DONE]"}, false, Tokens{50, 0, 1}},
+		"a huge count":           {[]string{output("1e30"), "[DONE]"}, true, Tokens{0, 0, maxTokens}},
+		"stopped":                {[]string{word, word, `{"delta":"b"}`}, false, Tokens{50, 0, 3}},
+		"stopped at once":        {nil, false, Tokens{50, 0, 0}},
+		"stopped, with input":    {[]string{start, text(40)}, false, Tokens{7, 5, 10}},
+		"stopped, at maximum":    {[]string{text(4000)}, false, Tokens{50, 0, 100}},
+		"an ignored maximum":     {slices.Repeat([]string{word}, 900), false, Tokens{50, 0, 900}},
+		"an event of type error": {[]string{`{"type":"error","code":"server_error","message":"x"}`}, true, Tokens{}},
+		"an error":               {[]string{failure}, true, Tokens{}},
+		"an error after a word":  {[]string{word, failure}, true, Tokens{50, 0, 1}},
 	} {
 		var events []string
 		for _, event := range row.events {
 			events = append(events, "data: "+event+"\n\n")
 		}
-		wantKnown := row.want != hiding.Estimate || name == "stopped, at maximum"
-		if got := relay(hiding, true, row.ends, events...); got.used != row.want || got.known != wantKnown {
-			t.Errorf("%s: got %v, %v, want %v, %v", name, got.used, got.known, row.want, wantKnown)
+		if got := relay(hiding, true, row.ends, events...); got.used != row.want || !got.known {
+			t.Errorf("%s: got %v, %v, want %v", name, got.used, got.known, row.want)
+		}
+	}
+}
+
+func TestUsedByAWholeResponse(t *testing.T) {
+	for body, want := range map[string]Tokens{
+		``:                       {50, 0, 0},
+		"\n \n":                  {50, 0, 0}, // some servers keep the connection open with white space
+		`{"choices":[{"text":"a`: hiding.Estimate,
+		`{"status":"queued"}`:    hiding.Estimate,
+		`{"error":{"code":1}}`:   {},
+
+		`{"usage":{"prompt_tokens":36,"completion_tokens":10,"total_tokens":736}}`:                     {36, 0, 700},
+		`{"usage":{"prompt_tokens":36,"completion_tokens":10,"total_tokens":36}}`:                      {36, 0, 10},
+		`{"usage":{"input_tokens":3,"cache_read_input_tokens":5,"output_tokens":2,"total_tokens":10}}`: {3, 5, 2},
+		`{"usage":{"total_tokens":30}}`: {30, 0, 0},
+		`{"usage":{"input_tokens":2300,"output_tokens":100,"iterations":[
+			{"type":"compaction","input_tokens":60000,"cache_read_input_tokens":7,"output_tokens":3500},
+			{"type":"message","input_tokens":2300,"output_tokens":100}]}}`: {62_300, 7, 3600},
+	} {
+		if got := relay(hiding, false, false, body); got.used != want || got.known != (want != hiding.Estimate) {
+			t.Errorf("%q: got %v, %v, want %v", body, got.used, got.known, want)
 		}
 	}
 }

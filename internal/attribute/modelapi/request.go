@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -40,6 +41,13 @@ func RouteOf(path string) Route {
 	return 0
 }
 
+var storedPath = regexp.MustCompile(`/(cancel|chat/completions/[^/]+)/?$`)
+
+// RepeatsUsage reports whether a POST to a path in lower case returns a stored call, whose usage was counted before.
+func RepeatsUsage(path string) bool {
+	return storedPath.MatchString(path) && !strings.Contains(path, "/completions/batch")
+}
+
 // The numbers of an estimate. docs/models.md states them.
 const (
 	bytesPerToken = 4
@@ -66,7 +74,7 @@ var (
 	maximumFields = []string{"max_tokens", "max_completion_tokens", "max_output_tokens", "n_predict"}
 	choiceFields  = []string{"n", "n_cmpl", "best_of"}
 	callFields    = slices.Concat([]string{"model", "stream", "stream_options", "prompt"}, maximumFields, choiceFields)
-	// honoured has the maximums that every server of a route applies. The others can only raise an estimate.
+	// honoured has the maximums that most servers of a route apply. The others can only raise an estimate.
 	honoured = map[Route][]string{
 		Chat: {"max_tokens", "max_completion_tokens"}, Completions: {"max_tokens"},
 		Responses: {"max_output_tokens"}, Messages: {"max_tokens"},
@@ -85,8 +93,8 @@ type Call struct {
 	Estimate Tokens
 	Stream   bool
 
-	// bounded is set if the output cannot exceed its estimate.
-	bounded bool
+	// maxOutput is the request's maximum for all its outputs together, or 0 if it has none.
+	maxOutput int64
 	// addedUsage is set if the server is asked for an event with usage that the client does not expect.
 	addedUsage bool
 }
@@ -98,16 +106,18 @@ func ReadCall(route Route, body []byte) (c Call, send []byte, err error) {
 	if err != nil {
 		return Call{}, nil, err
 	}
-	var badModel, badStream, badChoices, badMaximum error
-	var each int64
+	var badModel, badStream, badChoices error
 	c.Model, badModel = f.text("model")
 	c.Stream, badStream = f.flag("stream")
 	c.Choices, badChoices = f.choices(route)
-	each, c.bounded, badMaximum = f.maximum(route)
+	each, bounded, badMaximum := f.maximum(route)
 	if err := cmp.Or(badModel, badStream, badChoices, badMaximum); err != nil {
 		return Call{}, nil, err
 	}
 	c.Estimate = Tokens{Input: estimateInput(body), Output: min(each*c.Choices, maxTokens)}
+	if bounded {
+		c.maxOutput = c.Estimate.Output
+	}
 	if c.Stream && (route == Chat || route == Completions) {
 		body, c.addedUsage, err = askForUsage(body, f)
 	}

@@ -53,7 +53,8 @@ type scanner struct {
 	usage []byte
 	// textBytes is the length of the generated text in an event.
 	textBytes int
-	// hasChoice and hasError are set by an object in /choices and at /error. isDone is set by a final event, such as [DONE].
+	// hasChoice is set by an object in /choices, and hasError by one at /error or by the type error. isDone is set by a
+	// final event, such as [DONE].
 	hasChoice, hasError, isDone bool
 
 	depth int
@@ -130,7 +131,8 @@ func (s *scanner) readString(p []byte) (end int) {
 		s.length += end
 	}
 	if hasType := !s.inString && s.depth == 1 && s.next == typeMember; hasType {
-		s.isDone = endsStream(s.start[:min(s.length, len(s.start))])
+		eventType := s.start[:min(s.length, len(s.start))]
+		s.isDone, s.hasError = endsStream(eventType), s.hasError || string(eventType) == "error"
 	}
 	if (s.next == textMember || s.next == deltaMember) && (s.top == choicesMember || s.top == deltaMember) {
 		s.textBytes += end
