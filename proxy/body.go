@@ -78,6 +78,9 @@ func (p *Proxy) parseBody(w http.ResponseWriter, r *http.Request, api *apiReques
 	if bad == nil && api.needsBody() {
 		body, bad = api.read(r.Header, body)
 		replaceBody(r, body)
+		if p.cfg.ReserveOutput > 0 {
+			api.call.CapOutput(int64(p.cfg.ReserveOutput))
+		}
 	}
 	if bad == nil {
 		return r, values, nil

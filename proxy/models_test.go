@@ -59,6 +59,9 @@ func modelServer(w http.ResponseWriter, r *http.Request) {
 	case "done":
 		w.Header().Set("Content-Type", "text/event-stream")
 		_, _ = io.WriteString(w, wordEvent+doneEvent)
+	case "long":
+		w.Header().Set("Content-Type", "text/event-stream")
+		_, _ = io.WriteString(w, `data: {"delta":"`+strings.Repeat("word", 25)+`"}`+"\n\n")
 	case "half":
 		_, _ = io.WriteString(w, "{")
 		_ = http.NewResponseController(w).Flush()
@@ -162,6 +165,34 @@ func TestTokensOfCalls(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestReserveOutput(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		var weir client.Checker
+		s := start(t, 1, modelServer, func(cfg *proxy.Config) {
+			weir, cfg.API, cfg.Domain, cfg.Attributes, cfg.ReserveOutput = cfg.Checker, "llm", "llm", nil, 2
+		})
+		s.cluster.Apply(s.cluster.Nodes[0], tokenPolicies)
+		for i, row := range []struct {
+			query, body string
+			output      uint64
+		}{
+			{"", `{"max_tokens":32000}`, 3}, // the maximum exceeds the budget, and the usage exceeds the reservation
+			{"silent", `{"max_tokens":32000}`, 2},
+			{"silent", `{"max_tokens":32000,"n":3}`, 6},
+			{"silent", `{"max_tokens":1}`, 1},
+			{"silent", `{}`, 2},
+			{"long", `{"max_tokens":50,"stream":true}`, 25},
+		} {
+			key := fmt.Sprint("sk-", i)
+			got := s.call(t, "POST "+chatPath+"?"+row.query, key, strings.NewReader(row.body))
+			time.Sleep(time.Second)
+			if output := tokensOf(t, weir, key)[1]; !strings.HasPrefix(got, "200") || output != row.output {
+				t.Errorf("%s %s: got %q for %d tokens, want 200 for %d", row.query, row.body, got, output, row.output)
+			}
+		}
+	})
 }
 
 func TestTokensAreSettledAfterALongOutage(t *testing.T) {

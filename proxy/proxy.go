@@ -60,6 +60,8 @@ type Config struct {
 	// API says what the service speaks: "llm" (docs/models.md), "mcp" (docs/mcp.md), "grpc", or "" for any HTTP.
 	// An Upstream with the scheme h2c gets HTTP/2 without TLS, and has the effects of "grpc" too.
 	API string
+	// ReserveOutput is the most tokens that a call of "llm" reserves for each output. With 0, it reserves its maximum.
+	ReserveOutput int
 	// MaxBody is the size in bytes of the largest body that ReadBody or API reads. The default is 32 MiB for "llm" and
 	// "mcp", and otherwise 64 KiB.
 	MaxBody int

@@ -132,6 +132,8 @@ func TestProxyUsage(t *testing.T) {
 		{[]string{"--api", "soap"}, []string{"--api", "llm, mcp or grpc"}},
 		{[]string{"--api", "llm", "--ask-owner", "--before-first-verdict=closed"}, []string{"--ask-owner has no effect"}},
 		{[]string{"--api", "mcp", "--deny-body", "page.html"}, []string{"leave out --deny-body"}},
+		{[]string{"--api", "llm", "--reserve-output=-1"}, []string{"--reserve-output", "negative"}},
+		{[]string{"--reserve-output=1024"}, []string{"add --api llm"}},
 		{[]string{"--api", "llm", "--async"}, []string{"leave out --async"}},
 		{[]string{"--api", "llm", "--attribute", "output=header:X-Output"}, []string{"--api", "output has two sources"}},
 		{[]string{"--api", "llm", "--cost-field", "output=X-Output"}, []string{"--api", "X-Output"}},

@@ -13,14 +13,22 @@ type proxyService struct {
 	API          string `name:"api" placeholder:"KIND" help:"What the service speaks: llm counts the tokens of OpenAI's and Anthropic's APIs, mcp limits by tool and refuses in JSON-RPC, and grpc refuses with the codes of gRPC and needs no TLS."`
 	MaxBody      string `placeholder:"SIZE" help:"Largest body that --read-body or --api reads, up to 1GiB. Default: 32MiB with --api llm or mcp, otherwise 64KiB."`
 	UpstreamHost bool   `help:"Send the host of --upstream to the service, in place of the client's Host."`
+
+	ReserveOutput int `placeholder:"TOKENS" help:"With --api llm, reserve at most this many tokens for each output of a call. All reported tokens are still billed. Default: the call's maximum."`
 }
 
 // apply checks the flags and writes them to cfg.
 func (s *proxyService) apply(cfg *proxy.Config, async bool) error {
-	if async && s.API == "llm" {
+	switch {
+	case async && s.API == "llm":
 		return console.Usage("--api llm reserves each call at a node: leave out --async")
+	case s.ReserveOutput < 0:
+		return console.Usage("--reserve-output: %d is negative: give a number of tokens, such as 1024", s.ReserveOutput)
+	case s.ReserveOutput > 0 && s.API != "llm":
+		return console.Usage("--reserve-output is for the calls of a model: add --api llm")
 	}
 	cfg.API, cfg.UpstreamHost = s.API, s.UpstreamHost
+	cfg.ReserveOutput = s.ReserveOutput
 	if s.MaxBody == "" {
 		return nil
 	}

@@ -124,6 +124,11 @@ func ReadCall(route Route, body []byte) (c Call, send []byte, err error) {
 	return c, body, err
 }
 
+// CapOutput lowers the estimate to at most the given tokens for each output.
+func (c *Call) CapOutput(tokens int64) {
+	c.Estimate.Output = min(c.Estimate.Output, min(tokens, maxTokens)*c.Choices)
+}
+
 func estimateInput(body []byte) int64 {
 	size := len(body)
 	var previous []byte
