@@ -121,6 +121,18 @@ func (a *apiRequest) attributes(api string) []client.Attribute {
 	return nil
 }
 
+// refuseMessage puts a refusal into JSON-RPC. Some clients end their session at any status of an error, so
+// Config.ToolErrors sends 200. A 401 stays, because it starts OAuth.
+func (p *Proxy) refuseMessage(m modelapi.Message, a ownAnswer) ownAnswer {
+	switch {
+	case !p.cfg.ToolErrors || !m.HasID() || a.status == http.StatusUnauthorized:
+		return ownAnswer{a.status, m.Refusal(a.status, a.reason())}
+	case m.Tool == "":
+		return ownAnswer{http.StatusOK, m.Refusal(a.status, a.reason())}
+	}
+	return ownAnswer{http.StatusOK, m.ToolError(a.reason())}
+}
+
 // isGRPC reports whether a request is a call that the proxy refuses as gRPC does.
 func (p *Proxy) isGRPC(r *http.Request) bool {
 	return p.servesGRPC() && strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc")

@@ -60,7 +60,7 @@ func (p *Proxy) sendOwn(x *exchange) {
 		return
 	case x.api.isMessage:
 		header.Set("Content-Type", "application/json")
-		a.body = x.api.message.Refusal(a.status, a.reason())
+		a = p.refuseMessage(x.api.message, a)
 	}
 	header.Set("Content-Length", strconv.Itoa(len(a.body))) // the client then has the whole response during linger
 	x.sendHead(a.status)

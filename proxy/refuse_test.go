@@ -99,6 +99,34 @@ func TestMessagesOfMCP(t *testing.T) {
 	})
 }
 
+func TestToolErrors(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		s := start(t, 1, echoTarget, func(cfg *proxy.Config) { cfg.API, cfg.Domain, cfg.ToolErrors = "mcp", "mcp", true })
+		s.cluster.Apply(s.cluster.Nodes[0], `domain: mcp
+policies:
+  - {name: all, group: a, key: [], limits: [{algorithm: token_bucket, rate: 0/s}], response: {body: spent}}
+  - {name: login, group: a, match: {tool: private}, key: [], limits: [{algorithm: token_bucket, rate: 0/s}],
+     response: {status: 401, body: log in}}
+`)
+		refusal := func(status, code int, id, reason string) string {
+			return fmt.Sprintf(`%d {"error":{"code":%d,"message":%q},"id":%s,"jsonrpc":"2.0"}`, status, code, reason, id)
+		}
+		const result = `{"content":[{"text":"spent","type":"text"}],"isError":true,"resultType":"complete"}`
+		for message, want := range map[string]string{
+			`{"id":0,"method":"tools/call","params":{"name":"a"}}`:       `200 {"id":0,"jsonrpc":"2.0","result":` + result + `}`,
+			`{"id":"1","method":"tools/list"}`:                           refusal(200, 429, `"1"`, "spent"),
+			`{"id":2,"method":"tools/call","params":{}}`:                 refusal(200, 400, "2", "the call names no tool: set params.name"),
+			`{"id":3,"method":"tools/call","params":{"name":"private"}}`: refusal(401, 401, "3", "log in"),
+			`{"id":null,"method":"tools/call","params":{"name":"a"}}`:    refusal(429, 429, "null", "spent"),
+			`{"method":"notifications/initialized"}`:                     refusal(429, 429, "null", "spent"),
+		} {
+			if got := s.call(t, "POST /mcp", "k", strings.NewReader(message)); got != want+"\n" {
+				t.Errorf("%s: got %s, want %s", message, got, want)
+			}
+		}
+	})
+}
+
 // servePipes lets the proxy also serve connections whose writes wait for the reader. Those of a bubble's network never do.
 func (s *stage) servePipes(t *testing.T) (dial func() *wire) {
 	pipes := newPipeListener()

@@ -14,7 +14,8 @@ type proxyService struct {
 	MaxBody      string `placeholder:"SIZE" help:"Largest body that --read-body or --api reads, up to 1GiB. Default: 32MiB with --api llm or mcp, otherwise 64KiB."`
 	UpstreamHost bool   `help:"Send the host of --upstream to the service, in place of the client's Host."`
 
-	ReserveOutput int `placeholder:"TOKENS" help:"With --api llm, reserve at most this many tokens for each output of a call. All reported tokens are still billed. Default: the call's maximum."`
+	ReserveOutput int  `placeholder:"TOKENS" help:"With --api llm, reserve at most this many tokens for each output of a call. All reported tokens are still billed. Default: the call's maximum."`
+	ToolErrors    bool `help:"With --api mcp, refuse a tool's call with an error result, and any message with an id with status 200, so that clients keep their sessions. A 401 stays."`
 }
 
 // apply checks the flags and writes them to cfg.
@@ -26,9 +27,11 @@ func (s *proxyService) apply(cfg *proxy.Config, async bool) error {
 		return console.Usage("--reserve-output: %d is negative: give a number of tokens, such as 1024", s.ReserveOutput)
 	case s.ReserveOutput > 0 && s.API != "llm":
 		return console.Usage("--reserve-output is for the calls of a model: add --api llm")
+	case s.ToolErrors && s.API != "mcp":
+		return console.Usage("--tool-errors is for the tools of an MCP server: add --api mcp")
 	}
 	cfg.API, cfg.UpstreamHost = s.API, s.UpstreamHost
-	cfg.ReserveOutput = s.ReserveOutput
+	cfg.ReserveOutput, cfg.ToolErrors = s.ReserveOutput, s.ToolErrors
 	if s.MaxBody == "" {
 		return nil
 	}

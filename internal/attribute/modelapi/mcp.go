@@ -38,10 +38,21 @@ func ReadMessage(body []byte) (m Message, err error) {
 	return m, err
 }
 
+// HasID reports whether the client can match a response with the message.
+func (m Message) HasID() bool { return m.ID != nil && string(m.ID) != "null" }
+
 // Refusal returns the JSON-RPC error that responds to a message.
 func (m Message) Refusal(code int, reason string) []byte {
-	body, _ := json.Marshal(map[string]any{ // the id is valid JSON
-		"jsonrpc": "2.0", "id": m.ID, "error": map[string]any{"code": code, "message": reason},
-	})
+	return m.response("error", map[string]any{"code": code, "message": reason})
+}
+
+// ToolError returns the result of a tool that has failed, which clients pass to the model.
+func (m Message) ToolError(reason string) []byte {
+	content := []map[string]string{{"type": "text", "text": reason}}
+	return m.response("result", map[string]any{"resultType": "complete", "isError": true, "content": content})
+}
+
+func (m Message) response(kind string, value map[string]any) []byte {
+	body, _ := json.Marshal(map[string]any{"jsonrpc": "2.0", "id": m.ID, kind: value}) // the id is valid JSON
 	return append(body, '\n')
 }
