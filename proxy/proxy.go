@@ -54,6 +54,8 @@ type Config struct {
 	CostFields map[string]string
 	// JWT says which tokens give the claims of Attributes. [Proxy.Close] stops reading their keys.
 	JWT client.JWTOptions
+	// TokenHeader names a header that may have the token in place of Authorization, such as X-Api-Key.
+	TokenHeader string
 	// RequireToken has the routes that answer 401 without a valid token. ReadBody has those whose bodies give
 	// attributes. A route is a glob for the path, after an optional method: "/v1/**", "POST /login".
 	RequireToken, ReadBody []string

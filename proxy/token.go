@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/weir-io/weir/internal/attribute/httpsource"
@@ -20,19 +21,21 @@ type tokens struct {
 	verifier *usertoken.Verifier
 	required routes
 	hasClaim bool // some attribute comes from a claim
-	stop     context.CancelFunc
-	reader   sync.WaitGroup
-	invalid  usertoken.Streak
-	log      *slog.Logger
+	// header is Config.TokenHeader.
+	header  string
+	stop    context.CancelFunc
+	reader  sync.WaitGroup
+	invalid usertoken.Streak
+	log     *slog.Logger
 }
 
 // openTokens checks the settings of tokens, and sets p.tokens if there are any.
 func (p *Proxy) openTokens() (err error) {
 	cfg := usertoken.Config(p.cfg.JWT)
 	cfg.Logger = cmp.Or(cfg.Logger, p.log)
-	t := &tokens{log: p.log, hasClaim: slices.ContainsFunc(p.proxied, httpsource.Source.InToken)}
+	t := &tokens{log: p.log, header: p.cfg.TokenHeader, hasClaim: slices.ContainsFunc(p.proxied, httpsource.Source.InToken)}
 	switch used := t.hasClaim || len(p.cfg.RequireToken) > 0; {
-	case !used && !cfg.Enabled():
+	case !used && !cfg.Enabled() && t.header == "":
 		return nil
 	case !used:
 		return errors.New("nothing uses the tokens: take an attribute from a claim, as user=jwt:sub")
@@ -77,6 +80,22 @@ func (p *Proxy) TokenKeys() (usable bool, err error) {
 	return p.tokens.verifier.HasKeys(), p.tokens.verifier.KeysErr()
 }
 
+// withBearer returns the request to verify, which has the token of Config.TokenHeader in Authorization. If the client has
+// sent different tokens, it has them all, and the verifier refuses it.
+func (t *tokens) withBearer(r *http.Request) *http.Request {
+	sent := r.Header.Values(t.header)
+	if strings.Join(sent, "") == "" {
+		return r
+	}
+	all := slices.Clone(r.Header["Authorization"])
+	for _, token := range sent {
+		all = append(all, "Bearer "+strings.TrimPrefix(token, "Bearer "))
+	}
+	r = r.WithContext(r.Context()) // a copy, since the service gets the header as it was sent
+	r.Header = http.Header{"Authorization": slices.Compact(all)}
+	return r
+}
+
 // claims returns the claims of a request's token, which are nil unless it is valid. t may be nil.
 func (t *tokens) claims(r *http.Request) (httpsource.Claims, *refusal) {
 	if t == nil {
@@ -86,7 +105,7 @@ func (t *tokens) claims(r *http.Request) (httpsource.Claims, *refusal) {
 	if !required && !t.hasClaim {
 		return nil, nil
 	}
-	claims, fault := t.verifier.Verify(r)
+	claims, fault := t.verifier.Verify(t.withBearer(r))
 	allInvalid := t.invalid.Add(fault)
 	if allInvalid {
 		t.log.Warn("the tokens of users are all invalid: compare the --jwt flags with the issuer's settings", "reason", fault.String())

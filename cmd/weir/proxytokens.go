@@ -22,11 +22,12 @@ type proxyTokens struct {
 	JWTSecretFile    string   `name:"jwt-secret-file" placeholder:"FILE" help:"Shared secret that verifies the tokens, in place of public keys."`
 	ExtraCA          string   `name:"extra-ca" placeholder:"FILE" help:"CA certificates trusted in addition to the system's, for an https:// service and the server of the keys."`
 	RequireToken     []string `sep:"none" placeholder:"ROUTE" help:"Answer 401 to requests of this route without a valid token, such as /v1/** or 'POST /orders'. Repeatable."`
+	TokenHeader      string   `placeholder:"NAME" help:"Header that may have the token in place of Authorization, such as X-Api-Key for Anthropic's clients."`
 }
 
 // apply writes the flags to cfg.
 func (t *proxyTokens) apply(cfg *proxy.Config) (err error) {
-	cfg.RequireToken = t.RequireToken
+	cfg.RequireToken, cfg.TokenHeader = t.RequireToken, t.TokenHeader
 	cfg.JWT = client.JWTOptions{Issuer: t.JWTIssuer, Audience: t.JWTAudience, Keys: t.JWTKeys, SecretFile: t.JWTSecretFile}
 	cfg.JWT.Audiences, cfg.JWT.AudienceClaim = strings.Join(t.JWTAudiences, ","), t.JWTAudienceClaim
 	if t.ExtraCA == "" {
