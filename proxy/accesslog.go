@@ -52,6 +52,14 @@ func (p *Proxy) logVisit(v *visit, took time.Duration) {
 	w.Text("limit_name", v.verdict.LimitName)
 	w.Text("by", v.verdict.By)
 	w.Text("degraded", v.verdict.DegradedReason)
+	if p.cfg.LogUsage {
+		w.Text("client", v.attribute("client"))
+		w.Text("model", v.attribute("model"))
+		w.Number(costInput, v.used.Input)
+		w.Number(costCached, v.used.Cached)
+		w.Number(costOutput, v.used.Output)
+		w.Truth("estimated", v.estimated)
+	}
 	if !v.complete {
 		w.Truth("aborted", true)
 	}

@@ -195,6 +195,31 @@ func TestReserveOutput(t *testing.T) {
 	})
 }
 
+func TestLogUsage(t *testing.T) {
+	for _, logs := range []bool{false, true} {
+		bubble.Subtest(t, fmt.Sprint(logs), func(t *testing.T) {
+			o := startObserved(t, 1, modelServer, func(cfg *proxy.Config) {
+				cfg.API, cfg.Domain, cfg.LogUsage = "llm", "llm", logs
+				cfg.Attributes = []proxy.Attribute{{Name: "client", Value: "ann"}}
+			})
+			o.cluster.Apply(o.cluster.Nodes[0], tokenPolicies)
+			o.call(t, "POST "+chatPath, "sk-1", strings.NewReader(`{"model":"smol"}`))
+			o.call(t, "POST "+chatPath+"?pause", "sk-1", strings.NewReader(streamCall))
+			o.call(t, "POST "+chatPath+"?silent", "sk-1", strings.NewReader(wholeCall))
+			text, _ := o.lines(t)
+			for _, fields := range []string{
+				`"client":"ann","model":"smol","input":7,"cached":2,"output":3,"estimated":false`,
+				`"client":"ann","input":24,"cached":0,"output":1,"estimated":true`,
+				`"client":"ann","input":24,"cached":0,"output":50,"estimated":true`,
+			} {
+				if strings.Contains(text, fields) != logs || strings.Contains(text, "sk-1") {
+					t.Errorf("got the log\n%swant no key, and %s only with LogUsage", text, fields)
+				}
+			}
+		})
+	}
+}
+
 func TestTokensAreSettledAfterALongOutage(t *testing.T) {
 	for _, call := range []string{"reserved", "unanswered", "blocked"} {
 		bubble.Subtest(t, call, func(t *testing.T) {

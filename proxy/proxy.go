@@ -64,6 +64,8 @@ type Config struct {
 	API string
 	// ReserveOutput is the most tokens that a call of "llm" reserves for each output. With 0, it reserves its maximum.
 	ReserveOutput int
+	// LogUsage adds the attribute client, the model and the tokens of "llm" to the lines of AccessLog.
+	LogUsage bool
 	// ToolErrors makes "mcp" refuse a message that has an id with status 200, and a tool's call with an error result.
 	ToolErrors bool
 	// MaxBody is the size in bytes of the largest body that ReadBody or API reads. The default is 32 MiB for "llm" and

@@ -54,21 +54,25 @@ func (b *meteredBody) Read(p []byte) (n int, err error) {
 // usedTokens returns the costs of a request to a model server whose response has ended.
 func (p *Proxy) usedTokens(r *http.Request) map[string]float64 {
 	x := exchangeOf(r)
-	used, known := modelapi.Tokens{}, true
+	used, reported, known := modelapi.Tokens{}, modelapi.Tokens{}, true
 	serving, isServed := r.Context().Value(servingKey{}).(context.Context)
 	graceEnded := isServed && serving.Err() != nil
 	clientLeft := !x.fromService && x.own.status == 0 && !graceEnded
 	switch {
 	case x.meter != nil:
 		used, known = x.meter.Used()
+		reported = x.meter.Reported()
 		if x.api.route == 0 {
-			used, known = x.meter.Reported(), true
+			used, known = reported, true
 		}
-		if used != x.meter.Reported() && x.meter.Ended() {
+		if used != reported && x.meter.Ended() {
 			p.log.Warn("a model's response has no usage, so the call costs an estimate", "model", x.api.call.Model)
 		}
 	case clientLeft:
 		used.Input = x.api.call.Estimate.Input
+	}
+	if x.visit != nil {
+		x.visit.used, x.visit.estimated = used, used != reported
 	}
 	if v, decided := client.FromContext(r.Context()); !known && decided && !v.Degraded {
 		return nil // the ledger then shows the estimate as unsettled

@@ -12,6 +12,7 @@ import (
 
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/attribute/modelapi"
 )
 
 // An outcome is what the limits made of a request.
@@ -41,6 +42,10 @@ type visit struct {
 	status   int   // of the final answer; 0 until its head is written
 	bytes    int64 // of its body
 	complete bool  // the answer was not broken off
+
+	// used is what a call of a model has cost, and estimated is set if that differs from what the server has reported.
+	used      modelapi.Tokens
+	estimated bool
 }
 
 // observe makes the metrics and opens the access log.

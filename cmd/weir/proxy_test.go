@@ -134,6 +134,7 @@ func TestProxyUsage(t *testing.T) {
 		{[]string{"--api", "mcp", "--deny-body", "page.html"}, []string{"leave out --deny-body"}},
 		{[]string{"--api", "llm", "--reserve-output=-1"}, []string{"--reserve-output", "negative"}},
 		{[]string{"--reserve-output=1024"}, []string{"add --api llm"}},
+		{[]string{"--api", "llm", "--log-usage"}, []string{"--log-usage", "--access-log"}},
 		{[]string{"--tool-errors"}, []string{"add --api mcp"}},
 		{[]string{"--api", "llm", "--async"}, []string{"leave out --async"}},
 		{[]string{"--api", "llm", "--attribute", "output=header:X-Output"}, []string{"--api", "output has two sources"}},

@@ -15,6 +15,7 @@ type proxyService struct {
 	UpstreamHost bool   `help:"Send the host of --upstream to the service, in place of the client's Host."`
 
 	ReserveOutput int  `placeholder:"TOKENS" help:"With --api llm, reserve at most this many tokens for each output of a call. All reported tokens are still billed. Default: the call's maximum."`
+	LogUsage      bool `help:"With --api llm, add the attribute client, the model and the tokens of each call to the access log."`
 	ToolErrors    bool `help:"With --api mcp, refuse a tool's call with an error result, and any message with an id with status 200, so that clients keep their sessions. A 401 stays."`
 }
 
@@ -27,11 +28,13 @@ func (s *proxyService) apply(cfg *proxy.Config, async bool) error {
 		return console.Usage("--reserve-output: %d is negative: give a number of tokens, such as 1024", s.ReserveOutput)
 	case s.ReserveOutput > 0 && s.API != "llm":
 		return console.Usage("--reserve-output is for the calls of a model: add --api llm")
+	case s.LogUsage && (s.API != "llm" || cfg.AccessLog == ""):
+		return console.Usage("--log-usage logs the tokens of a model: give --api llm and --access-log too")
 	case s.ToolErrors && s.API != "mcp":
 		return console.Usage("--tool-errors is for the tools of an MCP server: add --api mcp")
 	}
 	cfg.API, cfg.UpstreamHost = s.API, s.UpstreamHost
-	cfg.ReserveOutput, cfg.ToolErrors = s.ReserveOutput, s.ToolErrors
+	cfg.ReserveOutput, cfg.LogUsage, cfg.ToolErrors = s.ReserveOutput, s.LogUsage, s.ToolErrors
 	if s.MaxBody == "" {
 		return nil
 	}
