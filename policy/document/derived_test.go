@@ -49,3 +49,14 @@ func TestAgentValuesGetNotesAndNoWarnings(t *testing.T) {
 		t.Errorf("a cost is never derived, but has the notes %q, and beside old nodes: %v", cost.Notes, err)
 	}
 }
+
+func TestAClientIsNotNamedByItsOwnRecord(t *testing.T) {
+	for attribute, warns := range map[string]bool{
+		"client.label.account": true, "client.tier": true, "client": false, "client.id": false, "api_key": false,
+	} {
+		d := parse(t, "domain: shop\nclients: {attribute: "+attribute+"}\npolicies: []\n")
+		if strings.Contains(d.Warnings.Error(), "no record is found") != warns || d.ClientAttribute != attribute {
+			t.Errorf("%s: got %q with the warnings %q, want a warning: %v", attribute, d.ClientAttribute, d.Warnings, warns)
+		}
+	}
+}

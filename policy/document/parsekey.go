@@ -11,6 +11,7 @@ import (
 
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/attribute/reserved"
 	"github.com/weir-io/weir/internal/attribute/urlpath"
 	"github.com/weir-io/weir/policy/canon"
 	"github.com/weir-io/weir/policy/pattern"
@@ -142,7 +143,13 @@ func (r *reader) clients(f *strictyaml.Field) string {
 		r.Report(strictyaml.TokenOf(f.Value), f.Path+".attribute", "missing: name the attribute whose value is a client's id")
 		return ""
 	}
-	return r.NameOf(fields["attribute"], "")
+	name := r.NameOf(fields["attribute"], "")
+	if reserved.OfClient(name) {
+		r.warn(strictyaml.TokenOf(fields["attribute"].Value), f.Path+".attribute",
+			"%s comes from a client's record, so no record is found by it: name an attribute that requests send",
+			strictyaml.Clip(name))
+	}
+	return name
 }
 
 // readTemplates reads the templates of a document, by attribute.
