@@ -85,10 +85,12 @@ HAS_SERVICE = {
 def of_stripe(status: str, start: datetime, **fields: object) -> dict[str, Any]:
     """Returns a subscription with the fields that Stripe's library documents."""
     began = int(start.timestamp())
-    item = {"current_period_start": began, "current_period_end": int(END.timestamp()), "price": {"lookup_key": "pro"}}
+    period = {"current_period_start": began, "current_period_end": int(END.timestamp())}
+    add_on = {**period, "price": {"lookup_key": "seats", "metadata": {}}}
+    item = {**period, "price": {"lookup_key": None, "metadata": {"tier": "pro"}}}  # a newer price has taken the key
     ended = began + 60 if status in ("canceled", "incomplete_expired") else None
     ends = {"ended_at": ended, "cancel_at": None, "cancel_at_period_end": False}
-    return {"status": status, "created": began, "items": {"data": [item]}, **ends, **fields}
+    return {"status": status, "created": began, "items": {"data": [add_on, item]}, **ends, **fields}
 
 
 def notify(account: str, *subscriptions: dict[str, Any]) -> None:
@@ -126,3 +128,12 @@ assert check("trial")["allowed"]
 paid = call("GET", "/v1/clients/api/trial")
 assert (paid["note"], paid["month"]["day"]) == ("by an operator", NOW.day), paid
 assert datetime.fromisoformat(paid["tier_until"]) == END, paid
+assert paid["tier"] == "pro", paid
+
+only_add_on = of_stripe("active", NOW)
+only_add_on["items"]["data"].pop()
+try:
+    notify("trial", only_add_on)
+    sys.exit("a subscription without a tier is accepted")
+except ValueError:
+    assert call("GET", "/v1/clients/api/trial")["tier"] == "pro"
