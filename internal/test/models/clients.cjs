@@ -2,6 +2,7 @@
 "use strict";
 
 const assert = require("node:assert");
+const { createMCPClient } = require("@ai-sdk/mcp");
 const { Anthropic } = require("@anthropic-ai/sdk");
 const { Client } = require("@modelcontextprotocol/sdk/client/index.js");
 const { StreamableHTTPClientTransport } = require("@modelcontextprotocol/sdk/client/streamableHttp.js");
@@ -10,6 +11,7 @@ const { OpenAI } = require("openai");
 const [name, url, apiKey] = process.argv.slice(2);
 const client = new OpenAI({ baseURL: `${url}/v1`, apiKey });
 const { messages } = new Anthropic({ baseURL: url, apiKey });
+const headers = { Authorization: `Bearer ${apiKey}` };
 const chat = { model: "smol", max_tokens: 4, temperature: 0, messages: [{ role: "user", content: "Hi" }] };
 
 /** @type {(route: any, call: object) => Promise<any[]>} */
@@ -45,19 +47,28 @@ async function fail() {
   return errors;
 }
 
-/** @returns {Promise<string[]>} */
-async function search() {
-  const session = new Client({ name: "test", version: "1" });
-  const requestInit = { headers: { Authorization: `Bearer ${apiKey}` } };
-  await session.connect(new StreamableHTTPClientTransport(new URL(`${url}/mcp`), { requestInit }));
+/** @type {(session: any) => Promise<string[]>} */
+async function searchIn(session) {
   const results = [];
   for (let i = 0; i < 3; i++) {
-    const call = session.callTool({ name: "search", arguments: { words: "dams ".repeat(100000) } });
-    results.push(await call.then((result) => result.content[0].text, (error) => error.message));
+    const result = await session.callTool({ name: "search", arguments: { words: "dams ".repeat(100000) } });
+    results.push(result.content[0].text);
   }
   results.push((await session.listTools()).tools[0].name);
   await session.close();
   return results;
 }
 
-({ use, fail, search })[name]().then((result) => process.stdout.write(JSON.stringify(result)));
+/** @returns {Promise<string[]>} */
+async function search() {
+  const session = new Client({ name: "test", version: "1" });
+  await session.connect(new StreamableHTTPClientTransport(new URL(`${url}/mcp`), { requestInit: { headers } }));
+  return searchIn(session);
+}
+
+/** @returns {Promise<string[]>} */
+async function searchWithVercel() {
+  return searchIn(await createMCPClient({ transport: { type: "http", url: `${url}/mcp`, headers } }));
+}
+
+({ use, fail, search, searchWithVercel })[name]().then((result) => process.stdout.write(JSON.stringify(result)));

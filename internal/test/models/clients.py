@@ -1,6 +1,7 @@
 """The official clients for Python: clients.py FUNCTION URL KEY prints the result as JSON."""
 
 import asyncio
+import contextlib
 import json
 import sys
 import time
@@ -50,21 +51,29 @@ def fail(url: str, key: str) -> list[tuple[str, float]]:
     return errors
 
 
+def time_out(url: str, key: str) -> int:
+    """Makes a call whose response comes too late, and returns how often the client has sent it."""
+    sent: list[httpx2.Request] = []
+    http = httpx2.Client(event_hooks={"request": [sent.append]})
+    client = openai.OpenAI(base_url=url + "/v1", api_key=key, timeout=1, http_client=http)
+    with contextlib.suppress(openai.APITimeoutError):
+        client.chat.completions.create(**CHAT | {"max_tokens": 4096}, extra_headers={"X-Pause": "60"})
+    return len(sent)
+
+
 def search(url: str, key: str) -> list[str]:
-    """Returns the results or errors of three large calls of a tool, and then the tool's name from the same session."""
+    """Returns the results of three large calls of a tool, and then the tool's name from the same session."""
     async def session() -> list[str]:
         results = []
         async with (httpx2.AsyncClient(headers={"Authorization": "Bearer " + key}, timeout=60) as http,
                     mcp.Client(streamable_http_client(url + "/mcp", http_client=http)) as client):
             for _ in range(3):
-                try:
-                    results.append((await client.call_tool("search", {"words": "dams " * 100_000})).content[0].text)
-                except mcp.MCPError as error:
-                    results.append(str(error))
+                results.append((await client.call_tool("search", {"words": "dams " * 100_000})).content[0].text)
             return [*results, (await client.list_tools()).tools[0].name]
 
     return asyncio.run(session())
 
 
 if __name__ == "__main__":
-    print(json.dumps({"use": use, "fail": fail, "search": search}[sys.argv[1]](*sys.argv[2:])))
+    functions = {"use": use, "fail": fail, "time_out": time_out, "search": search}
+    print(json.dumps(functions[sys.argv[1]](*sys.argv[2:])))

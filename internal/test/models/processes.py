@@ -4,6 +4,7 @@ import contextlib
 import csv
 import http.client
 import json
+import os
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
@@ -12,7 +13,8 @@ from typing import Any
 from stage import eventually, free_address, get, running
 
 ROOT = Path(__file__).resolve().parents[3]
-MODEL = ROOT / "dist/model-tools/smol.gguf"
+TOOLS = ROOT / "dist/model-tools"
+MODEL = TOOLS / "smol.gguf"
 CHAT = "/v1/chat/completions"
 HI = [{"role": "user", "content": "Hi"}]
 BASE = {"model": "smol", "temperature": 0}
@@ -61,6 +63,15 @@ def weir(nodes: str, *arguments: str) -> str:
     return subprocess.check_output(["weir", *arguments, "--addr", nodes], text=True)
 
 
+def send(address: str, request: str, headers: dict[str, str], body: Any = None) -> tuple[int, str]:
+    """Sends a request such as "GET /" to a public host name. Returns the status, and the header and the body."""
+    fields = {"Host": "api.example.com"} | ({"Content-Type": "application/json"} if body else {}) | headers
+    with contextlib.closing(http.client.HTTPConnection(address, timeout=120)) as connection:
+        connection.request(*request.split(), body and json.dumps(body), fields)
+        response = connection.getresponse()
+        return response.status, str(response.headers) + response.read().decode()
+
+
 def ledger(nodes: str, key: str) -> list[dict[str, str]]:
     rows = csv.DictReader(weir(nodes, "usage", "--domain=llm", "--customer", key, "--format=csv").splitlines())
     return [row for row in rows if row["used"]]  # the others are notes
@@ -72,6 +83,10 @@ def billed(nodes: str, key: str) -> int:
 
 
 def official(language: str, function: str, address: str, key: str) -> Any:
-    """Runs a function of clients.py or clients.cjs. A client that sleeps meets the timeout."""
-    script = {"python": "clients.py", "node": "clients.cjs"}[language]
-    return json.loads(subprocess.check_output([language, script, function, "http://" + address, key], timeout=120))
+    """Runs a function of clients.py, clients.cjs or adapter.py. A client that sleeps meets the timeout."""
+    command = {"python": "python clients.py", "node": "node clients.cjs", "langchain": "python adapter.py"}[language]
+    env = dict(os.environ)
+    if language == "langchain":
+        env["PYTHONPATH"] = f"{TOOLS}/langchain:{env['PYTHONPATH']}"
+    arguments = [*command.split(), function, "http://" + address, key]
+    return json.loads(subprocess.check_output(arguments, env=env, timeout=120))

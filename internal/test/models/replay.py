@@ -2,6 +2,7 @@
 """Stands in for llama-server, and responds with what record.py has recorded from it.
 
 The header X-Pause has the seconds before each event. With X-Endless, the response is a string that never ends.
+Like Ollama, it accepts only a local host name.
 """
 
 import contextlib
@@ -22,6 +23,9 @@ class Handler(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         self.respond("application/json", [recording("/v1/models", False).read_bytes()])
 
+    def do_OPTIONS(self) -> None:
+        self.respond("text/html", [])
+
     def do_POST(self) -> None:
         call = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         body = recording(self.path, call.get("stream", False)).read_bytes()
@@ -34,6 +38,9 @@ class Handler(BaseHTTPRequestHandler):
 
     def respond(self, kind: str, parts: list[bytes]) -> None:
         with contextlib.suppress(ConnectionError):
+            if not self.headers["Host"].startswith("127.0.0.1:"):
+                self.send_error(403)
+                return
             self.send_response_only(200)
             self.send_header("Content-Type", kind)
             self.end_headers()

@@ -20,6 +20,7 @@ if [[ $(cat "$tools/installed" 2>/dev/null) != "$wanted" ]]; then
 	cp pins/package{,-lock}.json "$tools"
 	(cd "$tools" && npm ci --loglevel=error --ignore-scripts --no-audit --no-fund --no-update-notifier)
 	uv pip install --quiet --no-deps --python "$sdk/newest/bin/python" --target "$tools/python" --requirement pins/mcp.txt
+	uv pip install --quiet --no-deps --python "$sdk/newest/bin/python" --target "$tools/langchain" --requirement pins/langchain.txt
 	echo "$wanted" >"$tools/installed"
 fi
 

@@ -16,10 +16,11 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
-from processes import CALLS, CHAT, ROOT, billed, ledger, model_server, official, post, posted, proxy, weir
+from processes import CALLS, CHAT, HI, ROOT, billed, ledger, model_server, official, post, posted, proxy, weir
 from stage import eventually, free_address, get, three_nodes
 
 STREAM = CALLS[CHAT] | {"stream": True}
+CALL_OF_4096 = {"model": "smol", "max_tokens": 4096, "messages": HI}
 USED = 35  # tokens of that call
 ESTIMATE = len(json.dumps(CALLS[CHAT])) // 4 + 16 + 4
 
@@ -63,6 +64,15 @@ def test_a_spent_quota_fails_with_its_reason(site: SimpleNamespace, language: st
     errors = official(language, "fail", site.address, key)
     assert ["the limit of 60 a month is reached" in error for error, _ in errors] == [True, True], errors
     print(f"{language}: failed after {[round(seconds, 2) for _, seconds in errors]} s")
+
+
+def test_a_call_that_times_out_costs_no_output(site: SimpleNamespace) -> None:
+    key, address = customer(site), free_address()
+    with proxy(address, site.replay, site.grpc):
+        assert official("python", "time_out", address, key) == 3
+        eventually(lambda: [row["unsettled"] for row in ledger(site.grpc, key)], ["0"])
+    print("three timeouts:", billed(site.grpc, key), "tokens")
+    assert billed(site.grpc, key) == 3 * (len(json.dumps(CALL_OF_4096, separators=",:")) // 4 + 16)
 
 
 def test_parallel_calls_stay_in_the_budget(site: SimpleNamespace) -> None:

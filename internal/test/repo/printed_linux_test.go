@@ -171,11 +171,15 @@ func testOnOneHost(t *testing.T, command string) {
 		h.await(h.launch(command), "weir healthcheck")
 	default:
 		// The node's own HTTP port stands in for the service.
-		service := "weir serve --http-addr 127.0.0.1:8080"
-		if strings.Contains(command, "--policies") { // the proxy's own node has the default ports
-			service += " --grpc-addr 127.0.0.1:8081"
+		service := "127.0.0.1:8080"
+		if strings.HasSuffix(flagValue(command, "--upstream"), ":8081") { // of a guide with two services
+			service = "127.0.0.1:8081"
 		}
-		h.await(h.launch(service), "weir healthcheck --http-addr 127.0.0.1:8080")
+		serve := "weir serve --http-addr " + service
+		if strings.Contains(command, "--policies") { // the proxy's own node has the default ports
+			serve += " --grpc-addr 127.0.0.1:8082"
+		}
+		h.await(h.launch(serve), "weir healthcheck --http-addr "+service)
 		url := "http://127.0.0.1:"
 		if strings.Contains(command, "--public-cert") {
 			url = "https://127.0.0.1:"
