@@ -9,6 +9,7 @@ import (
 
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/source/statelessdoc"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policystore/history"
 	"github.com/weir-io/weir/policystore/state"
@@ -86,7 +87,9 @@ func (cp *Compiler) dryRunEmergency(was *Set, st *state.State, change *state.Cha
 	for _, stored := range c.GetDocuments() {
 		err = cmp.Or(err, cp.checkStored(stored))
 	}
-	if err == nil {
+	if err == nil && cp.cfg.Stateless { // a missing list counts as empty there
+		err = statelessdoc.Check(docs...)
+	} else if err == nil {
 		err = missingLists(docs, st.Records)
 	}
 	if err == nil {

@@ -44,6 +44,9 @@ func (r *reader) load() (*set, error) {
 		return nil, err
 	}
 	if r.stateless != nil {
+		if len(parsed) == 0 { // a node that starts over would admit everything
+			return nil, fmt.Errorf("%s has no policy document: give at least one", r.path)
+		}
 		if err := statelessdoc.Check(parsed...); err != nil {
 			return nil, err
 		}

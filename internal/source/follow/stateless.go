@@ -28,17 +28,19 @@ type Stateless struct {
 func OpenStateless(path string, texts []document.Source) (*Stateless, error) {
 	s := &Stateless{path: path, texts: texts}
 	r := s.reader()
-	r.look()
 	if _, err := r.load(); err != nil {
 		return nil, err
 	}
 	return s, nil
 }
 
-// Path returns the path or name of the policies.
-func (s *Stateless) Path() string { return s.path }
-
-func (s *Stateless) reader() reader { return reader{path: s.path, stateless: s} }
+// reader returns a reader that has looked once. It does not wait for the files to settle, since the node is not ready before.
+func (s *Stateless) reader() reader {
+	r := reader{path: s.path, stateless: s}
+	r.look()
+	r.Steady = settleRounds
+	return r
+}
 
 // seed proposes the last valid policies until the cluster has some. It does not wait for most members to agree, since no
 // member returns verdicts without policies. If their files differ, the majority's replace these afterwards.
