@@ -5,7 +5,8 @@
 //   - [github.com/weir-io/weir/client] asks a cluster, and has middleware for net/http and gRPC.
 //   - [github.com/weir-io/weir/proto/weir/v1] is the generated protocol.
 //   - [github.com/weir-io/weir/node/nodetest] starts real nodes inside a test.
-//   - [github.com/weir-io/weir/node] embeds a node in a program.
+//   - [github.com/weir-io/weir/node/embedded] runs a node inside a service, whose copies then share their limits.
+//   - [github.com/weir-io/weir/node] runs a node with any settings.
 //
 // The others are weir's own parts. This one only holds the files of the manual.
 package weir

@@ -188,7 +188,7 @@ func (n *Node) Start() error {
 	n.wg.Go(func() { n.cfg.Listener.ServeStreams(n.serveFrames) })
 	n.wg.Go(func() { n.keeper.run(ctx) })
 	if self.Stateless {
-		n.Handle(mergeTopic, n.merged)
+		mergeTopic.Handle(n, n.merged)
 		n.wg.Go(func() { n.runStateless(ctx) })
 	} else {
 		n.wg.Go(func() { n.founder.run(ctx) })

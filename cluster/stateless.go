@@ -2,22 +2,23 @@ package cluster
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/types/known/emptypb"
+
 	"github.com/weir-io/weir/cluster/nodeinfo"
+	"github.com/weir-io/weir/internal/base/ask"
 	"github.com/weir-io/weir/internal/base/stateless"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 )
 
-const (
-	// mergeTopic carries the order to start over to the members of a cluster that has lost a merge.
-	mergeTopic = "stateless.merge"
-	// mergeTimeout bounds the delivery of that order. Members that miss it lose their leader, or meet the other cluster too.
-	mergeTimeout = time.Second
-)
+// mergeTopic carries the order to start over to the members of a cluster that has lost a merge.
+var mergeTopic = ask.NewTopic[*weirv1.Merge, *emptypb.Empty]("stateless.merge")
+
+// mergeTimeout bounds the delivery of that order. Members that miss it lose their leader, or meet the other cluster too.
+const mergeTimeout = time.Second
 
 // runStateless steps a [stateless.Machine] and carries out its effects, until the node must start over or ctx ends.
 func (n *Node) runStateless(ctx context.Context) {
@@ -85,23 +86,18 @@ func (n *Node) statelessView() stateless.View {
 // startOver ends this boot. After a merge it ends those of the other members too.
 func (n *Node) startOver(ctx context.Context, why stateless.Restart) {
 	if why.Reason == stateless.Merge {
-		order, _ := json.Marshal(why) // strings always have JSON
 		send, cancel := context.WithTimeout(ctx, mergeTimeout)
 		defer cancel()
 		n.sendsMerge.Store(true)
-		n.Gather(send, mergeTopic, order)
+		_, _ = mergeTopic.Gather(send, ask.NewAsker(n, n.log), &weirv1.Merge{ClusterId: why.Cluster, Join: why.Join}) // see mergeTimeout
 	}
 	n.cfg.Stateless.StartOver(why)
 }
 
 // merged handles the order of a member that has met a better cluster. The node that sends it starts over afterwards.
-func (n *Node) merged(_ context.Context, order []byte) ([]byte, error) {
-	var why stateless.Restart
-	if err := json.Unmarshal(order, &why); err != nil {
-		return nil, fmt.Errorf("read the order to start over: %w", err)
+func (n *Node) merged(_ context.Context, order *weirv1.Merge) (*emptypb.Empty, error) {
+	if order.GetClusterId() == n.cfg.Founder.ClusterID() && !n.sendsMerge.Load() {
+		n.cfg.Stateless.StartOver(stateless.Restart{Reason: stateless.Merge, Cluster: order.GetClusterId(), Join: order.GetJoin()})
 	}
-	if why.Cluster == n.cfg.Founder.ClusterID() && !n.sendsMerge.Load() {
-		n.cfg.Stateless.StartOver(why)
-	}
-	return nil, nil
+	return &emptypb.Empty{}, nil
 }

@@ -38,7 +38,8 @@ func (s *statelessSwarm) play() {
 	if s.random.IntN(8) > 0 { // TLS handshakes take most of the time of a run
 		s.keys = ""
 	}
-	for range 1 + s.random.IntN(largestFleet) {
+	sizes := []int{1, 2, 2, 3, 3, 3, 3, 4, 4, 4, 5, 5, 5, 6, 8, largestFleet} // the cost of a run grows with the square
+	for range sizes[s.random.IntN(len(sizes))] {
 		s.launchAnywhere()
 		if isSlow := s.random.IntN(4) == 0; isSlow {
 			s.pause(12)
@@ -136,7 +137,7 @@ func (s *statelessSwarm) stopSome() {
 }
 
 func (s *statelessSwarm) startSome() {
-	for range min(1+s.random.IntN(6), largestFleet-len(s.running)) {
+	for range min(1+s.random.IntN(3), largestFleet-len(s.running)) {
 		s.launchAnywhere()
 	}
 }

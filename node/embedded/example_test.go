@@ -20,7 +20,6 @@ policies:
 
 // This service allows each client address two requests per hour. To share that limit among its copies, add Join and Secret.
 func Example() {
-	ctx := context.Background()
 	weir, err := embedded.Start(ctx, embedded.Config{Policies: policies})
 	if err != nil {
 		log.Fatal(err)
@@ -38,4 +37,20 @@ func Example() {
 	// 200
 	// 200
 	// 429
+}
+
+var (
+	ctx     = context.Background()
+	service = http.NotFoundHandler()
+)
+
+// The copies of this service find each other by the name shop, and share their limits.
+func ExampleStart() {
+	weir, err := embedded.Start(ctx, embedded.Config{Policies: policies, Join: []string{"shop:7946"}, Secret: secret})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer func() { _ = weir.Close(ctx) }()
+	limit := client.Middleware(weir.Client(), client.HTTPRequest("shop", client.FromHTTP(nil)), client.MiddlewareOptions{})
+	log.Print(http.ListenAndServe(":8080", limit(service)))
 }

@@ -96,11 +96,11 @@ const (
 
 // A Restart is what one boot passes on to the next.
 type Restart struct {
-	Reason Reason `json:"reason"`
+	Reason Reason
 	// Cluster is the id of the cluster that the node has left.
-	Cluster string `json:"cluster"`
+	Cluster string
 	// Join is the gossip address of a member of the better cluster, after a merge.
-	Join string `json:"join,omitempty"`
+	Join string
 }
 
 // Hooks connects the cluster of one boot to the process, which outlasts it.

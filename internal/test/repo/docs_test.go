@@ -5,6 +5,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -104,18 +105,15 @@ func programs(t *testing.T) map[string]string {
 	return all
 }
 
-// Every block of Go is the body of an example of package client, a program under examples, or a test in virtual time.
-// docs/client.md has a program, which can be pasted.
-func TestQuotedGoIsTheExamples(t *testing.T) {
-	t.Parallel()
-	const file = "client/example_test.go"
+// exampleBodies returns the names of a file's examples by their bodies.
+func exampleBodies(t *testing.T, file string) map[string]string {
 	source := read(t, file)
 	set := token.NewFileSet()
 	parsed, err := parser.ParseFile(set, file, source, parser.SkipObjectResolution)
 	if err != nil {
 		t.Fatal(err)
 	}
-	bodies := map[string]string{} // body → name
+	bodies := map[string]string{}
 	for _, d := range parsed.Decls {
 		f, ok := d.(*ast.FuncDecl)
 		if !ok || !strings.HasPrefix(f.Name.Name, "Example") {
@@ -125,6 +123,16 @@ func TestQuotedGoIsTheExamples(t *testing.T) {
 		body = strings.ReplaceAll(strings.TrimPrefix(body, "\n"), "\n\t", "\n")
 		bodies[strings.TrimPrefix(body, "\t")] = f.Name.Name
 	}
+	return bodies
+}
+
+// Every block of Go is the body of an example of package client or embedded, a program under examples, or a test in virtual
+// time. docs/client.md has a program, which can be pasted.
+func TestQuotedGoIsTheExamples(t *testing.T) {
+	t.Parallel()
+	const file = "client/example_test.go"
+	bodies := exampleBodies(t, file)
+	maps.Copy(bodies, exampleBodies(t, "node/embedded/example_test.go"))
 	whole := programs(t)
 	pasted := false
 	tests := read(t, "client/virtual_test.go") + read(t, "node/virtual_test.go")

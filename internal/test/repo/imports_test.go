@@ -46,7 +46,7 @@ var apart = []struct {
 	{"client", "", []string{
 		"proto", "bounds", "httpattr", "httpverdict", "internal/base/errreason",
 		"internal/attribute/urlpath", "internal/base/loopback", "internal/base/netstack", "internal/security/usertoken",
-		"internal/base/await", "internal/base/socket",
+		"internal/base/await", "internal/base/socket", "internal/base/inprocess",
 	}, "the client stands apart: it imports the protocol and leaf packages alone"},
 	{"chaos/oracle", "", nil, "the oracle shares no code with what it judges"},
 }

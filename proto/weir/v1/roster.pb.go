@@ -75,6 +75,61 @@ func (x *Roster) GetNewcomers() []*Roster_Newcomer {
 	return nil
 }
 
+// A Merge tells the members of a stateless cluster to start over, and to join a better one.
+type Merge struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The id of the cluster that ends. Members of any other ignore the message.
+	ClusterId string `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
+	// The gossip address of a member of the better cluster.
+	Join          string `protobuf:"bytes,2,opt,name=join,proto3" json:"join,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Merge) Reset() {
+	*x = Merge{}
+	mi := &file_weir_v1_roster_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Merge) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Merge) ProtoMessage() {}
+
+func (x *Merge) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_roster_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Merge.ProtoReflect.Descriptor instead.
+func (*Merge) Descriptor() ([]byte, []int) {
+	return file_weir_v1_roster_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *Merge) GetClusterId() string {
+	if x != nil {
+		return x.ClusterId
+	}
+	return ""
+}
+
+func (x *Merge) GetJoin() string {
+	if x != nil {
+		return x.Join
+	}
+	return ""
+}
+
 // An Absence is a member that does not answer.
 type Roster_Absence struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
@@ -90,7 +145,7 @@ type Roster_Absence struct {
 
 func (x *Roster_Absence) Reset() {
 	*x = Roster_Absence{}
-	mi := &file_weir_v1_roster_proto_msgTypes[1]
+	mi := &file_weir_v1_roster_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -102,7 +157,7 @@ func (x *Roster_Absence) String() string {
 func (*Roster_Absence) ProtoMessage() {}
 
 func (x *Roster_Absence) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_roster_proto_msgTypes[1]
+	mi := &file_weir_v1_roster_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -157,7 +212,7 @@ type Roster_Newcomer struct {
 
 func (x *Roster_Newcomer) Reset() {
 	*x = Roster_Newcomer{}
-	mi := &file_weir_v1_roster_proto_msgTypes[2]
+	mi := &file_weir_v1_roster_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -169,7 +224,7 @@ func (x *Roster_Newcomer) String() string {
 func (*Roster_Newcomer) ProtoMessage() {}
 
 func (x *Roster_Newcomer) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_roster_proto_msgTypes[2]
+	mi := &file_weir_v1_roster_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -216,7 +271,11 @@ const file_weir_v1_roster_proto_rawDesc = "" +
 	"untilNanos\x1aF\n" +
 	"\bNewcomer\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12!\n" +
-	"\fjoined_nanos\x18\x02 \x01(\x03R\vjoinedNanosB.Z,github.com/weir-io/weir/proto/weir/v1;weirv1b\x06proto3"
+	"\fjoined_nanos\x18\x02 \x01(\x03R\vjoinedNanos\":\n" +
+	"\x05Merge\x12\x1d\n" +
+	"\n" +
+	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x12\n" +
+	"\x04join\x18\x02 \x01(\tR\x04joinB.Z,github.com/weir-io/weir/proto/weir/v1;weirv1b\x06proto3"
 
 var (
 	file_weir_v1_roster_proto_rawDescOnce sync.Once
@@ -230,15 +289,16 @@ func file_weir_v1_roster_proto_rawDescGZIP() []byte {
 	return file_weir_v1_roster_proto_rawDescData
 }
 
-var file_weir_v1_roster_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_weir_v1_roster_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_weir_v1_roster_proto_goTypes = []any{
 	(*Roster)(nil),          // 0: weir.v1.Roster
-	(*Roster_Absence)(nil),  // 1: weir.v1.Roster.Absence
-	(*Roster_Newcomer)(nil), // 2: weir.v1.Roster.Newcomer
+	(*Merge)(nil),           // 1: weir.v1.Merge
+	(*Roster_Absence)(nil),  // 2: weir.v1.Roster.Absence
+	(*Roster_Newcomer)(nil), // 3: weir.v1.Roster.Newcomer
 }
 var file_weir_v1_roster_proto_depIdxs = []int32{
-	1, // 0: weir.v1.Roster.absences:type_name -> weir.v1.Roster.Absence
-	2, // 1: weir.v1.Roster.newcomers:type_name -> weir.v1.Roster.Newcomer
+	2, // 0: weir.v1.Roster.absences:type_name -> weir.v1.Roster.Absence
+	3, // 1: weir.v1.Roster.newcomers:type_name -> weir.v1.Roster.Newcomer
 	2, // [2:2] is the sub-list for method output_type
 	2, // [2:2] is the sub-list for method input_type
 	2, // [2:2] is the sub-list for extension type_name
@@ -257,7 +317,7 @@ func file_weir_v1_roster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_weir_v1_roster_proto_rawDesc), len(file_weir_v1_roster_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   3,
+			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
