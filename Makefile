@@ -1,4 +1,4 @@
-# Everything a person or the CI does here. `make help` lists it.
+# Everything a person or the CI does here. `make help` lists the common targets.
 #
 # Go alone is enough for `go build ./...` and `go test ./...`; make adds what needs more:
 # the race detector a C compiler, images Docker, linting, generating and releasing the
@@ -39,16 +39,26 @@ always:
 
 .DEFAULT_GOAL := help
 
-# The comment behind a target begins with one of these groups, under which `make help` lists it.
-HELP_GROUPS := Build Source Tests Faults Integrations Measurements Releases
+include tools/faults.mk tools/measurements.mk
 
-.PHONY: help
-help: ## Build: list the targets
-	@for group in $(HELP_GROUPS); do \
-	  printf '\n%s\n' "$$group"; \
-	  sed -n "s/^\([a-z][a-z-]*\):.*## $$group: /\1 /p" $(MAKEFILE_LIST) | \
-	    while read -r target what; do printf '  make %-16s %s\n' "$$target" "$$what"; done; \
-	done
+# The comment behind a target begins with one of these groups, under which `make help-all` lists it.
+HELP_GROUPS := Build Source Tests Faults Integrations Measurements Releases
+COMMON      := build demo run test check docs-test compat lint fmt generate image clean
+
+# LIST_TARGETS prints the targets whose names match $(1), and whose groups match $(2).
+LIST_TARGETS = sed -nE "s/^($(1)):.*\#\# $(2): /\1 /p" $(MAKEFILE_LIST) | \
+	while read -r target what; do printf '  make %-16s %s\n' "$$target" "$$what"; done
+
+.PHONY: help help-all help-faults help-measurements
+help:
+	@for name in $(COMMON); do $(call LIST_TARGETS,$$name,[A-Za-z]+); done
+	@printf '\nmake help-faults, help-measurements and help-all list the others.\n'
+help-all:
+	@for group in $(HELP_GROUPS); do printf '\n%s\n' "$$group"; $(call LIST_TARGETS,[a-z-]+,$$group); done
+help-faults:
+	@$(call LIST_TARGETS,[a-z-]+,Faults)
+help-measurements:
+	@$(call LIST_TARGETS,[a-z-]+,Measurements)
 
 .PHONY: build
 build: ## Build: build the static binary: bin/weir
@@ -169,91 +179,6 @@ ahead-lint:
 .PHONY: ahead
 ahead: $(addprefix ahead-,sdk drills race compat tidy release helm lint) ## Tests: download and compile what the steps of .ci/run need
 
-SEEDS        ?= 20
-REGION_SEEDS ?= 2
-
-.PHONY: sim
-sim: ## Faults: the protocol in virtual time: SEEDS (20) seeds of each kind of run, and every rule broken once
-	$(GO) test -tags slow ./chaos/sim -v -seeds=$(SEEDS) -region-seeds=$(REGION_SEEDS) -timeout=2h
-
-SCENARIO ?=
-DRIVER   ?= proc
-
-.PHONY: chaos
-chaos: ## Faults: real processes that are killed, stopped and cut off, judged by an oracle: SCENARIO=13 or all, DRIVER=compose in containers
-	$(GO) run ./chaos -run='$(SCENARIO)' -driver='$(DRIVER)'
-
-.PHONY: chaos-smoke
-chaos-smoke: ## Faults: the same, briefly: a kill, two nodes cut off, a rolling restart; fails only for bounds that hold at any speed
-	$(GO) run ./chaos -short -firm -rate=200 -run=1,4,13
-
-DRILL ?=
-
-.PHONY: drills
-drills: ## Faults: total stops, frozen and full disks (as root), failing compilers and 200 killed writers; DRILL=Disk for some
-	CGO_ENABLED=0 $(GO) build -tags faultinject -o dist/weir-faults ./cmd/weir
-	$(GO) test -tags slow ./internal/test/drill -count=1 -v -timeout=20m -run='$(DRILL)' -args -weir='$(CURDIR)/dist/weir-faults'
-	$(GO) test ./snapshot/file -run=KilledWriter -args -kills=200
-
-# Each seed runs in a process of its own, and keeps about one core busy.
-SWARMS_AT_ONCE ?= $(shell getconf _NPROCESSORS_ONLN)
-
-.PHONY: swarm
-swarm: ## Faults: random events against the books of the clients; SWARM=1-20 for the seeds, EVENTS=crash,unit to choose, OLD=path for the last release's binary, HINTS=1 to ask owners
-	$(GO) test $(FLAGS) -tags slow ./cmd/weir -count=1 -v -run=TestSwarm -parallel=$(SWARMS_AT_ONCE) -timeout=0 -args \
-		-swarm=$(or $(SWARM),1-20) -events='$(EVENTS)' -old='$(abspath $(OLD))' $(if $(HINTS),-hints)
-
-# A clone without the last release's commit gets no binary, and then plays no upgrade.
-.PHONY: swarm-tours
-swarm-tours: ## Faults: the swarm with fixed sequences: every kind of event, the upgrade, and those that have found faults; FLAGS=-short plays four
-	rm -f dist/weir-released
-	$(GO) test -tags slow ./internal/test/compat -count=1 -run=TestSaveLastRelease -args -slow-builds -save='$(CURDIR)/dist/weir-released'
-	$(MAKE) swarm SWARM=tours OLD="$$(ls dist/weir-released 2>/dev/null)"
-
-.PHONY: crashes
-crashes: build ## Faults: metered calls through 100 crashes in virtual time and 10 of real processes, against their caller's books
-	$(GO) test ./internal/test/integration -count=1 -run=TestConfirmedCalls -timeout=0 -args -crashes=100
-	$(GO) test -tags slow ./internal/test/drill -count=1 -run=TestConfirmedCalls -timeout=0 -args -weir='$(CURDIR)/bin/weir' -crashes=10
-
-.PHONY: fleets
-fleets: ## Faults: machines come and go, and zones fail, in virtual time: fixed cases, and random fleets with the seeds FLEETS=1-20
-	$(GO) test $(FLAGS) -tags slow ./cmd/weir -count=1 -v -run=TestFleet -timeout=0 -args -fleets=$(or $(FLEETS),1-20)
-
-.PHONY: half-failed
-half-failed: ## Faults: one node fails in part, in each way and for an hour of virtual time; CASES=peer-port/leader/3 for some, LASTS=5m
-	$(GO) test -tags slow ./cmd/weir -count=1 -v -run='TestHalfFailedNode/$(CASES)' -timeout=0 -args -half-failed=$(or $(LASTS),1h)
-
-LIVES ?= 1000
-
-.PHONY: lives
-lives: ## Faults: a year of LIVES (1000) customers on a fake clock: bills and balances against their own books; SEED=7 for others
-	$(GO) test -tags slow ./internal/test/integration -count=1 -run=TestLives -timeout=0 -args -lives=$(LIVES) -lives-seed=$(SEED)
-
-.PHONY: drill-doctor
-drill-doctor: build ## Faults: twelve faults at real processes, whose causes weir doctor must name; a frozen disk only as root
-	$(GO) test -tags slow ./internal/test/drill -count=1 -v -run='TestDoctor/$(DRILL)' -args -weir='$(CURDIR)/bin/weir' -doctor
-
-.PHONY: drill-keys
-drill-keys: build ## Faults: restart and move KEYS (1000000) keys on three nodes
-	$(GO) test -tags slow ./internal/test/drill -count=1 -v -run=ManyKeys -timeout=40m -args -weir='$(CURDIR)/bin/weir' -keys=$(or $(KEYS),1000000)
-
-.PHONY: drill-regions
-drill-regions: build ## Faults: three regions of real processes: accuracy, a cut with rolling restarts, and cost; takes ten minutes
-	$(GO) test -tags slow ./internal/test/drill -count=1 -v -run='TestRegions$(DRILL)' -timeout=20m -args -weir='$(CURDIR)/bin/weir' -regions
-
-TURNS ?= 320
-
-.PHONY: bench-snapshots
-bench-snapshots: build ## Measurements: what snapshots cost, also while Redis is in trouble for TURNS (320) tenths of a second
-	$(GO) test -tags slow ./internal/test/drill -run='^$$' -bench=. -benchtime=$(TURNS)x -timeout=20m -args -weir='$(CURDIR)/bin/weir'
-
-MISTAKES ?= 20
-SEED     ?= 0
-
-.PHONY: mistakes
-mistakes: ## Faults: two clusters of the same ids, and 20 random operator mistakes
-	$(GO) test -tags slow ./node/ -run TestMistakes -v -args -mistakes=$(MISTAKES) -mistakes-seed=$(SEED)
-
 .PHONY: browser
 browser: ## Tests: the dashboard in Chromium: every page, live updates, the keyboard, WCAG; RUN=Pause for some
 	$(GO) test -tags slow ./internal/test/browser -count=1 -v -run='$(RUN)' -args -browser
@@ -293,21 +218,9 @@ sdk-test: build ## Integrations: install both packages, and run applications wit
 models: build ## Integrations: the guides on models and MCP, with llama.cpp and the official clients; MODEL=replay uses recorded responses
 	internal/test/models/run.sh $(or $(MODEL),real) -rP --show-capture=stdout -k '$(RUN)'
 
-.PHONY: bench-sdk
-bench-sdk: build ## Measurements: a check from Python and Node.js beside INCR of redis-server
-	GO='$(GO)' sdk/test/run.sh bench
-
-.PHONY: bench-outgoing
-bench-outgoing: build ## Measurements: twenty workers in three languages that share the limits of a mock provider; 3 minutes
-	GO='$(GO)' sdk/test/run.sh outgoing
-
 .PHONY: java-test
 java-test: build ## Integrations: lint the Java client, and test it alone, in Tomcat and in Spring Boot against real nodes
 	sdk/java/test.sh
-
-.PHONY: bench-jvm
-bench-jvm: build ## Measurements: the Java client beside Bucket4j and Lettuce over redis-server; ROUNDS=5
-	sdk/java/bench/run.sh $(ROUNDS)
 
 .PHONY: gubernator
 gubernator: ## Integrations: Gubernator's own client against weir, and random calls against both; FLAGS='-seed=2 -calls=9000'
@@ -331,74 +244,6 @@ cover: ## Tests: test coverage by function, and coverage.out for `go tool cover 
 	$(GO) test -tags slow -coverprofile=coverage.out -coverpkg=./... $(PKG)
 	$(GO) tool cover -func=coverage.out
 
-.PHONY: bench-protocol
-bench-protocol: build ## Measurements: what replication and leases cost, on against off, and what an idle node costs
-	$(GO) test ./chaos -run='^$$' -bench=Protocol -benchtime=5x -timeout=30m
-	$(GO) test ./chaos -run='^$$' -bench=Idle -benchtime=7x -args -weir='$(CURDIR)/bin/weir'
-
-.PHONY: bench-proxies
-bench-proxies: build ## Measurements: nginx, HAProxy and weir proxy before a service, beside limit_req (see deploy/examples/fetch.sh)
-	$(GO) test -tags slow ./deploy/examples -run='^$$' -bench=Proxies -benchtime=25x -v
-
-.PHONY: bench-client
-bench-client: build ## Measurements: the Go client at one node and three, beside the last release and go-redis; ROUNDS=25, OLD=path for that release's binary
-	GO='$(GO)' deploy/bench/client.sh '$(abspath $(OLD))'
-	$(GO) test -tags slow ./client -run='^$$' -bench=BesideRedis -benchtime=$(or $(ROUNDS),25)x -v
-
-.PHONY: bench-cores
-bench-cores: build ## Measurements: one node with 1, 2, 4 and more cores, as far as the machine has them (needs wrk)
-	deploy/bench/run.sh cores bin/weir
-
-.PHONY: bench-cluster
-bench-cluster: build ## Measurements: one node beside three, as processes; OTHER=path/to/weir measures that binary in turns
-	deploy/bench/run.sh cluster bin/weir $(OTHER)
-
-.PHONY: bench-single
-bench-single: build ## Measurements: processor time of one check a call, beside a script in Redis and nginx (needs wrk and Redis)
-	$(GO) build -o dist/constantgrpc ./internal/test/constantgrpc
-	deploy/bench/run.sh single bin/weir dist/constantgrpc
-
-.PHONY: bench-envoy
-bench-envoy: build ## Measurements: requests through Envoy with its own limiter, a constant answer, one node and three (needs wrk and Envoy)
-	$(GO) build -o dist/constantgrpc ./internal/test/constantgrpc
-	deploy/bench/run.sh envoy bin/weir dist/constantgrpc dist/gateways/envoy
-
-.PHONY: bench-idle
-bench-idle: build ## Measurements: the memory of an idle HTTP connection, without and with TLS
-	$(GO) test -tags slow ./internal/test/drill -count=1 -v -run=IdleConnectionCost -args -weir='$(CURDIR)/bin/weir' -idle=3000
-
-.PHONY: bench-overload
-bench-overload: build ## Measurements: verdicts a second under overload and a flood on one key, and what another domain sees meanwhile
-	$(GO) test -tags slow ./internal/test/drill -count=1 -v -run='Overload|HotKey' -timeout=20m -args -weir='$(CURDIR)/bin/weir' -flood=6s
-
-.PHONY: bench-confirmed
-bench-confirmed: build ## Measurements: metered calls on three nodes, as ratios to those of the binary OTHER
-	$(GO) test -tags slow ./internal/test/drill -count=1 -v -run=TestConfirmedCost -args -weir='$(CURDIR)/bin/weir' -other='$(abspath $(OTHER))'
-
-.PHONY: bench-ledger
-bench-ledger: build ## Measurements: what metering, own months and grants cost, with KEYS (100000) metered keys
-	$(GO) test -tags slow ./internal/test/drill -count=1 -v -run='(Metered|OwnMonths|Grant)Cost' -args -weir='$(CURDIR)/bin/weir' -metered=$(or $(KEYS),100000)
-
-.PHONY: soak-domains
-soak-domains: build ## Faults: 200,000 invented domains, and 200 more a second for 20 minutes
-	$(GO) test -tags slow ./internal/test/drill -count=1 -v -run=InventedDomains -timeout=30m -args -weir='$(CURDIR)/bin/weir' -soak=20m
-
-.PHONY: bench-security
-bench-security: build ## Measurements: what credentials and TLS cost, on one node and on three
-	deploy/bench/run.sh security bin/weir
-
-.PHONY: bench-watch
-bench-watch: build ## Measurements: what watching costs one node, with three pages and five streams open (needs curl)
-	deploy/bench/run.sh watch bin/weir
-
-.PHONY: bench-redis
-bench-redis: build ## Measurements: CL.THROTTLE beside INCR of redis-server
-	deploy/bench/run.sh redis bin/weir
-
-.PHONY: bench
-bench: ## Measurements: all benchmarks, with allocations (PKG=./bucket/ for one package)
-	$(GO) test -run='^$$' -bench=. -benchmem $(PKG)
-
 FUZZED = $$(grep -rl --include='*_test.go' '^func Fuzz' . | xargs -r -n1 dirname | sort -u)
 
 .PHONY: fuzz
@@ -412,16 +257,6 @@ fuzz: ## Tests: search with every fuzz target for FUZZTIME (10s); commit what it
 .PHONY: fuzz-corpus
 fuzz-corpus: ## Tests: replay the seeds and saved inputs of every fuzz target, and nothing random
 	$(GO) test -run='^Fuzz' $(FUZZED)
-
-.PHONY: watch-accuracy
-watch-accuracy: ## Measurements: hold top keys and distinct counts to plain counts of millions of checks through three nodes
-	$(GO) test -p 1 ./internal/test/integration ./internal/watch/usage -count=1 -v -run='Accuracy|ManyPolicies' -args -full-size
-
-LOGS ?= 1-20
-
-.PHONY: detect-accuracy
-detect-accuracy: ## Measurements: the detector on labelled logs and a real one: LOGS=1-20 are the seeds, FLAGS=-nostatus hides the status
-	$(GO) test -tags slow ./internal/test/attacklog -count=1 -v -run=Accuracy -timeout=1h -args -seeds=$(LOGS) $(FLAGS)
 
 .PHONY: detect-restarts
 detect-restarts: ## Tests: the detector through a rolling restart of three nodes

@@ -12,7 +12,7 @@ import (
 	"github.com/weir-io/weir/node/nodetest"
 )
 
-// CONTRIBUTING.md shows this test as the model of one in virtual time.
+// docs/internals/testing.md shows this test as the model of one in virtual time.
 func TestChecksEndInTimeBesideASilentOwner(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		c := nodetest.Start(t, 3)

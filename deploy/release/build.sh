@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds what weir is installed from. The Makefile runs it, and CONTRIBUTING.md lists the files.
+# Builds what weir is installed from. The Makefile runs it, and docs/internals/releasing.md lists the files.
 #
 #   build.sh release     archives, packages, images, SBOMs and checksums in dist/release/VERSION
 #   build.sh packages    the same without SBOMs, whose tool takes long to compile

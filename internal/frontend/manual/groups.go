@@ -21,7 +21,7 @@ type Entry struct {
 	purpose string
 }
 
-// Groups returns the groups of the manual, the guides first. The caller must not change them.
+// Groups returns the groups of the manual. The last is the reference, and the others have guides. The caller must not change them.
 func Groups() []Group { return groups() }
 
 var groups = sync.OnceValue(func() (all []Group) {

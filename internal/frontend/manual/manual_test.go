@@ -85,6 +85,9 @@ func TestSearchFindsTheGuide(t *testing.T) {
 	for query, want := range map[string]string{
 		"429": "weir-proxy", "zone": "fleets", "Stripe": "webhooks", "Spring": "java", "nginx": "proxies", "Helm": "kubernetes",
 		"password": "login", "JWT": "tokens", "rolling restart": "operations", "WeirNodeDown": "runbooks", "bucket_memory": "sizing",
+		"getting started": "tutorial", "troubleshooting": "runbooks", "high availability": "operations", "mTLS": "security",
+		"RBAC": "security", "SSO": "credentials", "allowlist": "policies", "brute force": "login", "environment variables": "settings",
+		"dry run": "simulate", "fail open": "no-answer", "reverse proxy": "weir-proxy",
 	} {
 		var first []string
 		for _, r := range Search(query) {
@@ -98,5 +101,13 @@ func TestSearchFindsTheGuide(t *testing.T) {
 		if got := Search(query); len(got) > 0 {
 			t.Errorf("%q finds %v, want nothing", query, got)
 		}
+	}
+}
+
+func TestPagesForContributorsRankLast(t *testing.T) {
+	results := Search("memberlist")
+	first := slices.IndexFunc(results, func(r Result) bool { return ranksLast(r.Name) })
+	if first < 0 || slices.ContainsFunc(results[first:], func(r Result) bool { return !ranksLast(r.Name) }) {
+		t.Errorf("got %v, want pages for contributors, and only such pages after the first of them", results)
 	}
 }

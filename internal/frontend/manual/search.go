@@ -28,6 +28,15 @@ const (
 	titleWeight   = 50
 )
 
+// guideWeight multiplies the score of a guide.
+const guideWeight = 1.2
+
+// ranksLast reports whether a document is the changelog, or is written for contributors.
+func ranksLast(name string) bool {
+	return strings.HasPrefix(name, "docs/adr/") || strings.HasPrefix(name, "docs/internals/") ||
+		slices.Contains([]string{"CHANGELOG.md", "CONTRIBUTING.md", "ARCHITECTURE.md"}, name)
+}
+
 // A Result is the section of a document that fits a query best.
 type Result struct {
 	Name, Title, Heading, Anchor, Excerpt string
@@ -66,12 +75,15 @@ var index = sync.OnceValue(func() (all []indexed) {
 
 func indexOf(d *document) indexed {
 	page := indexed{name: d.name, title: d.title(), about: normalise(d.title()), weight: 1}
-	if strings.HasPrefix(d.name, "docs/adr/") || strings.HasPrefix(d.name, "docs/internals/") {
-		page.weight = 0.4 // they are for contributors
-	}
-	for _, guide := range Groups()[0].Entries {
-		if guide.Name == d.name {
-			page.about, page.weight = page.about+normalise(guide.purpose), 1.5
+	groups := Groups()
+	for i, group := range groups {
+		at := slices.IndexFunc(group.Entries, func(e Entry) bool { return e.Name == d.name })
+		if at < 0 {
+			continue
+		}
+		page.about += normalise(group.Entries[at].purpose)
+		if isGuide := i < len(groups)-1; isGuide {
+			page.weight = guideWeight
 		}
 	}
 	for block := d.root.FirstChild(); block != nil; block = block.NextSibling() {
@@ -93,7 +105,7 @@ func Search(query string) (results []Result) {
 	var terms []string
 	for word := range strings.FieldsSeq(query) {
 		if term := normalise(word); term != " " { // "bucket_memory" stays one term
-			terms = append(terms, term)
+			terms = append(terms, singular(term))
 		}
 	}
 	for _, page := range index() {
@@ -101,8 +113,25 @@ func Search(query string) (results []Result) {
 			results = append(results, r)
 		}
 	}
-	slices.SortStableFunc(results, func(a, b Result) int { return cmp.Compare(b.score, a.score) })
+	slices.SortStableFunc(results, func(a, b Result) int {
+		switch aIsLast := ranksLast(a.Name); {
+		case aIsLast == ranksLast(b.Name):
+			return cmp.Compare(b.score, a.score)
+		case aIsLast:
+			return 1
+		}
+		return -1
+	})
 	return results[:min(len(results), MaxResults)]
+}
+
+// singular drops the final s of a term of five letters or more, so that "quotas" also finds "quota".
+func singular(term string) string {
+	const shortest = len(" ") + 5
+	if len(term) < shortest {
+		return term
+	}
+	return strings.TrimSuffix(term, "s")
 }
 
 // match returns the zero Result if the document lacks a term. Each further use of a term adds less to the score.

@@ -1,5 +1,5 @@
 // Package reallog gives tests a real site's access log, which is not in the repository.
-// CONTRIBUTING.md says where to get it. The package is safe for concurrent use.
+// docs/internals/testing.md says where to get it. The package is safe for concurrent use.
 package reallog
 
 import (
@@ -19,7 +19,7 @@ func Open(t testing.TB) io.Reader {
 	t.Helper()
 	path := os.Getenv(variable)
 	if path == "" {
-		t.Skipf("%s is not set: see \"The real access log\" in CONTRIBUTING.md for where to get the file", variable)
+		t.Skipf("%s is not set: see \"The real access log\" in docs/internals/testing.md for where to get the file", variable)
 	}
 	f, err := os.Open(path)
 	if err != nil {

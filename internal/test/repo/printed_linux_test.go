@@ -17,7 +17,7 @@ type printedCommand struct{ file, text string }
 
 var (
 	// showsCommands matches the files that users read or install. The help is in docs/commands.md, which is generated from it.
-	showsCommands = regexp.MustCompile(`\.(md|service)$|^examples/|^(deploy/.*|docker-compose.*)\.ya?ml$|^Dockerfile$|^Makefile$`)
+	showsCommands = regexp.MustCompile(`\.(md|service)$|^examples/|^(deploy/.*|docker-compose.*)\.ya?ml$|^Dockerfile$|^Makefile$|\.mk$`)
 	// keepsHistory matches the files that name commands of earlier releases, and the copies of other files.
 	keepsHistory = regexp.MustCompile(`^(CHANGELOG\.md$|docs/adr/|internal/)`)
 

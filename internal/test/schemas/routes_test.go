@@ -19,7 +19,7 @@ const routesPage = "../../../docs/routes.md"
 
 var rewrite = flag.Bool("rewrite", false, "write docs/routes.md from the calls of TestContract")
 
-const routesHead = `# An example of each HTTP route
+const routesHead = `# HTTP endpoints by example
 
 <!-- Generated in internal/test/schemas by: go test -run TestContract -rewrite -->
 
