@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/policy/pattern"
 	"github.com/weir-io/weir/policy/schedule"
 	"github.com/weir-io/weir/policy/strictyaml"
@@ -345,33 +344,6 @@ func limitNames(p *Policy) string {
 }
 
 // A limitField is one field of a limit as a document has it.
-type limitField struct{ name, text string }
-
-// fields returns all fields of a limit, those it has not as none.
-func (l *Limit) fields() []limitField {
-	n := &l.Numbers
-	f := []limitField{{"algorithm", n.Algorithm.String()}, {"rate", none}, {"burst", none}, {"max_wait", none}, {"zone", none}, {"permits", none}, {"ttl", none},
-		{"cost", cmp.Or(l.Cost.String(), none)}, {"block", none}, {"anchor", anchorText(n)}, {"borrow", cmp.Or(l.Borrow, none)}}
-	if n.Block > 0 {
-		f[8].text = n.Block.String()
-	}
-	if n.Algorithm == bucket.Concurrency {
-		f[5].text, f[6].text = strconv.FormatInt(n.Count, 10), n.TTL.String()
-		return f
-	}
-	f[1].text = l.Rate
-	if n.Algorithm == bucket.TokenBucket || n.Algorithm == bucket.LeakyBucket {
-		f[2].text = strconv.FormatInt(n.Burst, 10)
-	}
-	if n.Algorithm == bucket.LeakyBucket && n.MaxWait >= 0 {
-		f[3].text = n.MaxWait.String()
-	}
-	if n.Zone != nil {
-		f[4].text = n.Zone.String()
-	}
-	return f
-}
-
 // String returns a limit in one line, as "token_bucket rate 100/s burst 200".
 func (l *Limit) String() string {
 	fields := l.fields()

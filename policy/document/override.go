@@ -11,9 +11,6 @@ import (
 	"github.com/weir-io/weir/bucket"
 )
 
-// overridable are the fields of a limit that a client's record may change.
-var overridable = []string{"rate", "burst", "max_wait", "permits", "ttl", "block"}
-
 // Override returns the limit with some of its fields changed, as a document would have them:
 // texts and numbers, by the name of the field. Defaults follow: a burst that is the rate's
 // count is the new rate's count. The error says which field is wrong and what to do.

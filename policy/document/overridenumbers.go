@@ -24,39 +24,28 @@ func ReadOverrides(fields map[string]string) Overrides {
 	var o Overrides
 	for name, text := range fields {
 		o.given = append(o.given, name)
-		o.invalid = !o.read(name, text) || o.invalid
+		at := slices.IndexFunc(limitSpecs, func(spec limitSpec) bool { return spec.name == name && spec.override != nil })
+		if at < 0 || !limitSpecs[at].override(&o, text) {
+			o.invalid = true
+		}
 	}
 	return o
 }
 
-// read reads one field, and reports whether some limit can have it.
-func (o *Overrides) read(name, text string) bool {
-	number, err := strconv.ParseInt(text, 10, 64)
-	if whole := err == nil; whole != (name == "burst" || name == "permits") {
-		return false
-	}
-	if digits := strings.TrimLeft(text, "+-"); err == nil && len(digits) > 1 && digits[0] == '0' {
-		return false // documents refuse leading zeros
-	}
-	switch name {
-	case "burst":
-		o.burst = number
-		return number >= 1 && number <= bucket.MaxCount
-	case "permits":
-		o.permits = number
-	case "rate":
-		o.rate, err = parseRate(text)
-	case "max_wait":
-		o.maxWait, err = ParseDuration(text)
-	case "ttl":
-		o.ttl, err = ParseDuration(text)
-	case "block":
-		o.block, err = ParseDuration(text)
-		return err == nil && o.block >= bucket.MinPeriod
-	default:
-		return false
-	}
-	return err == nil
+// readWhole reads a whole number. Like a document, it refuses leading zeros.
+func readWhole(into *int64, text string) bool {
+	var err error
+	*into, err = strconv.ParseInt(text, 10, 64)
+	digits := strings.TrimLeft(text, "+-")
+	return err == nil && (len(digits) == 1 || digits[0] != '0')
+}
+
+// readDuration reads a duration. Like a document, it refuses a number without a unit.
+func readDuration(into *time.Duration, text string) bool {
+	_, notWhole := strconv.ParseInt(text, 10, 64)
+	var err error
+	*into, err = ParseDuration(text)
+	return err == nil && notWhole != nil
 }
 
 // Apply returns the numbers that [Limit.Override] gives, and reports false if that gives an error. It parses

@@ -19,18 +19,6 @@ const unlimited = "unlimited"
 var algorithms = []string{"", bucket.TokenBucket.String(), bucket.LeakyBucket.String(), bucket.FixedWindow.String(),
 	bucket.SlidingWindow.String(), bucket.SlidingLog.String(), bucket.Concurrency.String()}
 
-// limitFields are the fields of a limit besides name and algorithm.
-var limitFields = [...][]string{
-	bucket.TokenBucket:   {"rate", "burst", "cost", "block", "borrow"},
-	bucket.LeakyBucket:   {"rate", "burst", "max_wait", "cost", "block"},
-	bucket.FixedWindow:   {"rate", "zone", "anchor", "cost", "block"},
-	bucket.SlidingWindow: {"rate", "cost", "block"},
-	bucket.SlidingLog:    {"rate", "cost", "block"},
-	bucket.Concurrency:   {"permits", "ttl", "cost"},
-}
-
-var allLimitFields = []string{"name", "algorithm", "rate", "burst", "max_wait", "zone", "permits", "ttl", "cost", "block", "anchor", "borrow"}
-
 // limits reads the limits of a policy.
 func (r *reader) limits(p *Policy, f *strictyaml.Field) {
 	r.foldWord(f, unlimited)
