@@ -1,9 +1,10 @@
 // Command goapp is the application of apps.py in Go. Without NODES it has no middleware, and serves weir proxy.
-// With BOOKS it is the shop of shops.py.
+// With POLICIES it has an embedded node. With BOOKS it is the shop of shops.py.
 package main
 
 import (
 	"cmp"
+	"context"
 	"io"
 	"log"
 	"net/http"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/node/embedded"
 )
 
 func serve(w http.ResponseWriter, r *http.Request) {
@@ -34,13 +36,25 @@ func serve(w http.ResponseWriter, r *http.Request) {
 	w.Header()[http.TrailerPrefix+"X-Cost"] = query["late"]
 }
 
+// connect returns a client of some nodes, or without any that of an embedded node.
+func connect(nodes string) (*client.Client, error) {
+	if nodes != "" {
+		return client.New(strings.Split(nodes, ","), client.WithTimeout(10*time.Second))
+	}
+	n, err := embedded.Start(context.Background(), embedded.Config{Policies: os.Getenv("POLICIES"), HTTPAddr: os.Getenv("NODE_HTTP")})
+	if err != nil {
+		return nil, err
+	}
+	return n.Client(), nil
+}
+
 func main() {
 	var handler http.Handler = http.HandlerFunc(serve)
 	nodes := os.Getenv("NODES")
 	if os.Getenv("BOOKS") != "" {
 		handler = shop(nodes)
-	} else if nodes != "" {
-		weir, err := client.New(strings.Split(nodes, ","), client.WithTimeout(10*time.Second))
+	} else if nodes != "" || os.Getenv("POLICIES") != "" {
+		weir, err := connect(nodes)
 		if err != nil {
 			log.Fatal(err)
 		}
