@@ -26,7 +26,7 @@ type Client struct {
 	noAnswer *FailMode // nil: an error
 	// late is cancelLate, bound once.
 	late transport.LateHandler
-	// owed counts the settlements that settleSoon has begun and not ended.
+	// owed counts the settlements that deliver has begun and not ended.
 	owed   atomic.Int64
 	hidden warning // of errors that noAnswer turns into verdicts
 

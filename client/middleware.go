@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -75,11 +74,11 @@ type MiddlewareOptions struct {
 	// attributes, or "" for the request's hits. Without the field, the cost stays as it was checked, except that
 	// an answer with a status 4xx gives the estimate back, and a request that a further Middleware refuses is free.
 	// If no node has answered the check, the reported cost is counted afterwards.
-	// A settlement that fails is retried for 15 s, so OnError may be called after the request has ended.
+	// Up to 10,000 settlements are kept until a node responds or the client is closed, so OnError may be called after
+	// the request has ended.
 	CostFields map[string]string
 	// Costs returns what a request has cost, with the keys and by the rules of CostFields, for costs that are in no field.
 	// It is called when the handler has ended, also by a panic. A field of CostFields overrules it.
-	// With Costs, up to 5,000 settlements at a time are retried for an hour.
 	Costs func(*http.Request) map[string]float64
 }
 
@@ -142,7 +141,6 @@ type middleware struct {
 	request func(*http.Request) Request
 	opts    MiddlewareOptions
 
-	settling atomic.Int64 // settlements in flight
 	paths    pathWatch
 	start    startWatch
 	noStatus warning

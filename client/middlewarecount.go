@@ -16,9 +16,6 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-// maxSettling is how many settlements of one middleware may outlast their requests. Further requests wait for theirs.
-const maxSettling = 10_000
-
 var (
 	errNotReserved = errors.New("client: the request cannot count by its response: " +
 		"the Checker must pass its Request to a Client and return that Verdict")
@@ -181,20 +178,18 @@ func (m *middleware) settle(r *http.Request, a *admission, costs map[string]floa
 		return
 	}
 	ctx, done := context.WithoutCancel(r.Context()), make(chan struct{})
-	if m.opts.Costs != nil && m.settling.Load() < maxSettling/2 { // the other half keeps further requests from waiting
-		ctx = context.WithValue(ctx, repeatTimeKey{}, longRepeatTime)
-	}
-	commit := func(ctx context.Context) {
+	send := a.settlement(costs)
+	end := func(err error) {
 		defer close(done)
-		defer m.settling.Add(-1)
-		if err := a.commit(ctx, costs); err != nil {
+		if err != nil {
 			m.opts.OnError(r, err)
 		}
 	}
-	if m.settling.Add(1) > maxSettling || !c.life.run(func(context.Context) { commit(ctx) }) {
-		ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	started := c.deliver(func(context.Context) error { return send(ctx) }, end)
+	if !started {
+		attempt, cancel := context.WithTimeout(ctx, c.timeout)
 		defer cancel()
-		commit(ctx)
+		end(send(attempt))
 	}
 	if a.unanswered || a.verdict.Degraded && !a.verdict.byOwner() {
 		return
@@ -208,8 +203,8 @@ func (m *middleware) settle(r *http.Request, a *admission, costs map[string]floa
 // byOwner reports whether a degraded verdict comes from an owner that answers.
 func (v *Verdict) byOwner() bool { return v.DegradedReason == "cold" || v.DegradedReason == "region" }
 
-// commit settles the costs of a request.
-func (a *admission) commit(ctx context.Context, costs map[string]float64) error {
+// settlement returns a function that settles the costs of a request. It may be called again after an error.
+func (a *admission) settlement(costs map[string]float64) func(context.Context) error {
 	named := &weirv1.SettleCosts{Reservation: a.verdict.reservation, Hits: map[string]uint32{}, Decimals: map[string]float64{}}
 	for name, cost := range costs {
 		if name == "" || cost == math.Trunc(cost) { // hits have no weight, so they are rounded here, also for older nodes
@@ -220,12 +215,14 @@ func (a *admission) commit(ctx context.Context, costs map[string]float64) error 
 	}
 	in := &weirv1.SettleRequest{Costs: named}
 	if local := a.verdict.admission; local != nil {
-		a.verdict.from.settleLocally(local, in)
-		return nil
+		return func(context.Context) error {
+			a.verdict.from.settleLocally(local, in)
+			return nil
+		}
 	}
 	if a.unanswered {
-		return a.verdict.from.settleUnreserved(ctx, a.request, in)
+		return a.verdict.from.unreservedSettlement(a.request, in)
 	}
 	reserved := Reservation{client: a.verdict.from, token: a.verdict.reservation}
-	return reserved.settle(ctx, in)
+	return func(ctx context.Context) error { return reserved.settle(ctx, in) }
 }

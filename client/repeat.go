@@ -17,16 +17,35 @@ import (
 // time that a cluster needs to replace an owner that has crashed.
 const repeatTime = 15 * time.Second
 
-// longRepeatTime replaces repeatTime for the settlement of MiddlewareOptions.Costs, whose estimate may be far too high.
-const longRepeatTime = time.Hour
+// Bounds on the settlements and cancels that a client sends in the background.
+const (
+	// maxKept is how many are kept until a node responds. Further ones are tried for repeatTime.
+	maxKept = 10_000
+	// maxSettling is how many may run at once. Further requests wait for one attempt of their own.
+	maxSettling = 2 * maxKept
+)
 
-// repeatTimeKey is the key of a duration in a context. It replaces repeatTime.
-type repeatTimeKey struct{}
+// deliver sends a settlement or a cancel in the background, and passes its outcome to end. It repeats send, which uses
+// persist, until a node responds or the client is closed. It reports false if it has not started.
+func (c *Client) deliver(send func(context.Context) error, end func(error)) (started bool) {
+	place := c.owed.Add(1)
+	started = place <= maxSettling && c.life.run(func(ctx context.Context) {
+		defer c.owed.Add(-1)
+		err := send(ctx)
+		for errors.Is(err, ErrNoNode) && place <= maxKept && ctx.Err() == nil {
+			err = send(ctx)
+		}
+		end(err)
+	})
+	if !started {
+		c.owed.Add(-1)
+	}
+	return started
+}
 
 // persist calls try until a node has answered, with growing pauses. Each attempt has the client's timeout.
 func (c *Client) persist(ctx context.Context, try func(context.Context) error) error {
-	longer, _ := ctx.Value(repeatTimeKey{}).(time.Duration)
-	ctx, cancel := context.WithTimeout(ctx, max(repeatTime, longer, c.timeout))
+	ctx, cancel := context.WithTimeout(ctx, max(repeatTime, c.timeout))
 	defer cancel()
 	for wait := 50 * time.Millisecond; ; wait = min(2*wait, time.Second) {
 		attempt, stop := context.WithTimeout(ctx, c.timeout)

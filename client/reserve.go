@@ -133,7 +133,7 @@ func (r *Reservation) settle(ctx context.Context, in *weirv1.SettleRequest) erro
 	}
 	cancels := in.GetCosts() == nil && in.GetHits() == 0
 	if r.owed != nil && !cancels {
-		r.client.soon(func(ctx context.Context) error { return r.client.settleUnreserved(ctx, *r.owed, in) })
+		r.client.soon(r.client.unreservedSettlement(*r.owed, in))
 	}
 	if len(r.token) == 0 { // nothing was taken: no policy, or no node answered
 		return nil
@@ -158,7 +158,7 @@ func (r *Reservation) Left() (limits []LimitStatus) {
 	return limits
 }
 
-// Cancel gives everything back.
+// Cancel gives the estimate back. A limit with a fixed cost keeps its hits.
 func (r *Reservation) Cancel(ctx context.Context) error { return r.Commit(ctx, 0) }
 
 // A Hold is places taken in concurrency limits. They are renewed until they are released.

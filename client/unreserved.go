@@ -9,8 +9,6 @@ import (
 	"errors"
 	"slices"
 
-	"google.golang.org/grpc"
-
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -24,20 +22,15 @@ func (u unreserved) Unwrap() error { return u.error }
 
 // cancelLate gives back the reservation and the permits of a check whose caller has stopped waiting. resp may be nil.
 func (c *Client) cancelLate(resp *weirv1.CheckResponse) {
+	c.releaseLate(resp)
 	if len(resp.GetReservation()) == 0 {
-		c.releaseLate(resp)
 		return
 	}
-	c.life.run(func(ctx context.Context) {
-		late := Reservation{Verdict: verdict(resp), client: c, token: resp.GetReservation()}
-		late.hold = c.newHold(late.Verdict, nil)
-		if turn := resp.GetTurn(); len(turn) > 0 {
-			late.token = turn
-		}
-		if err := late.Cancel(ctx); err != nil {
-			c.hidden.undecided(err)
-		}
-	})
+	late := Reservation{client: c, token: resp.GetReservation()}
+	if turn := resp.GetTurn(); len(turn) > 0 {
+		late.token = turn
+	}
+	c.soon(late.Cancel)
 }
 
 // releaseLate gives back the permits of a late answer. Its hits stay taken.
@@ -45,8 +38,10 @@ func (c *Client) releaseLate(resp *weirv1.CheckResponse) {
 	v := verdict(resp)
 	if permits := v.Permits(); len(permits) > 0 {
 		c.soon(func(ctx context.Context) error {
-			_, err := c.Release(ctx, permits...)
-			return err
+			if _, err := c.Release(ctx, permits...); err != nil {
+				c.hidden.undecided(err)
+			}
+			return nil // it is not repeated, since permits expire
 		})
 	}
 }
@@ -60,39 +55,36 @@ func (c *Client) cancelSoon(r Request) {
 	})
 }
 
-// soon makes a call that settles a cost in the background. It logs a failure.
+// soon is deliver for a call whose failure is logged.
 func (c *Client) soon(call func(context.Context) error) {
-	if c.owed.Add(1) > maxSettling {
-		c.owed.Add(-1)
-		c.hidden.undecided(errors.New("client: a cost was not settled: too many others wait for a node"))
-		return
-	}
-	c.life.run(func(ctx context.Context) {
-		defer c.owed.Add(-1)
-		if err := call(ctx); err != nil {
+	logFailure := func(err error) {
+		if err != nil {
 			c.hidden.undecided(err)
 		}
-	})
+	}
+	started := c.deliver(call, logFailure)
+	if !started && c.life.ctx.Err() == nil {
+		logFailure(errors.New("client: a cost was not settled: too many others wait for a node"))
+	}
 }
 
-// settleUnreserved settles a request that was served without a reservation. It first gets one that takes no hits.
-func (c *Client) settleUnreserved(ctx context.Context, r Request, in *weirv1.SettleRequest) error {
+// unreservedSettlement returns a function that settles a request that was served without a reservation. It first gets
+// one that takes no hits. It may be called again after an error.
+func (c *Client) unreservedSettlement(r Request, in *weirv1.SettleRequest) func(context.Context) error {
 	r.Peek, r.intent = true, reserve
-	var resp *weirv1.CheckResponse
-	err := c.persist(ctx, func(ctx context.Context) error {
-		return c.nodes.Do(ctx, "settle", func(ctx context.Context, conn *grpc.ClientConn) (err error) {
-			resp, err = weirv1.NewLimiterClient(conn).Check(ctx, r.proto())
-			return err
-		})
-	})
-	if err != nil {
-		return err
-	}
+	token := &in.Reservation
 	if in.GetCosts() != nil {
-		in.Costs.Reservation = resp.GetReservation()
-	} else {
-		in.Reservation = resp.GetReservation()
+		token = &in.Costs.Reservation
 	}
-	_, err = c.settle(ctx, in, new(false))
-	return err
+	var reserved *Reservation
+	return func(ctx context.Context) error {
+		if reserved == nil {
+			v, err := c.adjustOnce(ctx, "settle", &r)
+			if err != nil {
+				return err
+			}
+			*token, reserved = v.reservation, &Reservation{client: c, token: v.reservation}
+		}
+		return reserved.settle(ctx, in)
+	}
 }

@@ -1,6 +1,7 @@
 domain: outage
 policies:
   - {name: billed, match: {path: /billed}, key: [client], meter: true, limits: [{algorithm: token_bucket, rate: 20/366d}]}
+  - {name: tokens, match: {path: /tokens}, key: [client], meter: true, limits: [{algorithm: token_bucket, rate: 5000/366d}]}
   - {name: hourly, match: {path: /hourly}, key: [client], limits: [{algorithm: token_bucket, rate: 1/h}]}
   # Nodes keep no ids for this limit, so a repeat is denied by its own first attempt.
   - {name: minute, match: {path: /minute}, key: [client], limits: [{algorithm: token_bucket, rate: 1/m}]}

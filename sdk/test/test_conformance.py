@@ -38,6 +38,7 @@ TIMEOUT = 30  # seconds; a check moves on after 18, which leaves 12 for a stall
 SHORT_TIMEOUT = 2  # of the cases in which no answer comes in time
 REQUESTS = 20  # the whole limit of /billed, so that a request which counts twice also denies another
 TURN = 150  # seconds between two turns of /turns
+OUTAGE = 21  # seconds, which is longer than a client retries a call that its caller awaits
 SETTLING = 1  # seconds in which a wrong call would arrive; a stall can only hide such a call
 
 Node = dict[str, str]  # its addresses, by protocol
@@ -290,6 +291,22 @@ def a_holder_learns_of_a_loss(scene: Scene) -> None:
     scene.caller.start("lost", of=holder.id).passed()
 
 
+def a_settlement_outlasts_an_outage(scene: Scene, closes: bool) -> None:
+    """The client may be closed before its next attempt."""
+    scene.connect()
+    request = scene.start("serve", "/tokens", hits=1000, cost=40)
+    assert request.passed() == 1
+    scene.caller.each(Cable.cut)
+    scene.caller.start("release", of=request.id).passed()
+    time.sleep(OUTAGE)
+    assert scene.bill() == (1000, [])
+    scene.caller.each(Cable.mend)
+    if closes:
+        scene.caller.start("close").passed()
+    scene.expect_bill(40)
+
+
+WITHOUT_GO = [front for front in LIBRARIES if front != "go"]  # the tests of package proxy run it in virtual time
 CANCELLABLE = [front for front in LIBRARIES if front != "python"]
 CASES: list[tuple[Callable[..., None], list[str], list[dict[str, Any]]]] = [
     (one_node_fails, FRONTS, [{"fault": Cable.delay}, {"fault": Cable.freeze}]),
@@ -309,6 +326,7 @@ CASES: list[tuple[Callable[..., None], list[str], list[dict[str, Any]]]] = [
     (a_cancelled_reservation_without_an_answer_is_not_billed, CANCELLABLE, [{}]),
     (a_cancelled_wait_returns_its_turn, CANCELLABLE,
      [{"op": op, "in_flight": in_flight} for op in ("wait", "reserve") for in_flight in (False, True)]),
+    (a_settlement_outlasts_an_outage, WITHOUT_GO, [{"closes": False}, {"closes": True}]),
     (a_late_turn_is_returned, LIBRARIES, [{}]),
     (a_wait_outlasts_an_outage, LIBRARIES, [{}]),
     (a_wait_never_passes_without_a_node, LIBRARIES, [{}]),

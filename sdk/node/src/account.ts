@@ -1,9 +1,11 @@
+import type { Call } from "./call.js";
 import type { BaseClient } from "./client.js";
 import { BadRequest, messageOf, WeirError } from "./errors.js";
 import { admitted } from "./local.js";
 import { sleep } from "./node.js";
-import type { Subject } from "./request.js";
-import type { Verdict } from "./verdict.js";
+import type { Send } from "./outbox.js";
+import { Cost, encode, namedCosts, Subject } from "./request.js";
+import type { Json, Verdict } from "./verdict.js";
 
 const CORRECTION_PAUSE = 250; // milliseconds in which further changes of a settled cost are collected
 
@@ -12,6 +14,18 @@ export const NOTHING: Costs = { "": 0 };
 
 const same = (a?: Costs, b?: Costs) => JSON.stringify(a) === JSON.stringify(b);
 
+function costJson(cost: Cost): Json {
+  const { "": hits, ...costs } = namedCosts(cost);
+  return { hits, costs: Object.keys(costs).length > 0 ? costs : undefined };
+}
+
+/** Returns the call that settles a cost, or corrects the previous one. */
+export function settlement(reservation: string, cost: Cost, revision = 0, previous?: Cost): Call {
+  const correction = previous === undefined ? {} : { revision, previous: costJson(previous) };
+  const body = { reservation, ...costJson(cost), ...correction };
+  return { route: "POST /v1/settle", body: JSON.stringify(body), again: JSON.stringify({ ...body, repeat: true }) };
+}
+
 /** One reservation. Its first cost is a settlement, and each later one corrects the one before. */
 export class Account {
   private reservation: string;
@@ -19,6 +33,8 @@ export class Account {
   private wanted?: Costs;
   private counted?: Costs;
   private busy = false;
+  /** The cost and the call that may have arrived. */
+  private pending?: { cost: Costs; call: Call };
 
   constructor(
     private readonly client: BaseClient,
@@ -39,24 +55,33 @@ export class Account {
     if (cost && (this.reservation || this.busy || !same(cost, NOTHING))) this.wanted = cost;
     if (this.busy || same(this.wanted, this.counted)) return;
     this.busy = true; // it stays so after a failure, since a correction needs to know what was counted
-    await this.client.detach(this.settle(), "a cost was not settled", this.verdict);
+    await this.client.deliver((send) => this.settle(send), this.verdict);
   }
 
-  private async settle(): Promise<void> {
+  private async settle(send: Send): Promise<void> {
     for (let cost: Costs | undefined; !same(cost, this.wanted);) {
-      if (this.revision > 0) await sleep(CORRECTION_PAUSE);
-      cost = this.wanted as Costs;
+      if (this.revision > 0 && !this.pending) await sleep(CORRECTION_PAUSE);
+      cost = this.pending?.cost ?? this.wanted as Costs;
       try {
-        this.reservation ||= await this.client.reserveNothing(this.subject, this.hits);
-        await this.client.commit(this.reservation, cost, this.revision, this.counted);
+        this.reservation ||= await this.reserveNothing(send);
+        this.pending ??= { cost, call: settlement(this.reservation, cost, this.revision, this.counted) };
+        await send(this.pending.call);
         this.counted = cost;
         this.revision++;
       } catch (error) {
         if (!(error instanceof BadRequest)) throw error;
         this.client.onError(new WeirError(`a cost was not settled: ${messageOf(error)}`));
       }
+      this.pending = undefined;
     }
     this.wanted = this.counted;
     this.busy = false;
+  }
+
+  /** Returns a reservation for a request that was served without one. It has taken no hits. */
+  private async reserveNothing(send: Send): Promise<string> {
+    const flags = { peek: true, reserve: true, free: this.hits === 0 || undefined };
+    const body = encode(this.client.domain, this.subject, this.hits || 1, flags);
+    return (await send({ route: "POST /v1/check", body, again: body, expect: "allowed" })).reservation ?? "";
   }
 }

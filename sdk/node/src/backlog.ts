@@ -54,12 +54,15 @@ function roomFor(charges: Charge[]): number {
   return charges.length > 0 ? 1 : 0.5;
 }
 
-/** The backlogs that have reports, also if the program has dropped their clients. */
-const unsent = new Set<Backlog>();
+type Queue = Pick<Backlog, "flush" | "giveUp">;
+
+/** The queues that have reports or settlements, also if the program has dropped their clients. */
+export const unsent = new Set<Queue>();
 let watchesExit = false;
 
-/** Has the backlogs sent once more when the process runs out of work. Runtimes without a process have no such event. */
-function watchExit(): void {
+/** Has a queue sent once more when the process runs out of work. Runtimes without a process have no such event. */
+export function flushAtExit(queue: Queue): void {
+  unsent.add(queue);
   if (watchesExit) return;
   watchesExit = true;
   const runtime = Reflect.get(globalThis, "process") as Partial<NodeJS.Process> | undefined;
@@ -156,8 +159,7 @@ export class Backlog {
   private push(report: Report): Report {
     this.reports.add(report);
     this.size += report.text.length;
-    unsent.add(this);
-    watchExit();
+    flushAtExit(this);
     this.pushed = performance.now();
     if (this.busyUntil === 0) this.sendAfter(RETRY, ++this.run);
     return report;

@@ -1,4 +1,4 @@
-import { Account } from "./account.js";
+import { Account, settlement } from "./account.js";
 import type { Ticket } from "./admission.js";
 import { Backlog } from "./backlog.js";
 import { Batcher, verdictOf } from "./batch.js";
@@ -8,6 +8,7 @@ import { BadRequest, Denied, errorLog, messageOf, Refused, Unavailable, UnknownO
 import { askOf } from "./known.js";
 import { Local } from "./local.js";
 import { Credentials, Node, sleep } from "./node.js";
+import { Delivery, Outbox } from "./outbox.js";
 import { needsUpgrade } from "./reason.js";
 import { Renewer, weakly } from "./renewal.js";
 import {
@@ -94,6 +95,8 @@ export interface Reservation {
   cancel(options?: Abortable): Promise<LimitStatus[]>;
 }
 
+type Health = Pick<Verdict, "degradedReason">;
+
 /** Rejects as soon as the signal aborts, and hands a result that comes later to abandon. */
 function abortable<T>(signal: AbortSignal | undefined, start: () => Promise<T>, abandon?: (late: T) => unknown) {
   if (!signal) return start();
@@ -106,11 +109,6 @@ function abortable<T>(signal: AbortSignal | undefined, start: () => Promise<T>, 
   });
 }
 
-function costJson(cost: Cost): Json {
-  const { "": hits, ...costs } = namedCosts(cost);
-  return { hits, costs: Object.keys(costs).length > 0 ? costs : undefined };
-}
-
 /** The calls of a client, however it reaches the nodes. */
 export class BaseClient {
   readonly domain: string;
@@ -120,6 +118,7 @@ export class BaseClient {
   private readonly repeatable: Batcher;
   private readonly unrepeatable: Batcher;
   private readonly renewer: Renewer;
+  private readonly outbox: Outbox;
   private readonly jobs = new Map<Promise<unknown>, number>(); // with the times at which they began
   private readonly admissions = new Set<{ deref(): Ticket | undefined }>();
   private readonly waitUntil: BaseOptions["waitUntil"];
@@ -163,6 +162,7 @@ export class BaseClient {
       this.local = new Local(backlog, onError, beforeFirstVerdict === "closed");
     }
     this.renewer = new Renewer(this.cluster, onError, this.local);
+    this.outbox = new Outbox(this.cluster, onError);
   }
 
   /** Counts a request if there is room. For leaky buckets and concurrency limits, use withPermit. */
@@ -252,7 +252,7 @@ export class BaseClient {
     let attempts = 0;
     const settle = async (cost: Cost, { signal }: Abortable = {}) => {
       try {
-        const call = { ...this.settlement(verdict.reservation, cost), sent: attempts++ > 0 };
+        const call = { ...settlement(verdict.reservation, cost), sent: attempts++ > 0 };
         if (verdict.degradedReason === "no_answer" && !call.sent) {
           void new Account(this, verdict, subject, options.hits ?? 1).want(namedCosts(cost));
         }
@@ -349,7 +349,7 @@ export class BaseClient {
     await Promise.all([...this.admissions].map((ticket) => ticket.deref()?.endAtClose()));
     this.renewer.close();
     while (this.jobs.size > 0) await Promise.all(this.jobs.keys());
-    await this.local?.backlog.flush();
+    await Promise.all([this.outbox.flush(), this.local?.backlog.flush()]);
     for (const node of this.cluster.nodes) node.disconnect();
   }
 
@@ -364,7 +364,7 @@ export class BaseClient {
       while (this.jobs.has(job) && performance.now() < began + longest) await sleep(10);
       this.jobs.delete(job);
     }
-    await this.local?.backlog.sendAll();
+    await Promise.all([this.outbox.sendAll(), this.local?.backlog.sendAll()]);
   }
 
   /** @internal Tells the runtime of work that may outlast the response. */
@@ -413,20 +413,18 @@ export class BaseClient {
     return verdictOf((await this.repeatable.send([encode(this.domain, subject, 1, { peek: true })], false))[0]);
   }
 
-  /** @internal Returns a reservation for a request that was served without one. It has taken no hits. */
-  async reserveNothing(subject: Subject, hits: number): Promise<string> {
-    const body = encode(this.domain, subject, hits || 1, { peek: true, reserve: true, free: hits === 0 || undefined });
-    return readVerdict(await this.retry({ route: "POST /v1/check", body, again: body, expect: "allowed" })).reservation;
+  /** @internal Sends a settlement or a cancel in the background, and keeps it until a node responds. */
+  deliver(delivery: Delivery, verdict: Health, failure = "a cost was not settled"): Promise<void> {
+    return this.detach(this.outbox.deliver(delivery, failure, (call) => this.retry(call)), failure, verdict);
   }
 
-  /** @internal Settles a cost, or corrects the previous one. */
-  commit(reservation: string, cost: Cost, revision = 0, previous?: Cost): Promise<unknown> {
-    const correction = previous === undefined ? {} : { revision, previous: costJson(previous) };
-    return this.retry(this.settlement(reservation, cost, correction));
+  private commit(reservation: string, cost: Cost, verdict: Verdict): Promise<void> {
+    const call = settlement(reservation, cost);
+    return this.deliver((send) => send(call), verdict);
   }
 
   /** @internal Runs a job in the background. It waits for one attempt, unless nodes were failing at the verdict. */
-  detach(work: Promise<unknown>, failure: string, { degradedReason }: Pick<Verdict, "degradedReason">): Promise<void> {
+  detach(work: Promise<unknown>, failure: string, { degradedReason }: Health): Promise<void> {
     return new Promise((resolve) => {
       const timer = setTimeout(resolve, ["", "cold", "region"].includes(degradedReason) ? this.cluster.timeout : 0);
       const job = work.catch((error) => this.onError(new WeirError(`${failure}: ${messageOf(error)}`))).finally(() => {
@@ -444,7 +442,7 @@ export class BaseClient {
     try {
       const cost = await read(response) ?? undefined;
       if (cost === undefined || !verdict.reservation) return;
-      await this.detach(this.commit(verdict.reservation, cost), "a cost was not settled", verdict);
+      await this.commit(verdict.reservation, cost, verdict);
     } catch (error) {
       this.onError(new WeirError(`cost has failed, so the estimate stays counted: ${messageOf(error)}`));
     }
@@ -499,13 +497,8 @@ export class BaseClient {
   private abandon(verdict: Verdict): Promise<unknown> {
     const token = verdict.turn || verdict.reservation;
     const reserved = token && limitsOf(verdict).length > 0;
-    const cancelled = reserved && this.detach(this.commit(token, 0), "a cost was not settled", verdict);
+    const cancelled = reserved && this.commit(token, 0, verdict);
     return Promise.all([this.release(verdict), cancelled]);
-  }
-
-  private settlement(reservation: string, cost: Cost, correction: Json = {}): Call {
-    const body = { reservation, ...costJson(cost), ...correction };
-    return { route: "POST /v1/settle", body: JSON.stringify(body), again: JSON.stringify({ ...body, repeat: true }) };
   }
 
   /** Decides subjects together. Reservations get an id, by which they are cancelled if no answer comes. */
@@ -527,7 +520,8 @@ export class BaseClient {
   private cancel(check: string): void {
     const body = JSON.stringify({ ...JSON.parse(check), refund: true });
     const call = { route: "POST /v1/check", body, again: body, expect: "allowed" };
-    void this.detach(this.retry(call), "a reservation without an answer was not cancelled", { degradedReason: "no_answer" });
+    const failure = "a reservation without an answer was not cancelled";
+    void this.deliver((send) => send(call), { degradedReason: "no_answer" }, failure);
   }
 
   private decide(subject: Subject, { hits, signal }: CallOptions, flags: Json): Promise<Verdict> {

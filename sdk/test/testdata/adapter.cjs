@@ -4,7 +4,7 @@
 const { once } = require("node:events");
 const { readFileSync } = require("node:fs");
 const { createInterface } = require("node:readline");
-const { Client, Denied, Limit } = require(process.argv[2]);
+const { Client, Denied, Limit, limitStep } = require(process.argv[2]);
 
 const [clients, aborts, held, trusted] = [new Map(), new Map(), new Map(), new Map()];
 
@@ -47,6 +47,13 @@ const operations = {
       resolve(verdict);
     }), { wait: 1000 * wait }).catch(reject);
   }),
+  async serve(weir, subject, { id, hits, cost }) {
+    const admit = limitStep(weir, { attributes: () => subject, hits: () => hits, reserve: true });
+    const step = await admit({}, { method: "GET", url: subject.path, headers: {}, address: "192.0.2.1" });
+    step.setCost(cost);
+    held.set(id, { release: () => step.end(200) });
+    return step.verdict;
+  },
   async release(_, __, { of }) {
     await held.get(of).release();
   },

@@ -7,12 +7,12 @@ import os
 import socket
 import ssl
 import sys
-from collections.abc import Callable
+from collections.abc import AsyncIterator, Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import weir_client
-from weir_client import Denied, Limit, Request, Verdict
+from weir_client import Denied, Limit, Request, Verdict, asgi, wsgi
 
 BLOCKING = sys.argv[1] == "Client"
 clients: dict[str, Any] = {}
@@ -29,6 +29,39 @@ def look_up(host: str, port: int, *args: object, **options: object) -> list[Any]
 
 async def invoke(method: Callable[..., Any], *args: object, **options: object) -> Any:
     return await (asyncio.to_thread(method, *args, **options) if BLOCKING else method(*args, **options))
+
+
+@contextlib.contextmanager
+def wsgi_request(weir: Any, call: dict[str, Any]) -> Iterator[Verdict]:
+    """Serves a request, whose response ends with the block."""
+
+    def app(environ: dict[str, Any], start: Any) -> list[bytes]:
+        environ["weir"].set_cost(call["cost"])
+        start("200 OK", [])
+        return []
+
+    limit = wsgi.Limiter(weir, attributes=lambda _: call["attributes"], hits=lambda _: call["hits"], reserve=True)
+    environ = {"REQUEST_METHOD": "GET", "PATH_INFO": call["attributes"]["path"], "REMOTE_ADDR": "192.0.2.1"}
+    with contextlib.closing(limit(app)(environ, lambda *_: None)):
+        yield environ["weir"].verdict
+
+
+@contextlib.asynccontextmanager
+async def asgi_request(weir: Any, call: dict[str, Any]) -> AsyncIterator[Verdict]:
+    """Serves a request, whose handler returns at the end of the block."""
+    admitted, ended = asyncio.Future(), asyncio.Event()
+
+    async def app(scope: dict[str, Any], *_: object) -> None:
+        scope["state"]["weir"].set_cost(call["cost"])
+        admitted.set_result(scope["state"]["weir"].verdict)
+        await ended.wait()
+
+    limit = asgi.Limiter(weir, attributes=lambda _: call["attributes"], hits=lambda _: call["hits"], reserve=True)
+    scope = {"type": "http", "path": call["attributes"]["path"], "headers": [], "client": ["192.0.2.1"]}
+    request = asyncio.create_task(limit(app)(scope, None, None))
+    yield await admitted
+    ended.set()
+    await request
 
 
 async def perform(call: dict[str, Any]) -> list[Verdict]:
@@ -59,8 +92,9 @@ async def perform(call: dict[str, Any]) -> list[Verdict]:
             if "cost" in call:
                 await invoke(reservation.settle, costs={"tokens": call["cost"]})
             return [reservation.verdict]
-        case "hold":
-            block = weir.permit(subject, wait=wait)
+        case "hold" | "serve":
+            request = wsgi_request if BLOCKING else asgi_request
+            block = weir.permit(subject, wait=wait) if call["op"] == "hold" else request(weir, call)
             held[call["id"]] = block, await invoke(block.__enter__ if BLOCKING else block.__aenter__)
             return [held[call["id"]][1]]
         case "release":

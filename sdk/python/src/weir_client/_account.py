@@ -2,9 +2,11 @@
 
 import threading
 
-from ._core import Core
-from ._errors import BadRequest, WeirError
-from ._request import Subject
+from ._call import Call
+from ._core import Core, settle_call
+from ._errors import BadRequest
+from ._outbox import Send
+from ._request import Subject, encode
 from ._verdict import Json, Verdict
 
 CORRECTION_PAUSE = 0.25  # seconds in which further changes of a settled cost are collected
@@ -20,7 +22,8 @@ class Account:
         self.lock = threading.Lock()  # guards wanted and busy
         self.wanted: Json = {}
         self.counted: Json = {}
-        self.busy = False
+        self.busy = False  # it stays set after a failure, since a correction needs to know what was counted
+        self.pending: tuple[Json, Call] | None = None  # the cost and the call that may have arrived
 
     def want(self, cost: Json) -> bool:
         """Records a cost, and reports whether the caller must now run settle."""
@@ -37,29 +40,39 @@ class Account:
             await self.core.detach(self.settle(self.core.retries_since()), self.verdict)
 
     async def settle(self, since: float) -> None:
+        await self.core.outbox.deliver(self.catch_up, "a cost was not settled", since)
+
+    async def catch_up(self, send: Send) -> None:
+        """Sends costs until the latest one is counted."""
         while True:
-            if self.revision:
+            if self.revision and not self.pending:
                 await self.io.sleep(CORRECTION_PAUSE)
-            cost = self.wanted
+            cost = self.pending[0] if self.pending else self.wanted
             try:
-                await self.send(cost, since)
-            except WeirError as error:
-                self.core.report(type(error)(f"a cost was not settled: {error}"))
-                if not isinstance(error, BadRequest):
-                    return  # it stays busy, since a correction needs to know what was counted
+                await self.count(cost, send)
+            except BadRequest as error:
+                self.core.report(BadRequest(f"a cost was not settled: {error}"))
+            self.pending = None
             with self.lock:
                 if self.wanted == cost:
                     self.wanted, self.busy = self.counted, False
                     return
-            since = self.core.retries_since()
 
-    async def send(self, cost: Json, since: float) -> None:
+    async def count(self, cost: Json, send: Send) -> None:
         if self.verdict._admitted:
             self.verdict._admitted.settle(cost)
             self.verdict._admitted.local.backlog.send_soon(self.core.io)
             self.counted = cost
             return
-        self.reservation = self.reservation or await self.core.reserve_nothing(self.subject, self.hits, since)
+        self.reservation = self.reservation or await self.reserve_nothing(send)
         correction = {"revision": self.revision, "previous": self.counted} if self.revision else {}
-        await self.core.settle(self.reservation, cost | correction, since)
+        self.pending = self.pending or (cost, settle_call(self.reservation, cost | correction))
+        if self.reservation:
+            await send(self.pending[1])
         self.counted, self.revision = cost, self.revision + 1
+
+    async def reserve_nothing(self, send: Send) -> str:
+        """Returns a reservation for a request that was served without one. It has taken no hits."""
+        flags = {"peek": True, "reserve": True} | ({} if self.hits else {"free": True})
+        body = encode(self.core.domain, self.subject, self.hits or 1, flags)
+        return str((await send(Call("POST /v1/check", body, body, "allowed"))).get("reservation", ""))

@@ -13,6 +13,7 @@ from ._check_id import Sent, new_ids, remember_sent, sent_in, with_ids
 from ._cluster import Cluster
 from ._errors import BadRequest, Refused, Unavailable, UnknownOutcome, WeirError
 from ._io import IO, Blocking, Job, Looping
+from ._outbox import Outbox
 from ._reason import OVERLOADED, error_of, reason_in
 from ._request import to_json
 from ._verdict import Json, Verdict, read_verdict
@@ -123,8 +124,10 @@ class Batch:
 class Batcher:
     """Collects the checks of one IO. Checks that are safe to repeat do not share a batch with others."""
 
-    def __init__(self, cluster: Cluster, io: Blocking | Looping, abandon: Callable[[Verdict], Job]) -> None:
+    def __init__(self, cluster: Cluster, io: Blocking | Looping, abandon: Callable[[Verdict], Job],
+                 report: Callable[[WeirError], None]) -> None:
         self.cluster, self.io, self.abandon = cluster, io, abandon
+        self.outbox = Outbox(cluster, io, report)
         self.lock = threading.Lock()  # guards open, its batches and in_flight
         self.open: dict[bool, Batch] = {}
         self.in_flight = 0

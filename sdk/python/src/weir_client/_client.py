@@ -3,7 +3,6 @@
 import contextlib
 import math
 import ssl
-import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
 from datetime import datetime
 from os import PathLike
@@ -42,7 +41,7 @@ class AsyncReservation:
             self._sent = True
             if self._owed and not repeat:
                 await self._owed.settle_soon(cost)
-            return await self._core.settle(self.verdict.reservation, cost, time.monotonic(), repeat)
+            return await self._core.settle(self.verdict.reservation, cost, repeat)
         finally:
             await self._core.finish(self.verdict)
 

@@ -19,6 +19,7 @@ from ._errors import BadRequest, Denied, Refused, Unavailable, UnknownOutcome, W
 from ._io import IO, Blocking, Job, Looping
 from ._known import ask_of
 from ._local import Local
+from ._outbox import Outbox
 from ._reason import needs_upgrade
 from ._renewal import Renewer
 from ._request import COST, MAX_HITS, Limit, Request, Subject, encode, to_json
@@ -50,6 +51,11 @@ def settlement(hits: Cost | None, costs: Costs | None) -> Json:
     return body
 
 
+def settle_call(reservation: str, cost: Json, repeat: bool = False) -> Call:
+    body = {"reservation": reservation, **cost}
+    return Call("POST /v1/settle", to_json(body), to_json({**body, "repeat": True}), sent=repeat)
+
+
 def verdict_of(result: Result) -> Verdict:
     if isinstance(result, WeirError):
         raise result
@@ -77,7 +83,7 @@ class Core:
             raise RuntimeError("weir: AsyncClient needs an event loop of asyncio, and does not run on trio") from None
         batcher = self.batchers.get(loop)
         if batcher is None or batcher.io.pid != os.getpid():
-            batcher = Batcher(self.cluster, Looping() if loop else Blocking(), self.abandon)
+            batcher = Batcher(self.cluster, Looping() if loop else Blocking(), self.abandon, self.report)
             running = {other: kept for other, kept in self.batchers.items() if not (other and other.is_closed())}
             self.batchers = {**running, loop: batcher}
         return batcher
@@ -85,6 +91,10 @@ class Core:
     @property
     def io(self) -> IO:
         return self.batcher().io
+
+    @property
+    def outbox(self) -> Outbox:
+        return self.batcher().outbox
 
     @property
     def local(self) -> Local | None:
@@ -139,10 +149,9 @@ class Core:
         return verdict
 
     async def cancel(self, body: str) -> None:
-        try:
-            await self.cluster.persist(self.io, Call("POST /v1/check", body, body, "allowed"), time.monotonic())
-        except WeirError as error:
-            self.report(type(error)(f"a reservation without an answer was not cancelled: {error}"))
+        call = Call("POST /v1/check", body, body, "allowed")
+        failure = "a reservation without an answer was not cancelled"
+        await self.outbox.deliver(lambda send: send(call), failure, time.monotonic())
 
     async def check(self, subject: Subject, hits: int, **flags: bool) -> Verdict:
         try:
@@ -243,20 +252,11 @@ class Core:
             self.local.forget(ask_of(self.domain, limit, 1, {}))
         await self.adjust("refund", limit, MAX_HITS, "")
 
-    async def settle(self, reservation: str, cost: Json, since: float, repeat: bool = False) -> list[LimitStatus]:
+    async def settle(self, reservation: str, cost: Json, repeat: bool) -> list[LimitStatus]:
         if not reservation:
             return []
-        body = {"reservation": reservation, **cost}
-        call = Call("POST /v1/settle", to_json(body), to_json({**body, "repeat": True}), sent=repeat)
-        data = await self.cluster.persist(self.io, call, since)
+        data = await self.cluster.persist(self.io, settle_call(reservation, cost, repeat), time.monotonic())
         return [LimitStatus.from_json(limit) for limit in data.get("limits", ())]
-
-    async def reserve_nothing(self, subject: Subject, hits: int, since: float) -> str:
-        """Returns a reservation for a request that was served without one. It has taken no hits."""
-        flags = {"peek": True, "reserve": True} | ({} if hits else {"free": True})
-        body = encode(self.domain, subject, hits or 1, flags)
-        data = await self.cluster.persist(self.io, Call("POST /v1/check", body, body, "allowed"), since)
-        return read_verdict(data).reservation
 
     async def finish(self, verdict: Verdict, cost: Json | None = None, waits: bool = True) -> None:
         """Releases permits and settles a cost. It may wait for one attempt, and retries go on in the background."""
@@ -269,15 +269,14 @@ class Core:
 
         async def job() -> None:
             try:
-                try:
-                    if verdict.permits:
-                        body = to_json({"permits": verdict.permits})
-                        await self.cluster.persist(self.io, Call("POST /v1/release", body, body), since)
-                finally:
-                    if cost:
-                        await self.settle(verdict.reservation, cost, since)
+                if verdict.permits:
+                    body = to_json({"permits": verdict.permits})
+                    await self.cluster.persist(self.io, Call("POST /v1/release", body, body), since)
             except WeirError as error:
-                self.report(type(error)(f"a permit was not released, or a cost not settled: {error}"))
+                self.report(type(error)(f"a permit was not released: {error}"))
+            if cost and verdict.reservation:
+                call = settle_call(verdict.reservation, cost)
+                await self.outbox.deliver(lambda send: send(call), "a cost was not settled", since)
 
         if verdict.permits or cost and verdict.reservation:
             await (self.detach(job(), verdict) if waits else self.io.detach(job(), 0))
@@ -331,6 +330,7 @@ class Core:
         self.renewer.close(self.io)
         while self.io.jobs:
             await self.io.sleep(0.01)
+        await self.outbox.flush("closed")
         if self.local:
             await self.local.backlog.flush(self.io)
         for node in list(self.io.idle):

@@ -57,7 +57,7 @@ final class Account {
         boolean wasBusy = busy.getAndSet(true);
         if (!wasBusy) {
             double delay = revision > 0 ? CORRECTION_DELAY : Returns.delayAfter(verdict, mayWait);
-            cluster.background.retry("a cost was not settled", delay, this::attempt);
+            cluster.background.deliver("a cost was not settled", delay, this::attempt);
         }
     }
 

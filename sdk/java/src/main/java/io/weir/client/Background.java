@@ -1,12 +1,15 @@
 package io.weir.client;
 
+import io.weir.client.internal.Mutex;
 import java.util.List;
+import java.util.Queue;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
+import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
@@ -19,9 +22,17 @@ final class Background {
     /** Further jobs get only the attempt that their caller makes. */
     private static final int MAX_JOBS = 10_000;
 
+    /** The most settlements and cancels that are kept after the time of {@link Backoff}. */
+    private static final int MAX_KEPT = 10_000;
+
     private final Consumer<WeirException> onError;
     private final Set<Thread> threads = ConcurrentHashMap.newKeySet();
     private final Set<Job> jobs = ConcurrentHashMap.newKeySet();
+
+    private final Queue<Job> kept = new LinkedBlockingQueue<>(MAX_KEPT);
+
+    /** Is held while kept jobs are sent, so that closing waits for an attempt. */
+    private final Mutex sending = new Mutex();
 
     /** A worker serves a caller that waits, a renewal, a probe or an open attempt, so those bound their number. */
     private final ExecutorService workers = Executors.newCachedThreadPool(this::newThread);
@@ -71,7 +82,30 @@ final class Background {
      * delay of 0, the caller makes the first attempt.
      */
     void retry(String failure, double delay, Runnable attempt) {
-        Job job = new Job(failure, attempt);
+        start(new Job(failure, attempt, false), delay);
+    }
+
+    /** Is {@link #retry} for a settlement or a cancel, which is then kept until a node responds. */
+    void deliver(String failure, double delay, Runnable attempt) {
+        start(new Job(failure, attempt, true), delay);
+    }
+
+    /** Sends the kept jobs now, and then a second after each round. */
+    void keepSending() {
+        sendKept();
+        var unused = after(1, this::keepSending);
+    }
+
+    /** Makes one attempt of each kept job, until one fails. That one goes behind the others. */
+    private void sendKept() {
+        sending.run(() -> {
+            for (Job job = kept.poll(); job != null; job = job.isKept ? null : kept.poll()) {
+                job.run();
+            }
+        });
+    }
+
+    private void start(Job job, double delay) {
         jobs.add(job);
         if (delay == 0) {
             job.run();
@@ -86,8 +120,10 @@ final class Background {
         while (!jobs.isEmpty() && Time.now() < until) {
             jobs.forEach(job -> Time.await(job.done, until));
         }
-        if (!jobs.isEmpty()) {
-            warn("closed before " + jobs.size() + " settlements and releases were sent");
+        sendKept();
+        int lost = sending.get(() -> jobs.size() + kept.size());
+        if (lost > 0) {
+            warn("closed before " + lost + " settlements and releases were sent");
         }
     }
 
@@ -120,14 +156,20 @@ final class Background {
         private final Backoff backoff = new Backoff(Double.POSITIVE_INFINITY);
         private final String failure;
         private final Runnable attempt;
+        private final boolean mayBeKept;
 
-        Job(String failure, Runnable attempt) {
+        /** Whether its last attempt has put it among the kept jobs. */
+        volatile boolean isKept;
+
+        Job(String failure, Runnable attempt, boolean mayBeKept) {
             this.failure = failure;
             this.attempt = attempt;
+            this.mayBeKept = mayBeKept;
         }
 
         @Override
         public void run() {
+            isKept = false;
             try {
                 attempt.run();
                 end();
@@ -135,6 +177,11 @@ final class Background {
                 double delay = backoff.delayAfter(e);
                 if (delay > 0) {
                     schedule(delay);
+                    return;
+                }
+                isKept = mayBeKept && e.isTemporary() && kept.offer(this);
+                if (isKept) {
+                    end();
                 } else {
                     fail(e.getMessage());
                 }

@@ -14,8 +14,8 @@ import java.util.Set;
  * }
  * }</pre>
  *
- * <p>A settlement counts once. It is retried for 15 s, and its failure goes to {@link Weir.Builder#onError}. If no node
- * has answered the reservation, a cost that is set is still counted.
+ * <p>A settlement counts once. It is kept until a node responds, and its failure goes to {@link
+ * Weir.Builder#onError}. If no node has answered the reservation, a cost that is set is still counted.
  */
 public final class Reservation implements AutoCloseable {
     private final Permit permit;

@@ -27,7 +27,8 @@ record Returns(Cluster cluster) {
         List<String> permits = verdict.permits();
         if (!permits.isEmpty() && !verdict.isLocal()) {
             Call call = Call.idempotent("POST /v1/release", "", "{\"permits\":" + Json.quote(permits) + "}");
-            send("a permit was not released", delayAfter(verdict, mayWait), call);
+            cluster.background.retry(
+                    "a permit was not released", delayAfter(verdict, mayWait), () -> cluster.call(call));
         }
     }
 
@@ -46,6 +47,6 @@ record Returns(Cluster cluster) {
     }
 
     private void send(String failure, double delay, Call call) {
-        cluster.background.retry(failure, delay, () -> cluster.call(call));
+        cluster.background.deliver(failure, delay, () -> cluster.call(call));
     }
 }

@@ -68,6 +68,7 @@ public final class Weir implements AutoCloseable {
         permits = new Permits(cluster, returns, local);
         waiter = new Waiter(domain, cluster, decider, permits, returns);
         cluster.sweep();
+        background.keepSending();
     }
 
     /** Begins a client of the nodes at the URLs of their HTTP ports. A string may have several, with commas between. */

@@ -29,6 +29,7 @@ final class Adapter {
     private final Map<String, SSLContext> trusted = new ConcurrentHashMap<>();
     private final Map<Double, Thread> calls = new ConcurrentHashMap<>();
     private final Map<Double, Permit> held = new ConcurrentHashMap<>();
+    private final Map<Double, Reservation> served = new ConcurrentHashMap<>();
 
     public static void main(String[] arguments) throws IOException {
         if (!System.getenv().getOrDefault("HOSTS", "").isEmpty()) {
@@ -91,12 +92,21 @@ final class Adapter {
                 held.put(call.number("id"), permit);
                 return List.of(permit.verdict());
             }
+            case "serve" -> {
+                Reservation reservation = weir.reserve(check.hits((long) call.number("hits")));
+                reservation.setCost((long) call.number("cost"));
+                served.put(call.number("id"), reservation);
+                return List.of(reservation.verdict());
+            }
             case "lost" -> {
                 CountDownLatch lost = new CountDownLatch(1);
                 held.get(call.number("of")).onLost(lost::countDown);
                 lost.await();
             }
-            case "release" -> held.get(call.number("of")).close();
+            case "release" -> {
+                AutoCloseable permit = held.get(call.number("of"));
+                (permit == null ? served.get(call.number("of")) : permit).close();
+            }
             case "cancel" -> calls.get(call.number("of")).interrupt();
             case "open" -> clients.put(call.text("client"), open(call));
             case "trust" -> trust(call);
