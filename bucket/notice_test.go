@@ -80,3 +80,25 @@ func TestAShareThatAnEstimateReachedIsToldOnceMore(t *testing.T) {
 	b.do(Ask, 1, nil)
 	b.wantNotices("a denial", "")
 }
+
+// Another owner denies the request, so its hits are given back.
+func TestAWithdrawnTakeCausesNoNotice(t *testing.T) {
+	b := newBooks(t)
+	withdraw := func(hits int64) {
+		taken := b.do(Ask, hits, nil)
+		b.Refund(b.now, b.chargeOf(Ask, hits, nil), taken.Receipt)
+	}
+	withdraw(100)
+	b.wantNotices("a first request of 100 that is withdrawn", "")
+	b.do(Ask, 1, nil)
+	withdraw(90)
+	b.do(Ask, 78, nil)
+	b.wantNotices("79 of 100", "")
+	b.do(Ask, 1, nil)
+	withdraw(20)
+	b.wantNotices("80 of 100", "80")
+	b.do(Ask, 15, nil)
+	b.do(Ask, 6, nil)
+	b.do(Return, 5, nil)
+	b.wantNotices("a denial in the last tenth, and a refund that stays within it", "100")
+}

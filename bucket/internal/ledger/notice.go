@@ -164,6 +164,18 @@ func (b *Books) markEstimate(n *record.Notice, open map[rules.Hash]int64) {
 	}
 }
 
+// withdrawn reports whether the hits that reached the share of an unsent notice were given back, as those of a request that
+// another owner has denied are.
+func (b *Books) withdrawn(n *record.Notice) bool {
+	_, used, of := n.Reached()
+	present, before, _, ok := b.settledUse(n, nil)
+	least := reachedAt(n.Percent(), before, of)
+	if byDenial := used < least; byDenial {
+		least = min(used, reachedAt(90, before, of))
+	}
+	return ok && present < least && n.Receivers() == 0 && !n.Spent()
+}
+
 // repeatSettled makes a notice that only estimates had reached due again, if settled use has reached its share by now.
 func (b *Books) repeatSettled(n *record.Notice, now int64, open map[rules.Hash]int64) {
 	share := n.Percent()
@@ -229,6 +241,11 @@ func (b *Books) Notices(now int64, age time.Duration) (due []Notice) {
 		b.notified = false
 		at, used, of := n.Reached()
 		if b.tenure == 0 || now-max(at, b.tenure) < int64(age) || b.doubts(at, now) {
+			continue
+		}
+		if b.withdrawn(&n) {
+			n.Spend() // so that it comes again
+			n.AddReceivers(at, ToldAll)
 			continue
 		}
 		b.markEstimate(&n, open())

@@ -14,7 +14,7 @@ type Notice struct{ record }
 const (
 	// renewed is set in a notice that has replaced an earlier one of its share and window.
 	renewed = 1 << iota
-	// spent is set if the bucket was reset since the notice.
+	// spent is set if the bucket was reset since the notice, or if the notice was dropped.
 	spent
 	noticeFlags = iota
 )
