@@ -59,7 +59,7 @@ func (l *Limit) GiveBackFrom(st *State, m *Place, now, taken, n int64) {
 	case counter == SlidingLog: // the time is too coarse to name an entry, and the oldest ones free the least
 		for _, c := range l.AppendCells(nil, st, &m.Arena, now) {
 			if back := min(n, int64(c.Val)); back > 0 {
-				refundLog(st, &m.Arena, back, Receipt(c.At))
+				refundLog(st, &m.Arena, back, c.At)
 				n -= back
 			}
 		}

@@ -201,24 +201,26 @@ func (l *Limit) retryHeld(h *held, a *Arena, now, n int64) time.Duration {
 	return 0
 }
 
-// refundLog gives back hits taken at the time of a receipt.
-func refundLog(st *State, a *Arena, n int64, receipt Receipt) bool {
-	h := readHeld(st)
-	for i := h.size - 1; i >= 0; i-- {
+// refundLog gives back hits taken at a time. A refund without a receipt may have removed them in place of
+// earlier hits, so those make up for what their entry lacks.
+func refundLog(st *State, a *Arena, n, taken int64) bool {
+	h, left := readHeld(st), n
+	for i := h.size - 1; i >= 0 && left > 0; i-- {
 		c := h.at(a, i)
-		if !sameTime(c.At, receipt) {
+		if c.At > taken {
 			continue
 		}
-		back := min(n, int64(c.Val))
-		if c.Val -= uint64(back); c.Val == 0 {
+		back := min(left, int64(c.Val))
+		left -= back
+		c.Val -= uint64(back)
+		if c.Val == 0 {
 			h.remove(a, i, back)
 		} else {
 			h.sum -= back
 		}
-		h.write(st)
-		return back > 0
 	}
-	return false
+	h.write(st)
+	return left < n
 }
 
 // HoldsPermits reports whether the permits of a receipt are still held at now.

@@ -23,7 +23,8 @@ func (l *Limit) Refund(by *Limit, st *State, a *Arena, now, last, n int64, recei
 	case SlidingWindow:
 		return l.refundSliding(st, now, n, receipt)
 	case SlidingLog:
-		return refundLog(st, a, n, receipt)
+		taken := timeNear(now, receipt)
+		return taken <= max(now, last) && refundLog(st, a, n, taken)
 	default:
 		return ReleasePermits(st, a, now, receipt) > 0
 	}
