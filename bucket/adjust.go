@@ -3,6 +3,7 @@ package bucket
 import (
 	"github.com/weir-io/weir/bucket/internal/slots"
 	"github.com/weir-io/weir/bucket/limit"
+	"github.com/weir-io/weir/internal/base/chargekind"
 )
 
 // An Intent says what a charge wants of its bucket.
@@ -25,7 +26,10 @@ func (s *Store) adjust(status *Status, p *partition, now int64, c *Charge, take 
 		return
 	}
 	metered := take && c.Day != 0 && c.Hits > 0
-	take = take && p.applies(p.Time(now), c)
+	repeated := take && c.Kind() == chargekind.Cancels && p.books.Cancelled(p.Time(now), new(c.booking()), c.Extra.Reservation)
+	if take && !p.applies(p.Time(now), c) {
+		take, repeated = false, repeated || c.Kind() != chargekind.Cancels
+	}
 	if take && c.identified() {
 		_, counted := s.takes.Find(c.takeKey(), true)
 		take = !counted
@@ -39,7 +43,7 @@ func (s *Store) adjust(status *Status, p *partition, now int64, c *Charge, take 
 			}
 		})
 	}
-	status.Allowed, status.RetryAfter = true, 0
+	status.Allowed, status.RetryAfter, status.Repeated = true, 0, repeated
 	if !take && c.Hits == 0 && c.once() {
 		status.Tracked = p.books.Repeats(p.Time(now), new(c.booking()), c.Extra.claim())
 	}

@@ -47,8 +47,7 @@ func (s *Store) charge(status *Status, p *partition, now int64, c *Charge, n int
 // chargeAsked is charge for hits that are asked for, whatever other attempts have taken.
 func (s *Store) chargeAsked(status *Status, p *partition, now int64, c *Charge, n int64, take bool) {
 	at := p.Time(now)
-	if id := c.opens(); id != 0 && p.books.Cancelled(at, new(c.booking()), id) {
-		*status = Status{Limit: c.Rule.Limit.Most()} // its caller has given up, so this is no denial of the limit
+	if c.opens() != 0 && s.askKnown(status, p, at, c, take) {
 		return
 	}
 	if c.Extra != nil && c.Extra.hasTurn && s.askTurn(status, p, at, c, n, take) {

@@ -351,10 +351,13 @@ func TestKeyedCallMarksItsRowWhileACopyMayHaveIt(t *testing.T) {
 	}
 }
 
+// A shadow cannot deny an open id with other costs, so it takes both estimates.
 func TestReusedReservationIDMarksItsRow(t *testing.T) {
 	b := newBooks(t)
-	for _, want := range []bool{false, true} {
-		b.do(Ask, 10, &Extra{Reservation: 5})
+	for i, want := range []bool{false, true} {
+		c := b.chargeOf(Ask, int64(10+i), &Extra{Reservation: 5})
+		c.Shadow = true
+		b.Take(b.now, []Charge{*c}, make([]Status, 1))
 		if entries, _ := b.read(true); entries[0].Degraded != want {
 			t.Errorf("got %+v, want degraded = %v", entries[0], want)
 		}

@@ -206,6 +206,7 @@ type Verdict struct {
 	PolicyVersion uint64
 	Others        []LimitStatus // the other limits charged, shadow ones too
 	Borrowed      bool          // it is allowed beyond one of its limits, because a cap had room to spare
+	Repeated      bool          // a limit knew the IdempotencyKey, perhaps from a retry, and did not count the call again
 	By            string        // what decided if no limit did: "client", or "list:NAME"
 	// Response is what the policy that denied wants HTTP servers to answer, as [Middleware]
 	// does; nil for the usual answer.
@@ -271,7 +272,7 @@ func verdict(r *weirv1.CheckResponse) Verdict {
 		},
 		Reason:        Reason(reasonWords.of(r.GetReason())),
 		PolicyVersion: r.GetPolicyVersion(), By: r.GetBy(), reservation: r.GetReservation(), turn: r.GetTurn(),
-		Borrowed: r.GetBorrowed(),
+		Borrowed: r.GetBorrowed(), Repeated: r.GetRepeated(),
 	}
 	if a := r.GetResponse(); a != nil {
 		v.Response = &Response{Status: int(a.GetStatus()), ContentType: a.GetContentType(), Body: a.GetBody(), Headers: a.GetHeaders()}

@@ -143,6 +143,7 @@ type Verdict struct {
 	Err      *Error // set instead of all else
 	Allowed  bool
 	Borrowed bool // it is allowed beyond one of its limits, because a cap had room to spare
+	Repeated bool // a limit knew its IdempotencyKey or ReservationID, so the call had no effect on that limit
 	Reason   Reason
 	By       string // the record or emergency that decided, as "client", "list:bots" or "emergency:flood"
 	Degraded bucket.Degraded

@@ -108,6 +108,7 @@ type probe struct {
 	charge bucket.Charge
 	// instead has the places of the report's charges that the other plan lacks.
 	instead []int32
+	verdict *Verdict
 }
 
 // appendProbes appends the probes of a report. An idempotency key acts once in each bucket, and an earlier attempt may
@@ -138,7 +139,7 @@ func (b *Batch) appendProbes(probes []probe, snapshot *policy.Snapshot, r *Reque
 				})
 				if len(instead) > 0 && !shared && !asked && !countsPermits(&w.Limits[j]) {
 					c.Extra = &bucket.Extra{Once: own[0].Extra.Once, Age: r.age()}
-					probes = append(probes, probe{c, instead})
+					probes = append(probes, probe{c, instead, v})
 				}
 			}
 		}
@@ -165,7 +166,7 @@ func (b *Batch) dropRepetitions(ctx context.Context, l *Limiter, probes []probe)
 		for _, at := range p.instead {
 			switch c := &b.decision.Charges[at]; {
 			case status.Tracked:
-				c.Hits, b.limits[at].Hits = 0, 0
+				c.Hits, b.limits[at].Hits, p.verdict.Repeated = 0, 0, true
 			case unknown:
 				c.Extra.Issued = longAgo
 			}

@@ -21,6 +21,9 @@ func (v *Verdict) compose(item *charge.Item, together bool) {
 		if !item.Allowed || item.Peek {
 			s.Receipt = 0 // nothing was taken that could be given back
 		}
+		if r := v.issuer.request; s.Repeated && r != nil {
+			v.Repeated = r.IdempotencyKey != "" || r.ReservationID != "" // otherwise a node has repeated its own call
+		}
 		if s.Shadow || v.Reason == Blocked {
 			continue
 		}

@@ -34,6 +34,7 @@ type Verdict struct {
 	Reservation    []byte    `json:"reservation,omitempty"`
 	Turn           []byte    `json:"turn,omitempty"`
 	Borrowed       bool      `json:"borrowed,omitempty"`
+	Repeated       bool      `json:"repeated,omitempty"`
 	By             string    `json:"by,omitempty"`       // what decided if no limit did
 	Response       *Response `json:"response,omitempty"` // to be answered to a denied request
 }
@@ -83,7 +84,7 @@ func OfCheck(r *weirv1.CheckResponse) Verdict {
 		v.RetryAfter = new(r.GetRetryAfter())
 	}
 	v.Turn = r.GetTurn()
-	v.By, v.Borrowed = r.GetBy(), r.GetBorrowed()
+	v.By, v.Borrowed, v.Repeated = r.GetBy(), r.GetBorrowed(), r.GetRepeated()
 	if a := r.GetResponse(); a != nil {
 		v.Response = &Response{cmp.Or(a.GetStatus(), 429), a.GetContentType(), a.GetBody(), a.GetHeaders()}
 	}

@@ -84,6 +84,9 @@ const (
 	tagTurn        = 0x80 | 9<<3 | byte(protowire.BytesType)
 	tagBorrowed    = 0x80 | 14<<3 | byte(protowire.VarintType)
 	tag16          = 1
+	// The second byte is tag32 from number 32 on.
+	tagRepeated = 0x80 | 9<<3 | byte(protowire.VarintType)
+	tag32       = 2
 
 	tagStreamError = 3<<3 | byte(protowire.BytesType) // of CheckStreamResponse
 )
@@ -146,6 +149,9 @@ func (f *Frame) appendVerdict(b []byte, i int) []byte {
 	}
 	if v.Borrowed {
 		b = append(b, tagBorrowed, tag16, 1)
+	}
+	if v.Repeated {
+		b = append(b, tagRepeated, tag32, 1)
 	}
 	return b
 }

@@ -61,6 +61,9 @@ func appendVerdict(b []byte, batch *limiter.Batch, i int) []byte {
 	if v.Borrowed {
 		b = append(b, `,"borrowed":true`...)
 	}
+	if v.Repeated {
+		b = append(b, `,"repeated":true`...)
+	}
 	if v.By != "" {
 		b = appendString(append(b, `,"by":`...), v.By)
 	}

@@ -991,6 +991,7 @@ components:
         others: {type: array, items: {$ref: "#/components/schemas/LimitStatus"}}
         reservation: {type: string, contentEncoding: base64}
         borrowed: {type: boolean, description: A cap had room for a request beyond its own limit.}
+        repeated: {type: boolean, description: "A limit knew the idempotency_key or reservation_id, so the call had no effect on it."}
         turn: {type: string, contentEncoding: base64, description: Settle it with 0 hits to give back a turn that is not used.}
         by: {type: string, description: "client, list:NAME or emergency:NAME, if one of them decided."}
         response: {$ref: "#/components/schemas/Denial"}
@@ -1428,7 +1429,7 @@ components:
               unit: {type: string}
               denied: {type: integer, format: int64, minimum: 0}
               unsettled: {type: integer, format: int64}
-              marks: {type: array, items: {type: string}, description: Empty if the row is exact.}
+              marks: {type: array, items: {type: string}, description: The row is exact if this is empty and unsettled is 0.}
               losses: {type: array, items: {$ref: "#/components/schemas/Loss"}, description: The losses for which the row is marked lost.}
               labels: {type: object, additionalProperties: {type: string}}
               row_id: {type: string, description: "Identifies the row in every export. Empty while the period is open, and once its key was forgotten."}
@@ -1456,7 +1457,7 @@ components:
         used: {type: integer, format: int64, description: "The sum of admitted costs, after settlements and refunds."}
         unit: {type: string}
         denied: {type: integer, format: int64, minimum: 0}
-        mark: {type: string, enum: ["", lost, expired, pending, unnamed, partial, regional, degraded], description: "Empty if the row is exact, and otherwise the first of its marks."}
+        mark: {type: string, enum: ["", lost, expired, pending, unnamed, partial, regional, degraded], description: "The first of its marks. The row is exact if this is empty and unsettled is 0."}
         marks: {type: array, items: {type: string}, description: "All reasons why the row may not be exact, the gravest first."}
         losses: {type: array, items: {$ref: "#/components/schemas/Loss"}, description: The losses for which the row is marked lost.}
         unsettled: {type: integer, format: int64, description: The part of used that is the estimate of reservations which are not settled.}

@@ -32,6 +32,7 @@ type Status struct {
 	Unnamed    bool          // the ledger wants to know what the bucket stands for
 	Tracked    bool          // the owner knows the reservation until it is settled; in a peek at a report, it has applied that
 	Paused     bool          // the hits were refused because a caller has paused the key
+	Repeated   bool          // the charge had no effect, because its idempotency key or reservation id was known
 	Limit      int64         // the most that can be had at once
 	Remaining  int64         // hits that would fit now
 	Reset      time.Duration // until Remaining = Limit, if nothing more comes

@@ -191,7 +191,8 @@ func (s *Stores) chargeRights(m *Moment, r *request, i int, take bool) (right in
 		*status = unavailable(c)
 	case isDeferred(c): // it needs no right
 		s.Overlay.Charge(status, m.Now, c, m.right(c), false)
-		status.Tracked = c.Hits == 0 && s.Own.Applied(m.Now, c) // a replica has the keys that its owner has confirmed
+		status.Repeated = s.Own.Applied(m.Now, c) // a replica has the keys that its owner has confirmed
+		status.Tracked = c.Hits == 0 && status.Repeated
 		status.Degraded = m.View.role(c)
 	case usesRight(c, r.failing):
 		right = m.right(c)

@@ -129,6 +129,9 @@ func sizeStatus(s *bucket.Status) int {
 	if s.Paused {
 		size += 3
 	}
+	if s.Repeated {
+		size += 3
+	}
 	if s.Skipped != 0 {
 		size += 2 + protowire.SizeVarint(uint64(s.Skipped))
 	}
@@ -150,6 +153,9 @@ func appendStatus(b []byte, s *bucket.Status) []byte {
 	}
 	if s.Paused {
 		b = append(protowire.AppendTag(b, 17, protowire.VarintType), 1)
+	}
+	if s.Repeated {
+		b = append(protowire.AppendTag(b, 18, protowire.VarintType), 1)
 	}
 	return b
 }
@@ -294,6 +300,8 @@ func readStatus(b []byte, s *bucket.Status) error {
 			s.Skipped = time.Duration(min(v.n, uint64(bucket.MaxPeriod)))
 		case 17:
 			s.Paused = v.n != 0
+		case 18:
+			s.Repeated = v.n != 0
 		}
 	}
 	return nil

@@ -106,6 +106,11 @@ test("costs and usage", async () => {
   assert.equal((await weir.report(budget, { hits: 10 })).remaining, 50);
   assert.equal((await weir.refund(budget, { hits: 5 })).remaining, 55);
   assert.equal((await weir.usage(budget.user)).rows.reduce((sum, row) => sum + row.used, 0), 45);
+  for (const repeated of [undefined, true]) {
+    assert.equal((await weir.report(budget, { hits: 5, idempotencyKey: "job" })).repeated, repeated);
+  }
+  await weir.reserve(budget, { hits: 7 });
+  assert.equal((await weir.usage(budget.user)).rows.reduce((sum, row) => sum + row.unsettled, 0), 7);
 });
 
 test("records and grants", async () => {

@@ -107,6 +107,9 @@ def test_costs_and_usage(connect, node, budget):
     assert weir.refund(budget, 5, idempotency_key="late", age=0.001).remaining == 60
     with pytest.raises(BadRequest, match="age"):
         weir.refund(budget, 5, age=60)
+    assert [weir.report(budget, 5, idempotency_key="job").repeated for _ in range(2)] == [False, True]
+    weir.reserve(budget, 7)
+    assert sum(row.unsettled for row in weir.usage(budget["user"]).rows) == 7
 
 
 def test_records_and_grants(connect, node):

@@ -48,8 +48,8 @@ func (b *Books) appliedTime(now int64) int64 {
 // Reserve records that an estimate was taken, and sets the status's Tracked if the record will tell a first settlement
 // from a later one. That is of no use for a limit that is not metered and forgets its hits before an applied record does.
 //
-// A node that gets no answer asks again by another way, so a reservation can be taken twice. Its record then has both
-// takes: Withdraw removes one, and Cancel gives back all that are left.
+// A node that decides without the owner does not know the open reservations, so one can be taken twice. Its record then
+// has both takes: Withdraw removes one, and Cancel gives back all that are left.
 func (b *Books) Reserve(status *limit.Status, now int64, k *Booking, id uint64, hits int64) {
 	e, domain, share := record.Estimate{Day: k.Day, Hits: hits, At: now}, otherReservations, int64(64)
 	if k.Day != 0 {
@@ -67,12 +67,20 @@ func (b *Books) Reserve(status *limit.Status, now int64, k *Booking, id uint64, 
 	r := record.ReservationOf(b.table, k.Bucket, id)
 	earlier, reused := r.Estimate(now)
 	if reused && earlier.Day == e.Day {
-		e.Hits += earlier.Hits
+		e.Hits, e.Repeats = e.Hits+earlier.Hits, earlier.Repeats
 	}
 	status.Tracked = bytes < memory/share && r.Open(domain, e)
 	if (reused || !status.Tracked) && k.Day != 0 {
 		b.Doubt(now, k) // the row cannot say what is unsettled
 	}
+}
+
+// Repeat records that a further call was allowed with the estimate of an open reservation.
+func (b *Books) Repeat(now int64, k *Booking, id uint64) {
+	r := record.ReservationOf(b.table, k.Bucket, id)
+	e, _ := r.Estimate(now)
+	r.SetRepeats(min(e.Repeats+1, record.MaxRepeats))
+	b.apply(now, k, id+repeated)
 }
 
 // ReserveDeferred is Reserve for an estimate that another node has admitted without the owner. counted says whether the
@@ -112,16 +120,39 @@ func (b *Books) OpenEstimates(now int64) (hits map[rules.Hash]int64) {
 	return hits
 }
 
+// CountOpen returns how many metered reservations with an estimate have been open for an age, if the partition serves.
+// The caller does not hold the lock.
+func (b *Books) CountOpen(now int64, age time.Duration) (n int) {
+	if bytes, _ := b.table.Share(meteredReservations); bytes == 0 {
+		return 0
+	}
+	b.table.ChangeDomain(now, meteredReservations, func(s *slots.Slot, at int64) bool {
+		if record.HasEstimate(s, at) && at-s.Last >= int64(age) {
+			n++
+		}
+		return false
+	})
+	return n
+}
+
 // Withdraw removes a take that is to be given back from its reservation. It reports false if Cancel or DropRetake has
-// given it back.
+// given it back, or if another call was allowed with the same hits.
 func (b *Books) Withdraw(now int64, k *Booking, id uint64, hits int64) bool {
 	if absorbed := b.absorbWithdrawal(now, k, id); absorbed {
 		return false
 	}
 	r := record.ReservationOf(b.table, k.Bucket, id)
-	if e, open := r.Estimate(now); open && e.Hits > hits {
+	switch e, open := r.Estimate(now); {
+	case open && e.Hits > hits:
 		r.SetHits(e.Hits - hits)
-	} else {
+	case open && e.Repeats > 0:
+		if e.Repeats < record.MaxRepeats { // otherwise their number is not known
+			r.SetRepeats(e.Repeats - 1)
+		}
+		return false
+	case !open && b.applied(now, k, id+repeated): // the other call was settled
+		return false
+	default:
 		r.Close()
 	}
 	return !b.applied(now, k, givenBack(id))
@@ -302,6 +333,7 @@ func (b *Books) applyUntracked(now int64, k *Booking, c Claim) bool {
 //	the reservation                                     first                          sure
 //	never had a record                                  yes                            if an applied record would still exist
 //	is open                                             yes; it is closed              yes
+//	was repeated, and is not open                       no                             yes
 //	is missing, and counts were lost since it was made  yes; it is recorded as closed  no
 //	is closed or missing                                only if it is young            yes
 //
@@ -318,6 +350,9 @@ func (b *Books) settle(now int64, k *Booking, c Claim) (first, sure bool) {
 		b.close(&r, now)
 		b.settledLate(now, k, &r, &e)
 		return true, true
+	}
+	if b.applied(now, k, c.Reservation+repeated) { // each of its calls has a token, with a number of its own
+		return false, true
 	}
 	lost := b.table.Cold().Lost() >= c.Issued-lossMargin || (k.Day != 0 && b.LostInFailover(now, c.Issued))
 	if lost && !r.Holds(now) {

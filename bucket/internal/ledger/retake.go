@@ -10,6 +10,7 @@ const (
 	settledOpen    = (iota + 1) << 32 // the settlement of a deferred take found the reservation open
 	retakeDropped                     // one of two takes was given back
 	retakeAbsorbed                    // a withdrawal of one of them has arrived
+	repeated                          // a further call was allowed with its estimate
 )
 
 // DropRetake reports whether a deferred take repeats one that the store has, and books its hits as given back if so. It does

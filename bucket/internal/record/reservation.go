@@ -7,8 +7,8 @@ import (
 )
 
 // A Reservation exists from the take of an estimate until its settlement. It has its id in A and the estimate in B. C
-// is 0 once it is closed, and otherwise has a bit, the day of its booking, and the series of that account. Its
-// generation is that of the estimate. A closed one has [Reservation.Owed] in B, or [Reservation.Repaid] with repaidBit.
+// is 0 once it is closed, and otherwise has a bit, the day of its booking, the series of that account, and its repeats.
+// Its generation is that of the estimate. A closed one has [Reservation.Owed] in B, or [Reservation.Repaid] with repaidBit.
 // Earlier releases do not read those, but refuse a negative B.
 type Reservation struct {
 	record
@@ -18,8 +18,11 @@ type Reservation struct {
 const (
 	// MaxReservationID is the highest id of a reservation.
 	MaxReservationID = 1<<NumberBits - 1
-	dayBits          = 20
-	repaidBit        = 1 << 62
+	// MaxRepeats is the highest [Estimate.Repeats].
+	MaxRepeats   = 1<<(NumberBits-repeatsShift) - 1
+	dayBits      = 20
+	repeatsShift = 1 + dayBits + 32
+	repaidBit    = 1 << 62
 )
 
 // ReservationOf returns the reservation of a bucket that has an id.
@@ -38,6 +41,11 @@ func (a Any) Reservation() (Reservation, bool) {
 
 // IsReservation reports whether the slots of a rule are reservations.
 func IsReservation(rule *rules.Rule) bool { return kindOf(rule) == &kinds[reservationKind] }
+
+// HasEstimate reports whether the slot of a reservation is open at now, and has taken hits.
+func HasEstimate(s *slots.Slot, now int64) bool {
+	return s.Until > now && s.State.C != 0 && s.State.B > 0
+}
 
 // ID returns the reservation's id, which is at most [MaxReservationID].
 func (r *Reservation) ID() uint64 { return r.id }
@@ -59,6 +67,8 @@ type Estimate struct {
 	At int64
 	// Generation is one more than the resets of the bucket at that time, or 0 if the bucket had no room for the hits.
 	Generation uint32
+	// Repeats counts the further calls that were allowed with these hits, and were not withdrawn.
+	Repeats int64
 }
 
 // Estimate returns what the reservation has taken, and reports whether it is open at now.
@@ -66,13 +76,13 @@ func (r *Reservation) Estimate(now int64) (Estimate, bool) {
 	s := r.read()
 	account := Account{r.of.Xor(rules.Hash{Lo: r.id}), uint32(s.State.C >> (1 + dayBits))}
 	day := int32(s.State.C >> 1 % (1 << dayBits))
-	return Estimate{account, day, s.State.B, s.Last, s.Resets()}, s.Until > now && s.State.C != 0
+	return Estimate{account, day, s.State.B, s.Last, s.Resets(), s.State.C >> repeatsShift}, s.Until > now && s.State.C != 0
 }
 
 // Open records an estimate in a domain's account, and reports whether memory has room.
 func (r *Reservation) Open(domain uint64, e Estimate) bool {
 	return r.open(domain, e.At, e.At) && r.edit(func(s *slots.Slot) {
-		booked := (int64(e.Account.Series)<<dayBits|int64(e.Day))<<1 | 1
+		booked := e.Repeats<<repeatsShift | (int64(e.Account.Series)<<dayBits|int64(e.Day))<<1 | 1
 		s.State, s.Last, s.Until = limit.State{A: int64(r.id), B: e.Hits, C: booked}, e.At, r.expiry(e.At)
 		s.Gen = e.Generation
 	})
@@ -80,6 +90,11 @@ func (r *Reservation) Open(domain uint64, e Estimate) bool {
 
 // SetHits replaces the hits of the estimate.
 func (r *Reservation) SetHits(hits int64) { r.edit(func(s *slots.Slot) { s.State.B = hits }) }
+
+// SetRepeats replaces the repeats of the estimate.
+func (r *Reservation) SetRepeats(n int64) {
+	r.edit(func(s *slots.Slot) { s.State.C = n<<repeatsShift | s.State.C%(1<<repeatsShift) })
+}
 
 // Close frees the record, if it exists.
 func (r *Reservation) Close() { r.edit((*slots.Slot).Discard) }

@@ -1939,7 +1939,9 @@ type ChargeAnswer struct {
 	// For how long before a booked turn the bucket would have stood idle.
 	SkippedNanos uint64 `protobuf:"varint,16,opt,name=skipped_nanos,json=skippedNanos,proto3" json:"skipped_nanos,omitempty"`
 	// The hits were refused because a caller has paused the key.
-	Paused        bool `protobuf:"varint,17,opt,name=paused,proto3" json:"paused,omitempty"`
+	Paused bool `protobuf:"varint,17,opt,name=paused,proto3" json:"paused,omitempty"`
+	// The charge had no effect, because its idempotency key or reservation id was known.
+	Repeated      bool `protobuf:"varint,18,opt,name=repeated,proto3" json:"repeated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2061,6 +2063,13 @@ func (x *ChargeAnswer) GetSkippedNanos() uint64 {
 func (x *ChargeAnswer) GetPaused() bool {
 	if x != nil {
 		return x.Paused
+	}
+	return false
+}
+
+func (x *ChargeAnswer) GetRepeated() bool {
+	if x != nil {
+		return x.Repeated
 	}
 	return false
 }
@@ -2577,7 +2586,7 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"\x0eOUTCOME_SILENT\x10\x05\x12\x10\n" +
 	"\fOUTCOME_SHED\x10\x06\x12\x10\n" +
 	"\fOUTCOME_LATE\x10\a\x12\x11\n" +
-	"\rOUTCOME_STALE\x10\b\"\xb4\x03\n" +
+	"\rOUTCOME_STALE\x10\b\"\xd0\x03\n" +
 	"\fChargeAnswer\x12\x18\n" +
 	"\aallowed\x18\x01 \x01(\bR\aallowed\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x04R\x05limit\x12\x1c\n" +
@@ -2593,7 +2602,8 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	" \x01(\bR\aunnamed\x12\x18\n" +
 	"\atracked\x18\v \x01(\bR\atracked\x12#\n" +
 	"\rskipped_nanos\x18\x10 \x01(\x04R\fskippedNanos\x12\x16\n" +
-	"\x06paused\x18\x11 \x01(\bR\x06paused\"*\n" +
+	"\x06paused\x18\x11 \x01(\bR\x06paused\x12\x1a\n" +
+	"\brepeated\x18\x12 \x01(\bR\brepeated\"*\n" +
 	"\x0eProposeRequest\x12\x18\n" +
 	"\acommand\x18\x01 \x01(\fR\acommand\"/\n" +
 	"\x0fProposeResponse\x12\x16\n" +

@@ -30,6 +30,8 @@ export interface Verdict extends LimitStatus {
   local?: boolean;
   /** It is true if the request is allowed beyond one of its limits, because a cap had room to spare. */
   borrowed?: boolean;
+  /** A limit knew the idempotency key, perhaps from a retry, and did not count the call again. */
+  repeated?: boolean;
   others: LimitStatus[];
   by: string;
   response?: { status: number; contentType: string; body: string; headers: Record<string, string> };
@@ -50,9 +52,11 @@ export interface UsageRow {
   used: number;
   unit: string;
   denied: number;
-  /** It is empty if the row is exact. */
+  /** The row is exact if this is empty and unsettled is 0. */
   mark: string;
   id: string;
+  /** The part of used that is the estimate of open reservations. */
+  unsettled?: number;
 }
 
 /** A customer's rows of the ledger. If lossy is set, counts were lost and rows may be missing. */
@@ -86,7 +90,7 @@ export const readVerdict = (j: Json): Verdict => ({
   wait: j.wait ?? 0, window: j.window ?? 0, degraded: j.degraded ?? false, degradedReason: j.degraded_reason ?? "",
   mode: j.mode ?? "enforce", permit: j.permit ?? "",
   reason: j.reason, policyVersion: j.policy_version ?? 0, others: (j.others ?? []).map(readStatus), by: j.by ?? "",
-  reservation: j.reservation ?? "", turn: j.turn, borrowed: j.borrowed,
+  reservation: j.reservation ?? "", turn: j.turn, borrowed: j.borrowed, repeated: j.repeated,
   response: j.response && {
     status: j.response.status, contentType: j.response.content_type ?? "", body: j.response.body ?? "",
     headers: j.response.headers ?? {},
@@ -106,6 +110,7 @@ export function readDescribed(j: Json): Verdict {
 export const readRow = (j: Json): UsageRow => ({
   period: j.period, policy: j.policy ?? "", limitName: j.limit_name ?? "", key: j.key ?? {}, client: j.client ?? {},
   used: Number(j.used ?? 0), unit: j.unit ?? "", denied: Number(j.denied ?? 0), mark: j.mark ?? "", id: j.id ?? "",
+  unsettled: Number(j.unsettled ?? 0),
 });
 
 export const malformed = (): Verdict => readVerdict({ allowed: false, reason: "malformed", retry_after: -1 });

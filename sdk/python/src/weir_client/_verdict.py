@@ -55,6 +55,7 @@ class Verdict(LimitStatus):
     # It becomes true if the permits could not be renewed, so that others may have their places.
     lost: bool = field(default=False, repr=False)
     borrowed: bool = False  # it is allowed beyond one of its limits, because a cap had room to spare
+    repeated: bool = False  # a limit knew the idempotency key, perhaps from a retry, and did not count the call again
     if TYPE_CHECKING:  # neither is a field of the dataclass
         _description: Json | None = field(default=None, init=False)
         _admitted: "Admitted | None" = field(default=None, init=False)
@@ -80,7 +81,7 @@ def read_verdict(data: Json) -> Verdict:
 
 @dataclass
 class UsageRow(Record):
-    """What one key used of one limit in a day or month. mark is empty if the row is exact."""
+    """What one key used of one limit in a day or month. It is exact if mark is empty and unsettled is 0."""
 
     period: str = ""
     policy: str = ""
@@ -92,6 +93,7 @@ class UsageRow(Record):
     denied: int = 0
     mark: str = ""
     id: str = ""
+    unsettled: int = 0  # the part of used that is the estimate of open reservations
 
 
 @dataclass

@@ -143,6 +143,11 @@ public final class Verdict {
         return Collections.unmodifiableList(limits);
     }
 
+    /** Returns whether a limit knew the idempotency key, perhaps from a retry, and did not count the call again. */
+    public boolean repeated() {
+        return json.flag("repeated");
+    }
+
     /** Returns "client" or "list:NAME" if a record or a list has decided, and otherwise an empty string. */
     public String decidedBy() {
         return json.text("by");

@@ -72,8 +72,8 @@ class WeirTest {
                 .name("exports");
         assertEquals(7, weir.check(check.hits(3)).remaining());
         assertEquals(7, weir.check(check.hits(0)).remaining());
-        weir.report(check.hits(4), "once");
-        weir.report(check.hits(4), "once");
+        assertFalse(weir.report(check.hits(4), "once").repeated());
+        assertTrue(weir.report(check.hits(4), "once").repeated());
         weir.refund(check);
         weir.refund(check, "drained by now", Duration.ofDays(1));
         assertEquals(4, weir.peek(check).remaining());
