@@ -6,6 +6,7 @@ import (
 	"github.com/weir-io/weir/bucket/internal/ledger"
 	"github.com/weir-io/weir/bucket/internal/record"
 	"github.com/weir-io/weir/bucket/internal/rules"
+	"github.com/weir-io/weir/bucket/limit"
 )
 
 // The types of the ledger.
@@ -80,6 +81,15 @@ func (s *Store) PurgeLedger(now int64, number int, q LedgerQuery, selects func([
 func (s *Store) Notices(now int64, number int, age time.Duration) (due []Notice) {
 	s.ifServing(now, number, func(p *partition, now int64) { due = p.books.Notices(now, age) })
 	return due
+}
+
+// OpenReservations returns how many metered reservations with an estimate have been open for an age, in the partitions
+// that serve. A reservation counts once for each of its limits.
+func (s *Store) OpenReservations(now int64, age time.Duration) (n int) {
+	for i := range s.partitions {
+		n += s.partitions[i].books.CountOpen(limit.Clamp(now), age)
+	}
+	return n
 }
 
 // NoticeSent adds bits to the Told of a notice, and reports false if its partition does not serve.

@@ -135,6 +135,16 @@ func (b *Bill) Warnings() (warnings []string) {
 	return warnings
 }
 
+// WithEstimates returns how many rows include the estimates of reservations that were not settled.
+func WithEstimates(rows []*weirv1.BillingRow) (n int) {
+	for _, row := range rows {
+		if row.GetUnsettled() != 0 {
+			n++
+		}
+	}
+	return n
+}
+
 // Add adds a page of totals. It reuses the rows.
 func (b *Bill) Add(page *weirv1.GetLedgerResponse) error {
 	AddLosses(&b.losses, page)

@@ -3,6 +3,7 @@ package ui
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -53,8 +54,8 @@ type billingView struct {
 // A billingTotal is what all customers have used of one limit.
 type billingTotal struct {
 	Policy, Limit, Unit string
-	Used                int64
-	// Marked is how many of its rows may not be exact.
+	Used, Unsettled     int64
+	// Marked is how many of its rows have a mark.
 	Marked uint64
 }
 
@@ -69,6 +70,7 @@ func (b *readBill) sum() {
 		}
 		total := &b.totals[places[limit]]
 		total.Used += row.GetUsed()
+		total.Unsettled += row.GetUnsettled()
 		total.Marked += uint64(min(len(row.GetMarks()), 1))
 		for _, mark := range row.GetMarks() {
 			b.marks[mark] = markWords[mark]
@@ -141,6 +143,9 @@ func (v *billingView) read(ctx context.Context, q *request, in *weirv1.GetBillin
 	b := &readBill{domain: v.Domain, period: v.Period, at: q.Now(), rows: all.GetRows(), erasures: erasures}
 	if all.GetLossy() {
 		b.notices = append(b.notices, "Counts of this period may have been lost, so whole customers may be missing: "+render.Losses(all.GetLosses())+".")
+	}
+	if n := ledger.WithEstimates(b.rows); n > 0 {
+		b.notices = append(b.notices, fmt.Sprintf("Rows that hold estimates: %d. Their unsettled part is not what was used, but what was reserved.", n))
 	}
 	isOpen := func(row *weirv1.BillingRow) bool { return row.GetClosedAt() == "" }
 	if v.Period == ledger.Closed && slices.ContainsFunc(b.rows, isOpen) {

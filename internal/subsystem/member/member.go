@@ -172,6 +172,7 @@ func (m *Member) Run(ctx context.Context) {
 	wg.Go(func() { m.Regulator.Run(ctx) })
 	wg.Go(func() { m.tendMemory(ctx) })
 	wg.Go(func() { m.tendKeys(ctx) })
+	wg.Go(func() { m.watchReservations(ctx) })
 	wg.Go(func() { subsystem.Every(ctx, followEvery, m.followDistance) })
 	wg.Go(func() { subsystem.Every(ctx, rosterEvery, func() { m.replacer.step(ctx) }) })
 	wg.Go(func() { m.watchAuditLog(ctx) })

@@ -520,7 +520,7 @@ type LedgerRow struct {
 	Unit string `protobuf:"bytes,7,opt,name=unit,proto3" json:"unit,omitempty"`
 	// Requests that this limit denied.
 	Denied uint64 `protobuf:"varint,8,opt,name=denied,proto3" json:"denied,omitempty"`
-	// Empty if the row is exact, and otherwise the first of its marks.
+	// The first of its marks. The row is exact if this is empty and unsettled is 0.
 	Mark string `protobuf:"bytes,9,opt,name=mark,proto3" json:"mark,omitempty"`
 	// Identifies the key and limit in all periods.
 	Id string `protobuf:"bytes,10,opt,name=id,proto3" json:"id,omitempty"`
@@ -1359,7 +1359,7 @@ type BillingRow struct {
 	Denied uint64 `protobuf:"varint,8,opt,name=denied,proto3" json:"denied,omitempty"`
 	// As in LedgerRow, summed over the keys.
 	Unsettled int64 `protobuf:"varint,9,opt,name=unsettled,proto3" json:"unsettled,omitempty"`
-	// Those of all its keys; empty if the row is exact.
+	// Those of all its keys. The row is exact if there are none and unsettled is 0.
 	Marks []string `protobuf:"bytes,10,rep,name=marks,proto3" json:"marks,omitempty"`
 	// The labels that were asked for. If the keys have different values, these are joined by commas.
 	Labels map[string]string `protobuf:"bytes,11,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`

@@ -32,7 +32,7 @@ type Billing struct {
 
 // Help is shown by --help.
 func (Billing) Help() string {
-	return `Prints CSV with one row for each account, limit and period, summed over the account's keys. A row without marks is exact, and a row with a row_id is final.
+	return `Prints CSV with one row for each account, limit and period, summed over the account's keys. A row is exact if it has no marks and unsettled is 0. A row with a row_id is final.
 
 Without --since, it prints each customer's last closed period. If one has just ended, the command waits until it closes, which takes up to five minutes.
 
@@ -90,6 +90,10 @@ func (c *Billing) Run(ctx context.Context, s *console.Streams, line *kong.Contex
 	for _, warning := range bill.Warnings() {
 		s.Warn("%s", warning)
 	}
+	rows := bill.Rows()
+	if n := ledger.WithEstimates(rows.GetRows()); n > 0 {
+		s.Warn("rows that hold estimates: %d; the column unsettled has the part of used whose reservations were not settled", n)
+	}
 	dropped := bill.CheckKept()
 	if nextSince != "" && dropped == nil && !s.JSON {
 		s.Note("the next export can have --since %s", nextSince)
@@ -98,9 +102,9 @@ func (c *Billing) Run(ctx context.Context, s *console.Streams, line *kong.Contex
 		s.Note("no metered usage%s", filtered("domain", c.Domain, "policy", c.Policy, "period", c.Period, "since", c.Since, "customer", c.Customer))
 	}
 	if s.JSON {
-		err = printJSON(s, bill.Rows())
+		err = printJSON(s, rows)
 	} else {
-		err = render.BillingCSV(s.Out, bill.Rows(), bill.Labels)
+		err = render.BillingCSV(s.Out, rows, bill.Labels)
 	}
 	if err != nil {
 		return err

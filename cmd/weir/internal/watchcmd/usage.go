@@ -33,7 +33,7 @@ type Usage struct {
 
 // Help is shown by --help.
 func (Usage) Help() string {
-	return `With --period, --customer, --policy, --by day or --by month, prints exactly what the keys of metered policies have used. Otherwise it prints the recent checks of all nodes by the values of an attribute, the busiest first. MARGIN says how far CHECKS may be off.
+	return `With --period, --customer, --policy, --by day or --by month, prints what the keys of metered policies have used. A row is exact if it has no mark and UNSETTLED is 0. Otherwise it prints the recent checks of all nodes by the values of an attribute, the busiest first. MARGIN says how far CHECKS may be off.
 
 Examples:
 
