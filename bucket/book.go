@@ -127,7 +127,8 @@ func (p *partition) bookApplied(status *Status, now int64, c *Charge) {
 // that the bucket has forgotten or never had. A stranger's hits in the reserve were not booked.
 func (p *partition) bookGivenBack(now int64, c *Charge, receipt Receipt) {
 	k := c.booking()
-	booked := receipt&ofReserve == 0 || p.books.Knows(k.Bucket, k.Rule, now)
+	settlesFailedOpen := receipt == ofReserve && c.once()
+	booked := receipt&ofReserve == 0 || settlesFailedOpen || p.books.Knows(k.Bucket, k.Rule, now)
 	if c.Day != 0 && booked && (receipt != 0 || c.once()) {
 		p.books.Refunded(now, &k, c.Hits)
 	}

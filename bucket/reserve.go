@@ -16,6 +16,9 @@ func (s *Store) full(status *Status, now int64, c *Charge, n int64, take bool) {
 	switch rule.FailMode {
 	case FailOpen:
 		*status = Status{Allowed: true, Degraded: Memory, Limit: most, Remaining: most}
+		if take && n > 0 && c.Day != 0 && rule.Limit.Algorithm != Concurrency {
+			status.Receipt = ofReserve // it names no hits, but lets an undo reach their booking
+		}
 		return
 	case FailClosed:
 	default:

@@ -78,6 +78,11 @@ func (o *Overlay) DeferReservation(c *bucket.Charge, hits int64, counted bool) {
 	}
 	t := bucket.Tally{Hash: c.Hash, Rule: c.Rule, Deferred: &bucket.Deferred{Day: c.Day, Used: hits}}
 	t.Deferred.Deferred, t.Deferred.Reservation = true, c.Extra.Reservation
+	key := (c.Bucket().Hi ^ c.Extra.Reservation) | 1<<63 // 0 is a free place
+	unrecorded := &o.unrecorded[key%uint64(len(o.unrecorded))]
+	if hits < 0 && unrecorded.CompareAndSwap(key, 0) {
+		return
+	}
 	p := &o.partitions[c.Hash.Partition()]
 	defer o.OnDefer()
 	p.mu.Lock()
@@ -89,12 +94,12 @@ func (o *Overlay) DeferReservation(c *bucket.Charge, hits int64, counted bool) {
 	if e := p.byName[c.Bucket()]; e != nil && counted {
 		t.Base = cmp.Or(e.generation, math.MaxUint32) // without a copy of the bucket, no reset makes the hits void
 	}
-	if hits > 0 && !o.keepsReservation(c) {
-		return
-	}
-	if room := o.budget.Reserve(deferredBytes); room {
+	room := (hits < 0 || o.keepsReservation(c)) && o.budget.Reserve(deferredBytes)
+	if room {
 		o.addDeferred(deferralOf(&t), t)
 		o.reservations.Add(1)
+	} else if hits > 0 {
+		unrecorded.Store(key)
 	}
 }
 

@@ -24,6 +24,9 @@ type Overlay struct {
 	unsent  [bucket.Partitions / 64]atomic.Uint64 // a bit for each partition, changed under its lock
 	// reservations counts the deferred tallies that open or withdraw a reservation.
 	reservations atomic.Int64
+	// unrecorded has a hash of each of the latest reservations that found no room. The withdrawal of one is not
+	// delivered, since the owner would close the reservation of its retry.
+	unrecorded [1024]atomic.Uint64
 }
 
 // New returns an empty overlay over a store. memory bounds it, in bytes; one percent of that is the

@@ -125,3 +125,29 @@ func TestCancelsAfterACrowdedOverlay(t *testing.T) {
 		})
 	}
 }
+
+// A node has no room to record a reservation, and then withdraws it. The owner has admitted its retry.
+func TestTheWithdrawalOfAnUnrecordedReservationLeavesItsRetryOpen(t *testing.T) {
+	noon := time.Date(2027, 1, 31, 12, 0, 0, 0, time.UTC)
+	r := &bucket.Rule{Limit: bucket.Limit{Algorithm: bucket.FixedWindow, Count: 1000, Period: time.Hour}, Version: 1}
+	r.Meter.Days = 30
+	reserve := func(key, id uint64) *bucket.Charge {
+		opens := &bucket.Extra{Reservation: id, Deferred: true}
+		return &bucket.Charge{Hash: bucket.Hash{Lo: key}, Rule: r, Hits: 400, Day: bucket.DayOf(noon), Extra: opens}
+	}
+	o, owner, now := overlay.New(newStore(), 100_000), newStore(), noon.UnixNano()
+	for id := range uint64(1000) { // those of another partition take all the room for reservations
+		o.DeferReservation(reserve(1, id+1), 400, false)
+	}
+	c := reserve(0, 77)
+	o.DeferReservation(c, 400, false)
+	o.DeferReservation(c, -400, false)
+	take(owner, now, c)
+	if _, err := owner.Heal(now, "node", now, &bucket.Chunk{Number: 1, Tallies: o.Close(now, 0)}); err != nil {
+		t.Fatal(err)
+	}
+	rows, _, _ := owner.Ledger(now, 0, bucket.LedgerQuery{To: bucket.MaxDay, Match: func(string) bool { return true }})
+	if len(rows) != 1 || rows[0].Unsettled != 400 {
+		t.Errorf("the ledger has %+v, want 400 unsettled", rows)
+	}
+}

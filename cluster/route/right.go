@@ -81,6 +81,11 @@ func (s *Stores) onRights(m *Moment, r *request) (d decision) {
 			r.receipts[i] = r.statuses[i].Receipt
 		}
 	}
+	for i := range r.charges {
+		if take && !allowed && d.basis.rights > 0 && booksDenial(&r.charges[i], &r.statuses[i]) {
+			d.basis.denials |= 1 << i
+		}
+	}
 	d.Answer = wire.Answer{Outcome: wire.Decided, Allowed: allowed, Statuses: r.statuses}
 	return d
 }
@@ -101,7 +106,7 @@ func (s *Stores) deferAll(m *Moment, r *request, allowed bool) (ok bool) {
 				s.Overlay.Defer(m.Now, &bucket.Charge{Hash: c.Hash, Rule: c.Rule, Day: c.Day}, 0, 0)
 			}
 		case c.Day == 0:
-		case !allowed && !status.Allowed && status.Degraded != bucket.Closed && !c.Shadow:
+		case !allowed && booksDenial(c, status):
 			status.Unnamed, _ = s.Overlay.Defer(m.Now, c, 0, 1)
 		case !allowed: // otherwise the request is served, also beyond the limit of a shadow
 		case c.Intent == bucket.Return:
@@ -114,6 +119,11 @@ func (s *Stores) deferAll(m *Moment, r *request, allowed bool) (ok bool) {
 		}
 	}
 	return true
+}
+
+// booksDenial reports whether the ledger counts a denial for a charge of a denied item.
+func booksDenial(c *bucket.Charge, status *bucket.Status) bool {
+	return c.Day != 0 && !c.Shadow && !status.Allowed && status.Degraded != bucket.Closed
 }
 
 // isDeferred reports whether only the owner can apply a charge: it is to be applied once, or carries a name.

@@ -85,6 +85,7 @@ type basis struct {
 	tookRights bool         // with rights: hits were taken, and the request has their receipts
 	tenure     lease.Tenure // of that lease
 	rights     int64        // summed over the charges
+	denials    uint64       // with rights: a bit for each of the first 64 charges whose denial was booked
 }
 
 // holds reports whether this process still has what it decided charges on.

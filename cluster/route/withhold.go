@@ -9,7 +9,7 @@ import (
 	"github.com/weir-io/weir/cluster/wire"
 )
 
-// undoWithheld gives back the hits of a take whose answer is withheld, because the next decision counts them again.
+// undoWithheld gives back the hits or the denials of a take whose answer is withheld, because the next decision counts them again.
 // If they were sent to an owner already, only their booking is undone.
 //
 // Hits that were taken on a lease stay taken: without that lease, the node must not change its buckets.
@@ -17,6 +17,11 @@ func (s *Stores) undoWithheld(m *Moment, on basis, charges []bucket.Charge, rece
 	if on.tookRights {
 		s.withdrawAll(m, &request{charges: charges, receipts: receipts, statuses: make([]bucket.Status, len(charges))})
 		clear(receipts)
+	}
+	for i := range charges {
+		if on.denials>>i&1 != 0 {
+			s.Overlay.Defer(m.Now, &charges[i], 0, -1)
+		}
 	}
 }
 

@@ -162,3 +162,31 @@ func TestABatchCountsOnceIfALoanEndsWhileItIsDecided(t *testing.T) {
 		}
 	})
 }
+
+// The next node that is asked books the denial again.
+func TestAWithheldDenialIsNotBooked(t *testing.T) {
+	for loanEnds, want := range map[bool]int64{false: 1, true: 0} {
+		cfg, m := beforeALoanEnds()
+		rule := &bucket.Rule{Limit: bucket.Limit{Algorithm: bucket.FixedWindow, Count: 10, Period: time.Hour}, Version: 1}
+		rule.Meter.Days, rule.FailMode = 30, bucket.FailLocal
+		fits := bucket.Charge{Hash: bucket.Hash{Lo: borrowed}, Rule: rule, Hits: 1, Day: int32(m.Now / int64(24*time.Hour))}
+		exceeds := fits
+		exceeds.Hash.Hi, exceeds.Hits = 1, 11
+		item := wire.Item{Ask: wire.Ask{Kind: wire.Take, Via: wire.OnRights}, Hop: time.Second, End: 2}
+		f := &wire.Frame{Charges: []bucket.Charge{fits, exceeds}, Receipts: make([]bucket.Receipt, 2), Items: []wire.Item{item}}
+		var r Receiver
+		r.Begin(cfg, f, 0, 0, true)
+		r.Decide(&m, nil)
+		if loanEnds {
+			m.Mono += int64(time.Second)
+		}
+		part, _ := r.Confirm(&m)
+		var denied int64
+		for _, tally := range cfg.Overlay.Close(m.Now, borrowed) {
+			denied += tally.Deferred.Denied
+		}
+		if a := answersOf(t, part)[0]; denied != want || a.Allowed || (a.Outcome == wire.Silent) != loanEnds {
+			t.Errorf("the loan ends: %t; got %+v and %d denials, want %d", loanEnds, a, denied, want)
+		}
+	}
+}
