@@ -1,9 +1,8 @@
 package bucket
 
 import (
-	"flag"
 	"fmt"
-	"regexp"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -12,7 +11,8 @@ import (
 	"github.com/weir-io/weir/internal/test/slow"
 )
 
-var historySteps = flag.Int("steps", slow.Size(2, 3), "the most steps of a history of a failover")
+// inexactHistories lists the merged histories that need not be exact, each after its next owner.
+const inexactHistories = "testdata/inexact-histories.txt"
 
 // A history is the steps of one key around a failover, a letter each. Three bars stand for the replica's last update, the
 // takeover, and the merge of the former owner's copy. The key has used 20 hits of a monthly quota before.
@@ -216,10 +216,9 @@ func (f *failover) passBar(number int) {
 	}
 }
 
-var refundAfterLostReservation = regexp.MustCompile(`^\w*\|\w*r\w*\|\w*s\w*[fl]`)
-
-// judge returns what is wrong after a history, which may end before the merge, or "".
-func (f *failover) judge(history string) string {
+// judge returns what is wrong after a history, which may end before the merge, or "". listed says whether it is in
+// inexactHistories.
+func (f *failover) judge(history string, listed bool) string {
 	right, tolerance := modelOf(history)
 	merged := strings.Count(history, "|") == 3
 	if !f.hasReplica() { // the next owner has lacked all calls
@@ -229,10 +228,7 @@ func (f *failover) judge(history string) string {
 	if f.next == halfAssumed && !merged {
 		tolerance.quota += f.rule.Limit.Count / 2
 	}
-	// The former owner's copy makes up for those calls, unless the quota has begun again in between. Nor does it if
-	// the settlement of a lost reservation has left too little on the bill for a refund.
-	refundWasCut := f.hasReplica() && refundAfterLostReservation.MatchString(history)
-	if f.next == sameOwner || f.isAhead() || (merged && !refundWasCut && !strings.ContainsAny(history, "zn")) {
+	if f.next == sameOwner || f.isAhead() || (merged && !listed) { // the former owner's copy makes up for those calls
 		tolerance = usage{}
 	}
 	got, marked := f.play(history)
@@ -240,6 +236,8 @@ func (f *failover) judge(history string) string {
 	switch {
 	case !within(got.quota, right.quota, tolerance.quota), !within(got.bill, right.bill, tolerance.bill):
 		return fmt.Sprintf("%s: got %+v, want %+v within %+v", history, got, right, tolerance)
+	case got == right && listed:
+		return history + ": it is exact, so remove it from " + inexactHistories
 	case got != right && !marked:
 		return fmt.Sprintf("%s: got %+v without a mark, want %+v", history, got, right)
 	case marked && f.next == sameOwner:
@@ -251,7 +249,12 @@ func (f *failover) judge(history string) string {
 // If the replica had every call, bill and quota are exact. Otherwise they differ by at most the calls that it lacked, and
 // the bill has a mark. Both hold whether or not the former owner's copy comes back.
 func TestEveryShortHistoryOfAFailover(t *testing.T) {
-	all := append(histories("", *historySteps), "||rfls|") // two refunds leave less than a settlement gives back
+	text, err := os.ReadFile(inexactHistories)
+	if err != nil {
+		t.Fatal(err)
+	}
+	inexact := strings.Split(string(text), "\n")
+	all := append(histories("", slow.Size(2, 3)), "||rfls|") // two refunds leave less than a settlement gives back
 	for _, h := range all {
 		if unmerged, ok := strings.CutSuffix(h, "|"); ok {
 			all = append(all, unmerged)
@@ -268,7 +271,7 @@ func TestEveryShortHistoryOfAFailover(t *testing.T) {
 			if f.isAhead() && (strings.Count(h, "|") < 3 || strings.Split(h, "|")[1] == "") {
 				continue // the other replicas play the same
 			}
-			if fault := f.judge(h); fault != "" {
+			if fault := f.judge(h, slices.Contains(inexact, next+": "+h)); fault != "" {
 				wrong = append(wrong, fault)
 			}
 		}

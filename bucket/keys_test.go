@@ -53,6 +53,19 @@ func TestHowLongAKeyLasts(t *testing.T) {
 	}
 }
 
+func TestTheKeyOfAMeteredTokenBucketLastsSevenDays(t *testing.T) {
+	const age = 7 * 24 * time.Hour
+	b := newBooks(t)
+	b.rule = b.rule.With(Limit{Algorithm: TokenBucket, Count: 100, Period: time.Second, Burst: 100})
+	used := b.now
+	b.do(Report, 40, &Extra{Once: 1})
+	b.now += int64(age - time.Second)
+	b.late(Report, 40, 1, used)
+	if got, _ := b.billed(); got != 40 {
+		t.Errorf("billed %d, want 40", got)
+	}
+}
+
 // One of three nodes has the default memory and a million keys. The test divides both by 16.
 func TestAKeyOutlastsManyOthers(t *testing.T) {
 	b := newBooks(t)

@@ -2,11 +2,14 @@ package rows_test
 
 import (
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/cluster/core/event"
 	"github.com/weir-io/weir/cluster/rows"
+	"github.com/weir-io/weir/ring"
 )
 
 // Takes, passes, deliveries and losses of flushes come in random order. The log soon is so long that passes skip it.
@@ -51,5 +54,44 @@ func TestAConfirmedTakeIsAtTheReplica(t *testing.T) {
 	l.run(60, true)
 	if confirmed+missed != taken || confirmed < taken/2 || missed == 0 {
 		t.Errorf("of %d takes, %d were confirmed and %d missed; want an end for each, and most confirmed", taken, confirmed, missed)
+	}
+}
+
+// The table may make a filled target the replica at any time, so a confirmed take must be there too.
+func TestAConfirmedTakeIsAtAFilledTarget(t *testing.T) {
+	l := newLink(0, 1<<20)
+	target := side{self: event.Process{ID: "c"}, store: bucket.NewStore(bucket.Config{Memory: 1 << 20})}
+	target.machine = rows.New(target.self, new(event.Defaults()), target.store)
+	moving := *l.table
+	moving.Members = []ring.Member{{ID: "a"}, {ID: "b"}, {ID: "c"}}
+	moving.Rows[partition].Target = 2
+	receivers := map[string]*side{"b": &l.replica, "c": &target}
+	for _, s := range []*side{&l.owner, &l.replica, &target} {
+		s.machine.Apply(l.now, &moving)
+	}
+	deliver := func(sends []rows.Send, to ...string) {
+		for _, s := range sends {
+			if slices.Contains(to, s.To.ID) {
+				l.owner.machine.Acked(l.now, s.To, receivers[s.To.ID].machine.Received(l.now, l.owner.self, s.Flush))
+			}
+		}
+	}
+	for range 10 {
+		l.now.Mono, l.now.Now = l.now.Mono+int64(time.Second/2), l.now.Now+int64(time.Second/2)
+		l.owner.machine.Heard(l.now, l.replica.self)
+		l.owner.machine.Heard(l.now, target.self)
+		deliver(l.owner.machine.Flushes(l.now), "b", "c")
+	}
+
+	l.charge(partition, 1)
+	confirmed := false
+	sends := l.owner.machine.Await(l.now, []int{partition}, func(copied bool) { confirmed = copied })
+	deliver(sends, "b")
+	if confirmed {
+		t.Error("the take is confirmed before the target has it")
+	}
+	deliver(sends, "c")
+	if got := target.store.Live(partition); !confirmed || got != 1 {
+		t.Errorf("confirmed is %t and the target has %d buckets, want true and 1", confirmed, got)
 	}
 }

@@ -31,7 +31,7 @@ func TestReleasedTestsOfTheSDKs(t *testing.T) {
 	releases := releasesWith(t, "clients")
 	for _, r := range releases[len(releases)-2:] {
 		t.Run(string(r)+"/packages", func(t *testing.T) {
-			tree := r.tree(t)
+			tree := r.treeForSDKTests(t)
 			if !exists(sdkTools) && os.Getenv("CI") != "true" {
 				t.Skip("run sdk/install.sh")
 			}
@@ -43,7 +43,7 @@ func TestReleasedTestsOfTheSDKs(t *testing.T) {
 			r.judgeTests(t, cmd)
 		})
 		t.Run(string(r)+"/java", func(t *testing.T) {
-			released := filepath.Join(r.tree(t), "sdk")
+			released := filepath.Join(r.treeForSDKTests(t), "sdk")
 			_, err := exec.LookPath("mvn")
 			if err != nil || testing.Short() || !exists(filepath.Join(released, "java")) {
 				t.Skip("this needs Maven, a release with the Java client, and `make compat` without -short")
@@ -59,6 +59,21 @@ func TestReleasedTestsOfTheSDKs(t *testing.T) {
 			r.judgeTests(t, cmd)
 		})
 	}
+}
+
+// treeForSDKTests returns the release's tree. A shared case of v0.7.0 compares a whole problem document, so it is edited
+// to accept the member error, which that document has gained since.
+func (r release) treeForSDKTests(t *testing.T) string {
+	tree := r.tree(t)
+	if r == "v0.7.0" {
+		path := filepath.Join(tree, "sdk/test/cases.json")
+		text, err := os.ReadFile(path)
+		must(t, err)
+		const last = `\"violated-policies\":[\"two\"]`
+		edited := strings.Replace(string(text), last+"}", last+`,\"error\":{<any>}}`, 1)
+		must(t, os.WriteFile(path, []byte(edited), 0o600))
+	}
+	return tree
 }
 
 // judgeTests runs tests of the release, and compares their failures with the listed differences.

@@ -43,58 +43,88 @@ func startSales(t *testing.T) (*nodetest.Cluster, *sales.Books) {
 
 func hostOf(n *nodetest.Node) netip.Addr { return netip.MustParseAddrPort(n.Addresses().Peer).Addr() }
 
-func unreplicatedCalls(t *testing.T, nodes ...*nodetest.Node) (sum float64) {
+// counted returns the sum of a counter at some nodes. If it has a label, value selects the series.
+func counted(t *testing.T, name, value string, nodes ...*nodetest.Node) (sum float64) {
 	for _, n := range nodes {
 		families, err := n.Config.Registry.Gather()
 		if err != nil {
 			t.Fatal(err)
 		}
 		for _, f := range families {
-			if f.GetName() == "weir_unreplicated_calls_total" {
-				sum += f.GetMetric()[0].GetCounter().GetValue()
+			for _, m := range f.GetMetric() {
+				if f.GetName() == name && (value == "" || m.GetLabel()[0].GetValue() == value) {
+					sum += m.GetCounter().GetValue()
+				}
 			}
 		}
 	}
 	return sum
 }
 
-// The seed chooses the node, whether it keeps its disk, whether its connections end or go silent, and when it returns.
+func unreplicatedCalls(t *testing.T, nodes ...*nodetest.Node) float64 {
+	return counted(t, "weir_unreplicated_calls_total", "", nodes...)
+}
+
 func TestConfirmedCallsOutlastACrash(t *testing.T) {
 	for seed := range uint64(*crashes) {
-		bubble.Subtest(t, fmt.Sprint(seed), func(t *testing.T) {
-			random := rand.New(rand.NewPCG(seed, 0))
-			c, books := startSales(t)
-			// With this delay, each crash meets several calls that are under way.
-			bubble.Network().Add(memnet.Fault{Delay: 3 * time.Millisecond})
-			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-			defer cancel()
-			stop := books.Start(ctx, seed, 25, 30*time.Millisecond) // about 500 calls a second
-			time.Sleep(time.Second + time.Duration(random.Int64N(int64(time.Second))))
-			if got := unreplicatedCalls(t, c.Nodes...); got != 0 {
-				t.Errorf("%v calls were answered without their replica before the crash", got)
+		bubble.Subtest(t, fmt.Sprint(seed), func(t *testing.T) { crashUnderSales(t, seed, false) })
+		bubble.Subtest(t, fmt.Sprint(seed, " during hand-overs"), func(t *testing.T) {
+			if *crashes == 1 {
+				slow.Only(t)
 			}
-
-			killed, losesDisk, silent := c.Nodes[seed%3], seed/3%2 == 0, seed/6%2 == 0
-			if silent {
-				host := hostOf(killed)
-				bubble.Network().Add(memnet.Fault{From: host, OpenOnly: true, Drop: true}, memnet.Fault{To: host, OpenOnly: true, Drop: true})
-			}
-			t.Logf("node %d crashes at %s", seed%3, time.Now().Format("04:05.000"))
-			c.Kill(killed)
-			if losesDisk {
-				if err := os.RemoveAll(killed.Config.DataDir); err != nil {
-					t.Fatal(err)
-				}
-			}
-			time.Sleep(time.Duration(random.Int64N(int64(10 * time.Second))))
-			back := c.Restart(killed)
-			time.Sleep(time.Second)
-			stop()
-			time.Sleep(takeoverTime)
-			if err := books.Compare(ctx, back.Conn); err != nil {
-				t.Error(err)
-			}
+			crashUnderSales(t, seed, true)
 		})
+	}
+}
+
+// The seed chooses the node, whether it keeps its disk, whether its connections end or go silent, and when it returns.
+// With moving, a fourth node joins, and the crash comes when that has got a part of its 256 partitions.
+func crashUnderSales(t *testing.T, seed uint64, moving bool) {
+	random := rand.New(rand.NewPCG(seed, 0))
+	c, books := startSales(t)
+	// With this delay, each crash meets several calls that are under way.
+	bubble.Network().Add(memnet.Fault{Delay: 3 * time.Millisecond})
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	stop := books.Start(ctx, seed, 25, 30*time.Millisecond) // about 500 calls a second
+	time.Sleep(time.Second + time.Duration(random.Int64N(int64(time.Second))))
+	if got := unreplicatedCalls(t, c.Nodes...); got != 0 {
+		t.Errorf("%v calls were answered without their replica before the crash", got)
+	}
+
+	killed, losesDisk, silent := c.Nodes[seed%3], seed/3%2 == 0, seed/6%2 == 0
+	if moving {
+		handedOver := func() float64 { return counted(t, "weir_moves_total", "handed_over", c.Running()...) }
+		before, part := handedOver(), float64(1+random.IntN(128))
+		joined := c.Join("n4")
+		for handedOver()-before < part && ctx.Err() == nil {
+			time.Sleep(20 * time.Millisecond)
+		}
+		if moved := handedOver() - before; moved < part || moved >= 256 {
+			t.Errorf("%v partitions have moved before the crash, want from %v to 255", moved, part)
+		}
+		if seed%4 == 3 {
+			killed = joined
+		}
+	}
+	if silent {
+		host := hostOf(killed)
+		bubble.Network().Add(memnet.Fault{From: host, OpenOnly: true, Drop: true}, memnet.Fault{To: host, OpenOnly: true, Drop: true})
+	}
+	t.Logf("node %s crashes at %s", killed.Config.NodeID, time.Now().Format("04:05.000"))
+	c.Kill(killed)
+	if losesDisk {
+		if err := os.RemoveAll(killed.Config.DataDir); err != nil {
+			t.Fatal(err)
+		}
+	}
+	time.Sleep(time.Duration(random.Int64N(int64(10 * time.Second))))
+	back := c.Restart(killed)
+	time.Sleep(time.Second)
+	stop()
+	time.Sleep(takeoverTime)
+	if err := books.Compare(ctx, back.Conn); err != nil {
+		t.Error(err)
 	}
 }
 
@@ -109,6 +139,10 @@ func TestCallsCountOnceWhilePartitionsMove(t *testing.T) {
 		c.Leave(joined)
 		time.Sleep(5 * time.Second)
 		during := unreplicatedCalls(t, c.Running()...)
+		const most = 16
+		if all := during + unreplicatedCalls(t, joined); all > most {
+			t.Errorf("%v of about 1,600 calls were answered without their replica during the moves, want at most %d", all, most)
+		}
 		time.Sleep(time.Second)
 		stop()
 		if got := unreplicatedCalls(t, c.Running()...) - during; got != 0 {
