@@ -1,6 +1,7 @@
 package proxy_test
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -73,4 +74,34 @@ func TestSettlementsOutlastAnOutage(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAKeptSettlementDoesNotHoldUpClose(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		c := nodetest.Start(t, 1)
+		c.Apply(c.Nodes[0], meteredTokens)
+		weir := must(client.DialContext(t.Context(), []string{c.Nodes[0].Addresses().GRPC}))
+		failures := make(chan error, 1)
+		request := func(*http.Request) client.Request {
+			return client.Request{Domain: "site", Attributes: []client.Attribute{client.Attr("tokens", "1000")}}
+		}
+		limit := client.Middleware(weir, request, client.MiddlewareOptions{
+			CostFields: map[string]string{"tokens": "X-Tokens"}, OnError: func(_ *http.Request, err error) { failures <- err },
+		})
+		limit(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			c.Leave(c.Nodes[0])
+			w.Header().Set("X-Tokens", "40")
+		})).ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/", nil))
+		time.Sleep(time.Minute)
+		if len(failures) > 0 {
+			t.Fatalf("the settlement was given up before Close: %v", <-failures)
+		}
+		began := time.Now()
+		if err := weir.Close(); err != nil || time.Since(began) > 5*time.Second {
+			t.Errorf("Close returned %v after %v, want nil within 5s", err, time.Since(began))
+		}
+		if err := <-failures; !errors.Is(err, client.ErrNoNode) {
+			t.Errorf("OnError got %v, want ErrNoNode", err)
+		}
+	})
 }

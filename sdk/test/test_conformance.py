@@ -306,6 +306,16 @@ def a_settlement_outlasts_an_outage(scene: Scene, closes: bool) -> None:
     scene.expect_bill(40)
 
 
+def a_kept_settlement_does_not_hold_up_closing(scene: Scene) -> None:
+    scene.connect()
+    request = scene.start("serve", "/tokens", hits=1000, cost=40)
+    assert request.passed() == 1
+    scene.caller.each(Cable.cut)
+    scene.caller.start("release", of=request.id).passed()
+    scene.caller.start("close").passed()
+    assert scene.bill() == (1000, [])
+
+
 WITHOUT_GO = [front for front in LIBRARIES if front != "go"]  # the tests of package proxy run it in virtual time
 CANCELLABLE = [front for front in LIBRARIES if front != "python"]
 CASES: list[tuple[Callable[..., None], list[str], list[dict[str, Any]]]] = [
@@ -327,6 +337,7 @@ CASES: list[tuple[Callable[..., None], list[str], list[dict[str, Any]]]] = [
     (a_cancelled_wait_returns_its_turn, CANCELLABLE,
      [{"op": op, "in_flight": in_flight} for op in ("wait", "reserve") for in_flight in (False, True)]),
     (a_settlement_outlasts_an_outage, WITHOUT_GO, [{"closes": False}, {"closes": True}]),
+    (a_kept_settlement_does_not_hold_up_closing, WITHOUT_GO, [{}]),
     (a_late_turn_is_returned, LIBRARIES, [{}]),
     (a_wait_outlasts_an_outage, LIBRARIES, [{}]),
     (a_wait_never_passes_without_a_node, LIBRARIES, [{}]),

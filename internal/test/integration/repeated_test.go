@@ -48,6 +48,7 @@ func testAVerdictSaysThatItsCallWasRepeated(t *testing.T) {
 		call("full", `"hits":500,"report":true`)
 		call("full", job7+`"hits":400`, denied)
 		bills("a reservation, and three repeats of which two are denied", 1000)
+		s.visit("/ui/billing?domain=api", "", http.StatusOK, "Rows that hold estimates: 1.", "400 hits unsettled")
 		for _, answer := range []string{answers[i%2], answers[1-i%2]} {
 			var v struct{ Reservation string }
 			if err := json.Unmarshal([]byte(answer), &v); err != nil {
