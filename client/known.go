@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
+	"maps"
 	"math"
 	"regexp"
 	"slices"
@@ -76,6 +77,27 @@ func newKnownPolicy(id string, described *weirv1.AppliedPolicy, v *Verdict, earl
 		p.limits = append(p.limits, knownLimit{l, s.LimitName, s.Algorithm, 0})
 	}
 	return p
+}
+
+// isCurrent reports whether a verdict describes the policy as it is known. An equal version does not show that, because
+// a stateless cluster that starts over numbers its versions from 1 again. It does not allocate, unlike proto.Equal.
+func (p *knownPolicy) isCurrent(d *weirv1.AppliedPolicy, v *Verdict) bool {
+	sameLimit := func(known knownLimit, l *weirv1.AppliedLimit) bool {
+		return known.isCurrent(l, v.statusAt(l.GetPlace()))
+	}
+	return p.version == v.PolicyVersion && p.GetRank() == d.GetRank() &&
+		slices.Equal(p.GetKey(), d.GetKey()) && p.GetNormalized() == d.GetNormalized() && maps.Equal(p.GetSteps(), d.GetSteps()) &&
+		maps.Equal(p.GetMatch(), d.GetMatch()) && p.GetPartial() == d.GetPartial() && slices.Equal(p.GetDependsOn(), d.GetDependsOn()) &&
+		slices.EqualFunc(p.limits, d.GetLimits(), sameLimit)
+}
+
+// isCurrent reports whether a description and its status have the limit as it is known. Its place differs among verdicts.
+func (l *knownLimit) isCurrent(d *weirv1.AppliedLimit, s *LimitStatus) bool {
+	return l.name == s.LimitName && l.algorithm == s.Algorithm &&
+		l.GetLimit() == d.GetLimit() && l.GetWindow() == d.GetWindow() &&
+		l.GetPrepaid() == d.GetPrepaid() && l.GetMetered() == d.GetMetered() &&
+		(l.FixedCost == nil) == (d.FixedCost == nil) && l.GetFixedCost() == d.GetFixedCost() &&
+		maps.Equal(l.GetWeights(), d.GetWeights())
 }
 
 // policyOfLimit returns the policy that a request's own limit amounts to.

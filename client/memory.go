@@ -154,7 +154,7 @@ func (m *memory) learnPolicy(domain string, d *weirv1.AppliedPolicy, v *Verdict,
 	var earlier *knownPolicy
 	if at := slices.IndexFunc(all, func(p *knownPolicy) bool { return p.id == id }); at >= 0 {
 		earlier = all[at]
-		if earlier.version == v.PolicyVersion && len(earlier.limits) == len(d.GetLimits()) && slices.Equal(earlier.GetKey(), d.GetKey()) {
+		if earlier.isCurrent(d, v) {
 			return earlier
 		}
 	}

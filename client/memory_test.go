@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/reflect/protoreflect"
+
 	"github.com/weir-io/weir/bucket/limit"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/slow"
@@ -121,5 +123,57 @@ func testBacklogKeepsItsOrderWhileNoNodeAnswers(t *testing.T) {
 	}
 	if c.sendLate(t.Context()) || !slices.Equal(c.backlog.reports, before) {
 		t.Error("a failed attempt has changed the order of the reports")
+	}
+}
+
+// Each field of a description counts, also one that is added later. Only the place of a limit does not.
+func TestAChangedDescriptionIsNoticed(t *testing.T) {
+	describe := func() *weirv1.AppliedPolicy { return &weirv1.AppliedPolicy{Limits: []*weirv1.AppliedLimit{{}}} }
+	status := LimitStatus{LimitName: "hour", Algorithm: "token_bucket"}
+	v, m := &Verdict{PolicyVersion: 1, LimitStatus: status, Others: []LimitStatus{status}}, newMemory()
+	renews := func(d *weirv1.AppliedPolicy, later *Verdict) bool {
+		known := m.learnPolicy("site", describe(), v, false)
+		return m.learnPolicy("site", d, later, false) != known
+	}
+	for _, part := range []func(*weirv1.AppliedPolicy) protoreflect.Message{
+		(*weirv1.AppliedPolicy).ProtoReflect,
+		func(d *weirv1.AppliedPolicy) protoreflect.Message { return d.GetLimits()[0].ProtoReflect() },
+	} {
+		fields := part(describe()).Descriptor().Fields()
+		for i := range fields.Len() {
+			d, field := describe(), fields.Get(i)
+			changeField(part(d), field)
+			if got, want := renews(d, v), field.Name() != "place"; got != want {
+				t.Errorf("with another %s, the policy is renewed: %v, want %v", field.FullName(), got, want)
+			}
+		}
+	}
+	for _, s := range []LimitStatus{{LimitName: "day", Algorithm: "token_bucket"}, {LimitName: "hour", Algorithm: "sliding_log"}} {
+		if !renews(describe(), &Verdict{PolicyVersion: 1, LimitStatus: s}) {
+			t.Errorf("the policy is not renewed for the limit %s, a %s", s.LimitName, s.Algorithm)
+		}
+	}
+	known, same := m.learnPolicy("site", describe(), v, false), describe()
+	if n := testing.AllocsPerRun(10, func() { known.isCurrent(same, v) }); n > 0 {
+		t.Errorf("a comparison has %v allocations, want 0", n)
+	}
+}
+
+// changeField gives a field another value than it has.
+func changeField(m protoreflect.Message, field protoreflect.FieldDescriptor) {
+	switch {
+	case field.IsMap():
+		entries := m.Mutable(field).Map()
+		entries.Set(protoreflect.ValueOfString("a").MapKey(), entries.NewValue())
+	case field.IsList():
+		items := m.Mutable(field).List()
+		items.Append(items.NewElement())
+	case field.HasPresence():
+		m.Set(field, field.Default())
+	default:
+		m.Set(field, protoreflect.ValueOf(map[protoreflect.Kind]any{
+			protoreflect.StringKind: "a", protoreflect.BoolKind: true, protoreflect.DoubleKind: 1.0,
+			protoreflect.Uint32Kind: uint32(1), protoreflect.Uint64Kind: uint64(1),
+		}[field.Kind()]))
 	}
 }

@@ -33,7 +33,7 @@ shared_cases() {
 	export ADAPTER="'$jdk/bin/java' -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -cp '$PWD/target/classes:$PWD/target/test-classes' io.weir.client.Adapter"
 	cd ../test
 	PYTHONPATH=.:../python/src:$pytest python3 -s -m pytest --quiet --tb=short -p no:cacheprovider -p one_adapter \
-		test_conformance.py test_answers.py test_names.py test_no_answer.py::test_cases
+		test_conformance.py test_answers.py test_names.py test_new_policies.py test_no_answer.py::test_cases
 }
 
 # Only one Maven downloads at a time, so this one follows the run on Spring Boot 3.5.

@@ -45,6 +45,17 @@ function normalised(value: string, steps: string[]): string {
   return network ? `${network} ${bitsOf(address).slice(0, Number(network.slice(5)))}` : value;
 }
 
+/** Compares parts of two descriptions. It ignores the places of limits, which differ among verdicts. */
+function sameDescription(a: unknown, b: unknown, isLimit = false): boolean {
+  if (typeof a !== "object" || typeof b !== "object" || !a || !b) return a === b;
+  if (Array.isArray(a) && Array.isArray(b)) { // only the list of limits has objects
+    return a.length === b.length && a.every((item, i) => sameDescription(item, b[i], true));
+  }
+  const [left, right, names] = [a as Json, b as Json, Object.keys(a)];
+  return names.length === Object.keys(b).length &&
+    names.every((name) => (isLimit && name === "place") || sameDescription(left[name], right[name]));
+}
+
 /** A limit with the numbers that it has for a key without overrides. */
 export class KnownLimit {
   readonly limit: number;
@@ -98,7 +109,7 @@ export class KnownPolicy {
   private readonly match: [string, RegExp][];
   private readonly steps: [name: string, steps: string[]][];
 
-  constructor(readonly id: string, described: Json, readonly limits: KnownLimit[], readonly version = 0) {
+  constructor(readonly id: string, private readonly described: Json, readonly limits: KnownLimit[], readonly version = 0) {
     this.name = described.name;
     this.group = described.group ?? "";
     this.rank = described.rank ?? 0;
@@ -124,6 +135,18 @@ export class KnownPolicy {
   get generosity(): number {
     const counted = this.limits.filter(({ algorithm }) => algorithm !== "concurrency");
     return Math.min(...counted.map(({ limit, window }) => (window ? limit / window : 0)));
+  }
+
+  /**
+   * Reports whether a verdict describes the policy as it is known. An equal version does not show that, because a
+   * stateless cluster that starts over numbers its versions from 1 again.
+   */
+  isCurrent(described: Json, verdict: Verdict): boolean {
+    return this.version === verdict.policyVersion && sameDescription(this.described, described) &&
+      this.limits.every(({ name, algorithm }, i) => {
+        const status = statusAt(verdict, described.limits[i].place);
+        return name === status.limitName && algorithm === status.algorithm;
+      });
   }
 
   /** Reports whether a request has the key and meets the conditions that the client can evaluate. */

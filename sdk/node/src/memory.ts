@@ -185,11 +185,10 @@ export class Memory {
   }
 
   private learnPolicy(domain: string, described: Json, verdict: Verdict): KnownPolicy {
-    const { group = "", name, access = "", key = [], limits = [] } = described;
+    const { group = "", name, access = "", limits = [] } = described;
     const [id, known] = [`${domain} ${group} ${name} ${access} `, this.policies.get(domain) ?? []];
     const earlier = known.find((policy) => policy.id === id);
-    const sameShape = earlier?.limits.length === limits.length && earlier?.key.join() === key.join();
-    if (earlier && sameShape && earlier.version === verdict.policyVersion) return earlier;
+    if (earlier?.isCurrent(described, verdict)) return earlier;
     const policy = new KnownPolicy(id, described, limits.map((limit: Json) => {
       const { limitName, algorithm } = statusAt(verdict, limit.place);
       return new KnownLimit(limit, limitName, algorithm);

@@ -100,6 +100,7 @@ class KnownPolicy:
         self.steps = {name: words.split(", ") for name, words in described.get("steps", {}).items()}
         self.optional = False  # a verdict on a request that fits it has had no policy of its group
         self.response: Json | None = None  # of its last denial
+        self.content: Json = {}  # what its verdict said of it, to compare with later verdicts
 
     def fits(self, ask: Ask) -> bool:
         """Reports whether a request has the key and meets the conditions that the client can evaluate."""

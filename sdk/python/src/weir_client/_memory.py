@@ -85,12 +85,16 @@ class Memory:
         id = domain, described.get("group"), described["name"], described.get("access")
         known, limits = self.policies.get(domain, []), described.get("limits", ())
         earlier = next((policy for policy in known if policy.id == id), None)
-        shape = verdict.policy_version, len(limits), described.get("key", [])
-        if earlier and (earlier.version, len(earlier.limits), earlier.key) == shape:
-            return earlier
         statuses = [status_at(verdict, limit["place"]) for limit in limits]
+        # An equal version is not enough: a stateless cluster that starts over numbers its versions from 1 again.
+        # The place of a limit differs among verdicts.
+        content = {**described, "limits": [({**limit, "place": 0}, status.limit_name, status.algorithm)
+                                           for limit, status in zip(limits, statuses)]}
+        if earlier and earlier.version == verdict.policy_version and earlier.content == content:
+            return earlier
         own = [KnownLimit(limit, status.limit_name, status.algorithm) for limit, status in zip(limits, statuses)]
         policy = KnownPolicy(id, described, own, verdict.policy_version)
+        policy.content = content
         if earlier:
             policy.response, policy.optional = earlier.response, earlier.optional
         elif len(known) == MAX_POLICIES:

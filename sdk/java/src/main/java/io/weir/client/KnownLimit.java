@@ -23,10 +23,12 @@ final class KnownLimit {
     double ttl;
 
     private final @Nullable Double fixedCost;
+    private final Json described;
 
     KnownLimit(Json described, String name, @Nullable Algorithm algorithm) {
         this.name = name;
         this.algorithm = algorithm;
+        this.described = described;
         limit = described.number("limit");
         window = described.number("window");
         prepaid = described.flag("prepaid");
@@ -46,6 +48,11 @@ final class KnownLimit {
                 new KnownLimit(Json.of(Map.of("limit", most, "window", window)), inline.name(), inline.algorithm());
         known.ttl = period;
         return known;
+    }
+
+    /** Reports whether a description and its status have this limit. Its place differs among verdicts. */
+    boolean isCurrent(Json newer, LimitStatus status) {
+        return name.equals(status.name) && algorithm == status.algorithm && described.equalsExcept("place", newer);
     }
 
     boolean isConcurrency() {

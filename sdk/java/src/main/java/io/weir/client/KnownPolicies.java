@@ -95,10 +95,7 @@ final class KnownPolicies {
                 .filter(policy -> policy.id.equals(id))
                 .findAny()
                 .orElse(null);
-        if (earlier != null
-                && earlier.version == version
-                && earlier.limits.size() == statuses.size()
-                && earlier.key.equals(described.list("key", String.class))) {
+        if (earlier != null && earlier.isCurrent(described, statuses, version)) {
             return earlier;
         }
         List<KnownLimit> limits = new ArrayList<>();

@@ -47,11 +47,13 @@ final class KnownPolicy {
 
     private final Map<String, Pattern> conditions = new HashMap<>();
     private final Json steps;
+    private final Json described;
 
     KnownPolicy(String id, Json described, List<KnownLimit> limits, double version) {
         this.id = id;
         this.limits = limits;
         this.version = version;
+        this.described = described;
         name = described.text("name");
         group = described.text("group");
         rank = described.number("rank");
@@ -69,6 +71,23 @@ final class KnownPolicy {
     static KnownPolicy of(InlineLimit limit) {
         String id = "_inline " + limit.name() + " " + limit.key();
         return new KnownPolicy(id, Json.of(Map.of("name", "_inline")), List.of(KnownLimit.of(limit)), 0);
+    }
+
+    /**
+     * Reports whether a verdict describes the policy as it is known. An equal version does not show that, because a
+     * stateless cluster that starts over numbers its versions from 1 again.
+     */
+    boolean isCurrent(Json newer, List<LimitStatus> statuses, double newerVersion) {
+        if (version != newerVersion || limits.size() != statuses.size() || !described.equalsExcept("limits", newer)) {
+            return false;
+        }
+        List<Json> newerLimits = newer.list("limits", Json.class);
+        for (int i = 0; i < limits.size(); i++) {
+            if (!limits.get(i).isCurrent(newerLimits.get(i), statuses.get(i))) {
+                return false;
+            }
+        }
+        return true;
     }
 
     boolean isPlan() {

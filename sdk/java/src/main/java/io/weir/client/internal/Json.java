@@ -5,6 +5,7 @@ import java.math.RoundingMode;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
@@ -91,5 +92,28 @@ public final class Json {
             return List.of();
         }
         return items.stream().filter(type::isInstance).map(type::cast).toList();
+    }
+
+    /** Reports whether two objects have the same fields, with equal values in all but one. */
+    public boolean equalsExcept(String ignored, Json other) {
+        if (!fields.keySet().equals(other.fields.keySet())) {
+            return false;
+        }
+        for (String name : fields.keySet()) {
+            if (!name.equals(ignored) && !Objects.equals(fields.get(name), other.fields.get(name))) {
+                return false;
+            }
+        }
+        return true;
+    }
+
+    @Override
+    public boolean equals(@Nullable Object other) {
+        return other instanceof Json json && fields.equals(json.fields);
+    }
+
+    @Override
+    public int hashCode() {
+        return fields.hashCode();
     }
 }
