@@ -235,6 +235,7 @@ func appendKey(b []byte, r *Request, caller bool) []byte {
 		add(l.Name)
 		add(string(l.Key))
 		add(l.Algorithm)
+		add(l.Anchor)
 		b = binary.AppendUvarint(binary.AppendVarint(binary.AppendUvarint(b, l.Count), int64(l.Period)), l.Burst)
 	}
 	return b

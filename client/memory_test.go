@@ -177,3 +177,25 @@ func changeField(m protoreflect.Message, field protoreflect.FieldDescriptor) {
 		}[field.Kind()]))
 	}
 }
+
+// Without a node, a window with an anchor begins with the first hit after the last one has ended.
+func TestLaterWindowsOfAnAnchor(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		m := newMemory()
+		r := &Request{Limit: &Limit{Algorithm: "fixed_window", Count: 2, Period: time.Minute, Anchor: "first_hit"}}
+		s := LimitStatus{Allowed: true, Algorithm: "fixed_window", Limit: 2, Remaining: 1, Reset: time.Minute, Window: time.Minute}
+		c := m.learn(r, &Verdict{LimitStatus: s}, nil, 0)[0].count
+		c.take(2, 100)
+		if got := c.retryAfter(1, 100); got != time.Minute {
+			t.Errorf("retry after %v, want 1m", got)
+		}
+	})
+}
+
+// A node of v0.8.0 skips the anchor, and must not find a valid limit in the other fields.
+func TestAnAnchorIsSentWithoutAlgorithm(t *testing.T) {
+	sent := (&Limit{Algorithm: "fixed_window", Anchor: "first_hit"}).proto()
+	if sent.GetAlgorithm() != weirv1.Algorithm_ALGORITHM_UNSPECIFIED || sent.GetAnchor() != "first_hit" {
+		t.Errorf("got %v, want only the anchor", sent)
+	}
+}

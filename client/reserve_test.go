@@ -364,6 +364,27 @@ func testInlineLimit(t *testing.T) {
 	}
 }
 
+func TestAnchor(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		c := dial(t, apitest.Open(t, apitest.Shop).Addr)
+		check := func(algorithm, anchor string) (client.Verdict, error) {
+			limit := &client.Limit{Name: "n", Key: []byte(anchor + "."), Algorithm: algorithm, Count: 1, Period: 1000 * time.Hour, Anchor: anchor}
+			return c.Check(t.Context(), client.Request{Domain: "shop", Limit: limit})
+		}
+		for _, anchor := range []string{"", "first_hit"} {
+			v, err := check("fixed_window", anchor)
+			if whole := v.Reset == 1000*time.Hour; err != nil || !v.Allowed || whole != (anchor != "") {
+				t.Errorf("anchor %q: got a reset of %v, %v", anchor, v.Reset, err)
+			}
+		}
+		for _, bad := range [][2]string{{"sliding_window", "first_hit"}, {"fixed_window", "first"}} {
+			if _, err := check(bad[0], bad[1]); status.Code(err) != codes.InvalidArgument || !strings.Contains(err.Error(), "limit.anchor") {
+				t.Errorf("%v: got %v, want an error of limit.anchor", bad, err)
+			}
+		}
+	})
+}
+
 // A leavingNode ends each stream after its first batch, as a node does that stops.
 type leavingNode struct {
 	weirv1.UnimplementedLimiterServer

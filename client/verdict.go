@@ -85,6 +85,9 @@ type Limit struct {
 	Count     uint64        // hits a period, or permits
 	Period    time.Duration // how long a permit is held at most, for concurrency
 	Burst     uint64        // of token and leaky buckets; 0 means Count
+	// Anchor is "first_hit" for a fixed_window that begins with the key's first hit, and not on the clock's grid.
+	// Nodes of v0.8.0 and earlier refuse such a limit, and say that its algorithm is missing.
+	Anchor string
 }
 
 func (l *Limit) proto() *weirv1.InlineLimit {
@@ -92,8 +95,12 @@ func (l *Limit) proto() *weirv1.InlineLimit {
 		return nil
 	}
 	algorithm := weirv1.Algorithm_value["ALGORITHM_"+strings.ToUpper(l.Algorithm)]
+	if l.Anchor != "" { // an older node must refuse the limit, since it would ignore the anchor
+		algorithm = 0
+	}
 	return &weirv1.InlineLimit{
 		Name: l.Name, Key: l.Key, Algorithm: weirv1.Algorithm(algorithm), Count: l.Count, Period: l.Period.Seconds(), Burst: l.Burst,
+		Anchor: l.Anchor,
 	}
 }
 
@@ -118,6 +125,9 @@ func (r *Request) malformed() error {
 		}
 		if n := len(r.Limit.Key); n > bounds.MaxValue {
 			return status.Errorf(codes.InvalidArgument, "limit.key: has %d bytes: give at most %d", n, bounds.MaxValue)
+		}
+		if l := r.Limit; l.Anchor != "" && (l.Anchor != "first_hit" || !strings.EqualFold(l.Algorithm, "fixed_window")) {
+			return status.Error(codes.InvalidArgument, "limit.anchor: give first_hit with the algorithm fixed_window, or leave it out")
 		}
 	}
 	return nil

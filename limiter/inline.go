@@ -12,6 +12,7 @@ import (
 
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 )
@@ -32,6 +33,7 @@ type Inline struct {
 	// Overrides has the limit replace only the policies of the request's domain. The request may have
 	// attributes then, and meets records, emergencies and the policies of domain "*" with them.
 	Overrides bool
+	anchored  bool // the request has the field anchor
 }
 
 // permitTime is how long an inline limit's permit is held at most, unless it says.
@@ -65,6 +67,29 @@ func InlineLimit(algorithm bucket.Algorithm, count uint64, period float64, burst
 		return bad("burst", "%v has no burst: leave it out, or take token_bucket", algorithm)
 	}
 	return l, nil
+}
+
+// SetAnchor applies the anchor that a request gives for its limit: "" or "first_hit".
+func (in *Inline) SetAnchor(anchor string) *Error {
+	bad := func(message string) *Error {
+		return &Error{Code: InvalidArgument, Field: "limit.anchor", Message: message}
+	}
+	switch {
+	case anchor == "":
+		return nil
+	case anchor != "first_hit":
+		return bad("is unknown: give first_hit, or leave it out")
+	case in.Limit.Algorithm != bucket.FixedWindow:
+		return bad(fmt.Sprintf("%v has no anchor: leave it out, or take fixed_window", in.Limit.Algorithm))
+	}
+	in.Limit.FirstHit, in.anchored = true, true
+	return nil
+}
+
+// errAnchorTooEarly refuses an anchor while the key's owner may ignore it.
+var errAnchorTooEarly = &Error{
+	Code: InvalidArgument, Field: "limit.anchor",
+	Message: "a member may be of release v0.2.0, which ignores this field: finish the upgrade first",
 }
 
 // An inlineID tells inline limits apart.
@@ -169,6 +194,9 @@ func (l *Limiter) InlineDomain(id uint64) (name string, ok bool) {
 // inline makes the limit that a request brings along the only one of b.choice, but for what an override leaves.
 func (b *Batch) inline(l *Limiter, snapshot *policy.Snapshot, r *Request) *Error {
 	in, limit := r.Inline, b.lastInline
+	if in.anchored && !l.greetedMembers.speak(format.FirstHit, b.At) {
+		return errAnchorTooEarly
+	}
 	if limit == nil || !limit.is(r.Domain, in) || !in.validKey() {
 		if err := in.validate(l.inlineAllowed); err != nil {
 			return err

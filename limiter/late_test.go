@@ -157,3 +157,20 @@ func TestALateRefundWaitsForTheUpgrade(t *testing.T) {
 		t.Errorf("got %v, want an error that names the release", v.Err)
 	}
 }
+
+func TestAnAnchorWaitsForTheUpgrade(t *testing.T) {
+	w := newWorld(t, oneLimit("{algorithm: fixed_window, rate: 100/1h}"))
+	for protocol, refused := range map[uint32]bool{format.FirstHit - 1: true, format.FirstHit: false} {
+		w.Limiter = limiter.New(limiter.Config{
+			Policies: w.snapshot.Load, Decider: w.local, Clock: w.local, InlineLimits: true, GreetedProtocol: func() uint32 { return protocol },
+		})
+		r := request("d")
+		r.Inline = &limiter.Inline{Name: "n", Key: "k", Limit: bucket.Limit{Algorithm: bucket.FixedWindow, Count: 1, Period: 1e9}}
+		if err := r.Inline.SetAnchor("first_hit"); err != nil {
+			t.Fatal(err)
+		}
+		if v := w.check(t, r); (v.Err != nil) != refused || (refused && v.Err.Field != "limit.anchor") {
+			t.Errorf("protocol %d: got the error %v, want one: %v", protocol, v.Err, refused)
+		}
+	}
+}

@@ -28,6 +28,7 @@ const (
 	varint5  = 5<<3 | uint64(protowire.VarintType)
 	varint6  = 6<<3 | uint64(protowire.VarintType)
 	varint7  = 7<<3 | uint64(protowire.VarintType)
+	bytes7   = 7<<3 | uint64(protowire.BytesType)
 	varint10 = 10<<3 | uint64(protowire.VarintType)
 	varint11 = 11<<3 | uint64(protowire.VarintType)
 	varint13 = 13<<3 | uint64(protowire.VarintType)

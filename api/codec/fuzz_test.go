@@ -18,6 +18,9 @@ func FuzzCheckRequest(f *testing.F) {
 	inline := &weirv1.InlineLimit{Name: "a", Key: []byte("\xff"), Algorithm: weirv1.Algorithm_ALGORITHM_TOKEN_BUCKET, Count: 30, Period: 60, Burst: 15}
 	seeds := []proto.Message{
 		one, &weirv1.CheckRequest{}, &weirv1.CheckRequest{Domain: "d", Limit: inline, Report: true}, &weirv1.CheckRequest{Reserve: true, Report: true, Refund: true},
+		&weirv1.CheckRequest{Limit: &weirv1.InlineLimit{Count: 1, Period: 1, Anchor: "first_hit"}},
+		&weirv1.CheckRequest{Limit: &weirv1.InlineLimit{Count: 1, Period: 1, Anchor: "last_hit"}},
+		&weirv1.CheckRequest{Limit: &weirv1.InlineLimit{Count: 1, Period: 1, Anchor: "first_hit", Algorithm: weirv1.Algorithm_ALGORITHM_FIXED_WINDOW}},
 		&weirv1.CheckBatchRequest{Requests: []*weirv1.CheckRequest{one, {}, one, {Refund: true, Limit: &weirv1.InlineLimit{}}}, Together: true},
 	}
 	for _, field := range checkfields.All() {

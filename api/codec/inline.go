@@ -17,19 +17,23 @@ func decodeInline(b []byte, r *limiter.Request) bool {
 		return false
 	}
 	var in limiter.Inline
+	var anchor string
 	var algorithm, count, period, burst uint64
 	for len(b) > 0 {
 		t, rest := next(b)
 		switch t {
-		case bytes1, bytes2:
+		case bytes1, bytes2, bytes7:
 			raw, n := protowire.ConsumeBytes(rest)
 			if n < 0 {
 				return false
 			}
-			if t == bytes1 {
+			switch t {
+			case bytes1:
 				in.Name = view(raw)
-			} else {
+			case bytes2:
 				in.Key = view(raw)
+			case bytes7:
+				anchor = view(raw)
 			}
 			b = rest[n:]
 		case varint3, varint4, varint6:
@@ -58,7 +62,22 @@ func decodeInline(b []byte, r *limiter.Request) bool {
 			}
 		}
 	}
-	in.Limit, r.Err = limiter.InlineLimit(bucket.Algorithm(min(algorithm, math.MaxUint8)), count, math.Float64frombits(period), burst)
 	r.Inline = &in
+	if anchor != "" {
+		if algorithm != 0 {
+			r.Err = errAnchorWithAlgorithm
+			return true
+		}
+		algorithm = uint64(bucket.FixedWindow)
+	}
+	in.Limit, r.Err = limiter.InlineLimit(bucket.Algorithm(min(algorithm, math.MaxUint8)), count, math.Float64frombits(period), burst)
+	if r.Err == nil {
+		r.Err = in.SetAnchor(anchor)
+	}
 	return true
+}
+
+var errAnchorWithAlgorithm = &limiter.Error{
+	Code: limiter.InvalidArgument, Field: "limit.algorithm",
+	Message: "is set beside anchor, which older nodes would then ignore: leave it unset, since an anchor implies fixed_window",
 }

@@ -102,12 +102,15 @@ func setField(t *testing.T, m *weirv1.CheckRequest, name protoreflect.Name, text
 		}
 	case name == "limit":
 		l := decodeAs[struct {
-			Name, Key, Algorithm string
-			Count, Period, Burst float64
+			Name, Key, Algorithm, Anchor string
+			Count, Period, Burst         float64
 		}](t, text)
+		if l.Anchor != "" && l.Algorithm == "fixed_window" { // a message has only the anchor
+			l.Algorithm = ""
+		}
 		m.Limit = &weirv1.InlineLimit{
 			Name: l.Name, Key: []byte(l.Key), Algorithm: weirv1.Algorithm(algorithmOf(l.Algorithm)),
-			Count: uint64(l.Count), Period: l.Period, Burst: uint64(l.Burst),
+			Count: uint64(l.Count), Period: l.Period, Burst: uint64(l.Burst), Anchor: l.Anchor,
 		}
 	case field.Kind() == protoreflect.Fixed64Kind:
 		n, err := strconv.ParseUint(decodeAs[string](t, text), 16, 64)

@@ -316,18 +316,20 @@ func (r *reader) number(field string, whole bool) (float64, *limiter.Error) {
 	return n, nil
 }
 
-var fieldsOfLimit = [...]string{"limit.name", "limit.key", "limit.algorithm", "limit.count", "limit.period", "limit.burst"}
+var fieldsOfLimit = [...]string{
+	"limit.name", "limit.key", "limit.algorithm", "limit.count", "limit.period", "limit.burst", "limit.anchor",
+}
 
 // inline reads the limit that a request brings along.
 func (r *reader) inline() (*limiter.Inline, *limiter.Error) {
 	var in limiter.Inline
-	var algorithm string
+	var algorithm, anchor string
 	var count, period, burst float64
 	var seen [len(fieldsOfLimit)]bool
 	err := r.object("limit", func(name string) (err *limiter.Error) {
 		i := slices.IndexFunc(fieldsOfLimit[:], func(field string) bool { return field[len("limit."):] == name })
 		if i < 0 {
-			return unknownField("limit."+name, "a limit: the fields are name, key, algorithm, count, period and burst")
+			return unknownField("limit."+name, "a limit: the fields are name, key, algorithm, count, period, burst and anchor")
 		}
 		field := fieldsOfLimit[i]
 		if seen[i] {
@@ -350,11 +352,16 @@ func (r *reader) inline() (*limiter.Inline, *limiter.Error) {
 			period, err = r.number(field, false)
 		case "burst":
 			burst, err = r.number(field, true)
+		case "anchor":
+			anchor, err = r.string(field)
 		}
 		return err
 	})
 	if err == nil {
 		in.Limit, err = limiter.InlineLimit(algorithmOf(algorithm), uint64(count), period, uint64(burst))
+	}
+	if err == nil {
+		err = in.SetAnchor(anchor)
 	}
 	return &in, err
 }

@@ -967,6 +967,7 @@ components:
         count: {type: integer, format: int64, minimum: 0}
         period: {type: number, description: Seconds.}
         burst: {type: integer, format: int64, minimum: 0}
+        anchor: {type: string, description: "With first_hit, a fixed window begins with the key's first hit."}
     Verdict:
       description: The answer to a check. The fields from policy to window are absent if no limit decided.
       examples: [{allowed: false, reason: limited, policy: login, limit_name: tries, algorithm: sliding_window, limit: 5, remaining: 0, reset: 58.2, retry_after: 57.9, wait: 0, window: 60, degraded: false, policy_version: 1, others: []}]

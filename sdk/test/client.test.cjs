@@ -260,6 +260,31 @@ test("the store of express-rate-limit", async () => {
   await assert.rejects(new RateLimitStore(connect(dead, { failOpen: false })).increment("a"));
 });
 
+test("a window may begin with the first hit", async () => {
+  const weir = connect(relay, { noAnswer: "local" });
+  const [key, algorithm, anchor] = [randomUUID(), "fixed_window", "first_hit"];
+  await setFaults();
+  assert((await weir.check(new Limit(key, "1/300d", { algorithm }))).reset < 300 * 86400);
+  const verdict = await weir.check(new Limit(key, "1/300d", { algorithm, anchor }));
+  assert.deepEqual([verdict.allowed, verdict.reset], [true, 300 * 86400]);
+  assert.equal(verdict.limitName, "first_hit:1:25920000000ms");
+  await assert.rejects(weir.check(new Limit(key, "1/h", { anchor })), /limit.anchor: sliding_window has no anchor/);
+
+  const store = new RateLimitStore(weir, { prefix: key, anchor });
+  store.init({ windowMs: 3e10 });
+  const start = Date.now();
+  assert((await store.increment("a")).resetTime >= start + 3e10);
+
+  const short = new Limit(key, "1/200ms", { algorithm, anchor });
+  await weir.check(short);
+  await setFaults(...Array(100).fill("overloaded"));
+  await sleep(300);
+  const { local, reset } = await weir.check(short);
+  assert(local && Math.abs(reset - 0.2) < 1e-6, `${reset}`);
+  await setFaults();
+  await weir.close();
+});
+
 test("what would leave requests unlimited is reported", async () => {
   const weir = connect(node);
   assert.throws(() => middleware(weir, { max: 5 }), /max is not an option/);

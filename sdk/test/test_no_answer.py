@@ -22,7 +22,7 @@ import pytest
 from adapters import FRONTS, USES_GRPC, Caller, adapter_of, side_by_side
 from cable import Cable
 from stage import eventually, free_address, running
-from weir_client import Client, Limit, Request, _backlog, _memory
+from weir_client import BadRequest, Client, Limit, Request, _backlog, _memory
 from weir_client.testing import serve
 from weir_client.wsgi import Limiter
 
@@ -229,6 +229,23 @@ def test_requests_together_and_a_settlement_after_the_report(stage):
     reservation.settle(12)
     weir.close()
     assert used(admin, "ann") == 42
+
+
+def test_a_window_may_begin_with_the_first_hit(stage):
+    cable = stage[2]["http"]
+    weir, _ = local_client(cable)
+    assert weir.check(Limit("ann", "1/300d", algorithm="fixed_window")).reset < 300 * 86400
+    verdict = weir.check(Limit("ann", "1/300d", algorithm="fixed_window", anchor="first_hit"))
+    assert (verdict.allowed, verdict.reset, verdict.limit_name) == (True, 300 * 86400, "first_hit:1:25920000000ms")
+    with pytest.raises(BadRequest, match="limit.anchor: sliding_window has no anchor"):
+        weir.check(Limit("ann", "1/h", anchor="first_hit"))
+    short = Limit("ann", "1/200ms", algorithm="fixed_window", anchor="first_hit")
+    assert weir.check(short)
+    cable.cut()
+    time.sleep(0.3)
+    verdict = weir.check(short)
+    assert verdict.local and verdict.reset == pytest.approx(0.2)
+    weir.close()
 
 
 def test_an_older_node_that_becomes_overloaded(relay):

@@ -61,6 +61,7 @@ const (
 	AnyCase       = 4 // they read the words of documents in any letter case, and times with a blank
 	FreshStarts   = 4 // they know cold_start fresh, and limits that are warm
 	Agents        = 4 // they derive agent.class, agent.bot and agent.verified
+	FirstHit      = 4 // they begin a fixed window with the first hit of its key
 	Quotas        = 5 // they keep the ledger, and apply a settlement only once
 	Reservations  = 6 // they close the record of a reservation when they settle it
 	Severities    = 6 // they read severities and exemptions in the field detect

@@ -79,9 +79,12 @@ func converted(m *weirv1.CheckRequest) (fields map[protoreflect.Name]any, refuse
 	}
 	if l := m.GetLimit(); l != nil {
 		algorithm := bucket.Algorithm(min(uint32(l.GetAlgorithm()), math.MaxUint8))
+		if l.GetAnchor() != "" {
+			refused, algorithm = refused || algorithm != 0, bucket.FixedWindow
+		}
 		limit, err := limiter.InlineLimit(algorithm, l.GetCount(), l.GetPeriod(), l.GetBurst())
 		r.Inline = &limiter.Inline{Name: l.GetName(), Key: string(l.GetKey()), Limit: limit}
-		refused = refused || err != nil
+		refused = refused || err != nil || r.Inline.SetAnchor(l.GetAnchor()) != nil
 	}
 	return map[protoreflect.Name]any{
 		"attributes": r.Attributes, "limit": r.Inline, "max_wait": r.MaxWait, "hits": int64(m.GetHits()),

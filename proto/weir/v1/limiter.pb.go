@@ -596,7 +596,10 @@ type InlineLimit struct {
 	// Seconds: the period, or how long a permit is held at most (0 means 60).
 	Period float64 `protobuf:"fixed64,5,opt,name=period,proto3" json:"period,omitempty"`
 	// The most hits at once, of token and leaky buckets; 0 means count.
-	Burst         uint64 `protobuf:"varint,6,opt,name=burst,proto3" json:"burst,omitempty"`
+	Burst uint64 `protobuf:"varint,6,opt,name=burst,proto3" json:"burst,omitempty"`
+	// first_hit makes the limit a fixed window that begins with the key's first hit. Leave algorithm unset then. Nodes of
+	// v0.8.0 and earlier ignore this field, and so refuse the limit for its missing algorithm.
+	Anchor        string `protobuf:"bytes,7,opt,name=anchor,proto3" json:"anchor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -671,6 +674,13 @@ func (x *InlineLimit) GetBurst() uint64 {
 		return x.Burst
 	}
 	return 0
+}
+
+func (x *InlineLimit) GetAnchor() string {
+	if x != nil {
+		return x.Anchor
+	}
+	return ""
 }
 
 // The verdict on one request. The fields from policy to wait describe the limit
@@ -2786,14 +2796,15 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\x05quiet\x18\x12 \x01(\bR\x05quiet\x12\x19\n" +
 	"\bcheck_id\x18\x13 \x01(\x06R\acheckId\x12\x1b\n" +
 	"\tcheck_age\x18\x14 \x01(\x01R\bcheckAge\x12\x1a\n" +
-	"\bimported\x18\x15 \x01(\bR\bimported\"\xa9\x01\n" +
+	"\bimported\x18\x15 \x01(\bR\bimported\"\xc1\x01\n" +
 	"\vInlineLimit\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x120\n" +
 	"\talgorithm\x18\x03 \x01(\x0e2\x12.weir.v1.AlgorithmR\talgorithm\x12\x14\n" +
 	"\x05count\x18\x04 \x01(\x04R\x05count\x12\x16\n" +
 	"\x06period\x18\x05 \x01(\x01R\x06period\x12\x14\n" +
-	"\x05burst\x18\x06 \x01(\x04R\x05burst\"\xac\x06\n" +
+	"\x05burst\x18\x06 \x01(\x04R\x05burst\x12\x16\n" +
+	"\x06anchor\x18\a \x01(\tR\x06anchor\"\xac\x06\n" +
 	"\rCheckResponse\x12\x18\n" +
 	"\aallowed\x18\x01 \x01(\bR\aallowed\x12'\n" +
 	"\x06reason\x18\x02 \x01(\x0e2\x0f.weir.v1.ReasonR\x06reason\x12\x16\n" +

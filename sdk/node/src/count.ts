@@ -58,6 +58,11 @@ export class Count {
     }
   }
 
+  /** Has each later fixed window begin with its first hit. */
+  leaveGrid(): void {
+    this.windowEnd = 0;
+  }
+
   /** Takes the numbers of a limit. What was used stays used, but a denial by other numbers ends. */
   renumber({ algorithm, limit, window }: Pick<LimitStatus, "algorithm" | "limit" | "window">): void {
     if (limit !== this.limit) this.deniedUntil = 0;

@@ -88,6 +88,7 @@ export class Memory {
       limits.forEach(({ place }, i) => {
         const [status, limit] = [statusAt(verdict, place), policy.limits[i]];
         counts[i].learn(status, limit.cost(ask), asked, now);
+        if (ask.limit?.options.anchor) counts[i].leaveGrid();
         if (status.algorithm === "concurrency") limit.ttl = Math.max(limit.ttl, status.reset);
         if (status.permit) this.hold(status.permit, counts[i], limit.cost(ask), status.reset, now);
       });

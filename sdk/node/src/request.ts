@@ -24,13 +24,14 @@ export type Cost = number | Readonly<Record<string, number>>;
 /**
  * A limit in code, as `new Limit("ann", "10/m")`, by default a sliding window. Limits with the same name and key share
  * one count, and the default name is made of the algorithm and the rate. For concurrency, "2/m" is two permits that
- * expire after a minute.
+ * expire after a minute. With the anchor "first_hit", a fixed_window begins with the key's first hit, and not on the
+ * clock's grid.
  */
 export class Limit {
   constructor(
     readonly key: Value,
     readonly rate: string,
-    readonly options: { name?: string; algorithm?: Algorithm; burst?: number } = {},
+    readonly options: { name?: string; algorithm?: Algorithm; burst?: number; anchor?: "first_hit" } = {},
   ) {}
 }
 
@@ -125,19 +126,22 @@ function encodeAttributes(attributes: Attributes): string {
 /** The last limit of each rate, with its JSON. */
 const limits = new Map<string, Limit["options"] & { json: string }>();
 
-export function limitName({ rate, options: { name, algorithm = "sliding_window" } }: Limit): string {
-  return name === undefined ? `${algorithm}:${parseRate(rate).join(":")}ms` : name;
+export function limitName({ rate, options: { name, algorithm = "sliding_window", anchor } }: Limit): string {
+  return name === undefined ? `${anchor || algorithm}:${parseRate(rate).join(":")}ms` : name;
 }
 
 /** Returns the JSON of a limit without its key and its braces. */
 function limitFields(limit: Limit): string {
-  const { rate, options: { name, algorithm = "sliding_window", burst } } = limit;
+  const { rate, options: { name, algorithm = "sliding_window", burst, anchor } } = limit;
   const last = limits.get(rate);
-  if (last && last.name === name && last.algorithm === algorithm && last.burst === burst) return last.json;
+  if (last && last.name === name && last.algorithm === algorithm && last.burst === burst && last.anchor === anchor) {
+    return last.json;
+  }
   const [count, period] = parseRate(rate);
-  const json = JSON.stringify({ name: limitName(limit), algorithm, count, period: period / 1000, burst }).slice(1, -1);
+  const fields = { name: limitName(limit), algorithm, count, period: period / 1000, burst, anchor };
+  const json = JSON.stringify(fields).slice(1, -1);
   if (limits.size === MAX_RATES) limits.clear();
-  limits.set(rate, { name, algorithm, burst, json });
+  limits.set(rate, { name, algorithm, burst, anchor, json });
   return json;
 }
 

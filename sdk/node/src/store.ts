@@ -15,19 +15,27 @@ export interface Count {
 }
 
 /**
- * A store for express-rate-limit, which counts in fixed windows that are aligned to the clock. That package compares
- * the count with its limit, so the limit that nodes see is as high as possible.
+ * A store for express-rate-limit, which counts in fixed windows. That package compares the count with its limit, so the
+ * limit that nodes see is as high as possible.
  */
 export class RateLimitStore {
   readonly localKeys = false;
   readonly prefix: string;
+  private readonly options: Limit["options"];
   private windowMs = 60_000;
   /** The last hits that the client has counted without a node, by their keys. */
   private readonly localHits = new Map<string, Verdict[]>();
 
-  /** Give each limiter its own prefix. */
-  constructor(private readonly client: BaseClient, { prefix = "rl:" }: { prefix?: string } = {}) {
+  /**
+   * Give each limiter its own prefix. Windows are aligned to the clock. With the anchor "first_hit", each begins with
+   * its key's first hit, as in the store for Redis.
+   */
+  constructor(
+    private readonly client: BaseClient,
+    { prefix = "rl:", anchor }: { prefix?: string; anchor?: "first_hit" } = {},
+  ) {
     this.prefix = prefix;
+    this.options = { algorithm: "fixed_window", anchor };
   }
 
   init({ windowMs }: { windowMs: number }): void {
@@ -63,7 +71,7 @@ export class RateLimitStore {
   }
 
   private limit(key: string): Limit {
-    return new Limit(this.prefix + key, `${MAX_HITS}/${this.windowMs}ms`, { algorithm: "fixed_window" });
+    return new Limit(this.prefix + key, `${MAX_HITS}/${this.windowMs}ms`, this.options);
   }
 
   private count({ policy, limit, remaining, reset, reason, degradedReason }: Verdict): Count {

@@ -154,7 +154,7 @@ class KnownPolicy:
 
 def policy_of_limit(domain: str, limit: Limit) -> KnownPolicy:
     count, period = parse_rate(limit.rate)
-    name, most, window = limit_name(limit.rate, limit.name, limit.algorithm), count, period / 1000
+    name, most, window = limit_name(limit.rate, limit.name, limit.algorithm, limit.anchor), count, period / 1000
     if limit.algorithm == "concurrency":
         window = 0
     elif limit.algorithm in BUCKETS and count and limit.burst:

@@ -114,6 +114,8 @@ class Memory:
         for count, limit, described in zip(entry.counts, policy.limits, limits):
             status = status_at(verdict, described["place"])
             count.learn(status, limit.cost(ask), asked, now)
+            if ask.limit and ask.limit.anchor:  # its later windows follow no grid
+                count.window_end = 0
             if status.algorithm == "concurrency":
                 limit.ttl = max(limit.ttl, status.reset)
             if status.permit:

@@ -33,7 +33,7 @@ class Limit:
     """A limit in code, as Limit("ann", "10/m"). Limits with the same name and key share one count.
 
     The default name is made of the algorithm and the rate. For concurrency, "2/m" is two permits that expire after
-    a minute.
+    a minute. With anchor="first_hit", a fixed_window begins with the key's first hit, and not on the clock's grid.
     """
 
     key: Value
@@ -42,6 +42,7 @@ class Limit:
     name: str = ""
     algorithm: Algorithm = "sliding_window"
     burst: int = 0
+    anchor: Literal["first_hit"] | None = None
 
 
 Subject = Attributes | Limit
@@ -129,17 +130,17 @@ def encode_attributes(attributes: Attributes) -> dict[str, str]:
     return values
 
 
-def limit_name(rate: str, name: str, algorithm: str) -> str:
+def limit_name(rate: str, name: str, algorithm: str, anchor: str | None = None) -> str:
     count, period = parse_rate(rate)
-    return name or f"{algorithm}:{count}:{period}ms"
+    return name or f"{anchor or algorithm}:{count}:{period}ms"
 
 
 @functools.lru_cache(maxsize=256, typed=True)
-def limit_fields(rate: str, name: str, algorithm: str, burst: int) -> str:
+def limit_fields(rate: str, name: str, algorithm: str, burst: int, anchor: str | None) -> str:
     """Returns the JSON of a limit without its key and its braces."""
     count, period = parse_rate(rate)
-    return to_json({"name": limit_name(rate, name, algorithm), "algorithm": algorithm, "count": count,
-                    "period": period / 1000, "burst": burst})[1:-1]
+    return to_json({"name": limit_name(rate, name, algorithm, anchor), "algorithm": algorithm, "count": count,
+                    "period": period / 1000, "burst": burst, **({"anchor": anchor} if anchor else {})})[1:-1]
 
 
 def encode(domain: str, subject: Subject, hits: int, flags: Json) -> str:
@@ -152,7 +153,7 @@ def encode(domain: str, subject: Subject, hits: int, flags: Json) -> str:
             start += f',"{name}":{"true" if value is True else to_json(value)}'
     if not isinstance(subject, Limit):
         return f'{start},"attributes":{to_json(encode_attributes(subject))}}}'
-    options = subject.rate, subject.name, subject.algorithm, subject.burst
+    options = subject.rate, subject.name, subject.algorithm, subject.burst, subject.anchor
     try:
         limit = limit_fields(*options)
     except TypeError:  # an option cannot be hashed, so the node judges it

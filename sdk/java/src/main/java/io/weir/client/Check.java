@@ -90,7 +90,7 @@ public final class Check {
      */
     public static Check limit(String key, String rate) {
         InlineLimit limit =
-                new InlineLimit(Attributes.shortKey(key), Rate.parse(rate), "", Algorithm.SLIDING_WINDOW, 0);
+                new InlineLimit(Attributes.shortKey(key), Rate.parse(rate), "", Algorithm.SLIDING_WINDOW, 0, false);
         return new Check(Map.of(), limit, 1);
     }
 
@@ -108,13 +108,14 @@ public final class Check {
      */
     public Check name(String name) {
         InlineLimit old = limitFor("a name");
-        return with(new InlineLimit(old.key(), old.rate(), checkedName("name", name), old.algorithm(), old.burst()));
+        return with(new InlineLimit(
+                old.key(), old.rate(), checkedName("name", name), old.algorithm(), old.burst(), old.firstHit()));
     }
 
     /** Returns this limit in code with another algorithm. */
     public Check algorithm(Algorithm algorithm) {
         InlineLimit old = limitFor("an algorithm");
-        return with(new InlineLimit(old.key(), old.rate(), old.ownName(), algorithm, old.burst()));
+        return with(new InlineLimit(old.key(), old.rate(), old.ownName(), algorithm, old.burst(), old.firstHit()));
     }
 
     /** Returns this token or leaky bucket in code with the most hits at once. The default is the rate's count. */
@@ -123,7 +124,16 @@ public final class Check {
         if (burst < 1) {
             throw new IllegalArgumentException("the burst is " + burst + ": give at least 1");
         }
-        return with(new InlineLimit(old.key(), old.rate(), old.ownName(), old.algorithm(), burst));
+        return with(new InlineLimit(old.key(), old.rate(), old.ownName(), old.algorithm(), burst, old.firstHit()));
+    }
+
+    /**
+     * Returns this limit in code as a fixed window that begins with the key's first hit, and not on the clock's grid.
+     * Nodes of v0.8.0 and earlier refuse it.
+     */
+    public Check anchorAtFirstHit() {
+        InlineLimit old = limitFor("an anchor");
+        return with(new InlineLimit(old.key(), old.rate(), old.ownName(), Algorithm.FIXED_WINDOW, old.burst(), true));
     }
 
     private Check with(InlineLimit other) {

@@ -96,6 +96,11 @@ final class Count {
         }
     }
 
+    /** Has each later fixed window begin with its first hit. */
+    void leaveGrid() {
+        windowEnd = 0;
+    }
+
     /** Takes the numbers of a limit. What was used stays used, but a denial by other numbers ends. */
     void renumber(@Nullable Algorithm algorithm, double limit, double window) {
         if (limit != this.limit) {

@@ -26,6 +26,9 @@ final class Counts {
             LimitStatus status = statuses.get(i);
             KnownLimit limit = policy.limits.get(i);
             counts.get(i).learn(status, limit.cost(check), asked, now);
+            if (check.limit != null && check.limit.firstHit()) {
+                counts.get(i).leaveGrid();
+            }
             if (limit.isConcurrency()) {
                 limit.ttl = Math.max(limit.ttl, status.reset);
             }

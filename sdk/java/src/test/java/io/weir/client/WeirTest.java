@@ -84,6 +84,21 @@ class WeirTest {
     }
 
     @Test
+    void aWindowMayBeginWithTheFirstHit() {
+        Verdict verdict = weir.check(Check.limit(newKey(), "1/300d").anchorAtFirstHit());
+        assertEquals("first_hit:1:25920000000ms", verdict.deciding.name);
+        assertEquals(300 * 86400, verdict.deciding.reset);
+
+        Check check = Check.limit(newKey(), "1/m").anchorAtFirstHit();
+        Counts counts = new Counts();
+        KnownPolicy policy = KnownPolicy.of(check.limitFor("a test"));
+        counts.learn(policy, check, List.of(weir.check(check).deciding), 1, 1);
+        Count count = counts.charges(List.of(policy), check).get(0).count();
+        count.take(1, 100);
+        assertEquals(60, count.retryAfter(1, 100), 1e-6);
+    }
+
+    @Test
     void concurrentChecksAreExactBesideMalformedOnes() throws Exception {
         Check check = Check.limit(newKey(), "500/h").algorithm(Check.Algorithm.SLIDING_LOG);
         List<Integer> passed = Nodes.atOnce(64, () -> {
