@@ -7,6 +7,7 @@ import io.weir.client.Reservation;
 import io.weir.client.Verdict;
 import io.weir.client.Weir;
 import io.weir.client.WeirException;
+import io.weir.client.internal.Json;
 import io.weir.client.servlet.Admission.Caller;
 import jakarta.servlet.DispatcherType;
 import jakarta.servlet.Filter;
@@ -278,6 +279,14 @@ public final class WeirFilter implements Filter {
         public Builder key(Function<HttpServletRequest, @Nullable String> key) {
             this.key = key;
             return this;
+        }
+
+        /** Has a rate count by the first value of a header. A request without it counts by the client's address. */
+        public Builder keyHeader(String header) {
+            if (!header.matches("[\\w!#$%&'*+.^`|~-]+")) {
+                throw new IllegalArgumentException(Json.quote(header) + " is not the name of a header");
+            }
+            return key(request -> RequestAttributes.header(request, header));
         }
 
         /** Exempts requests. A second call replaces the first, and warns. */

@@ -8,7 +8,7 @@ import java.lang.annotation.RetentionPolicy;
 import java.lang.annotation.Target;
 
 /**
- * Limits a handler of Spring MVC by its user, or else by the client's address.
+ * Limits a handler of Spring MVC by its user or by a header, or else by the client's address.
  *
  * <pre>
  * &#64;RateLimit("10/m")
@@ -28,10 +28,16 @@ public @interface RateLimit {
     String[] value();
 
     /**
-     * Handlers with the same name share a count, and need the same rates. By default each has its own count, which
-     * starts again if the handler is renamed.
+     * Handlers with the same name share a count, and need the same rates and header. By default each has its own count,
+     * which starts again if the handler is renamed.
      */
     String name() default "";
+
+    /**
+     * The header whose value is counted in place of the user, such as "X-Api-Key". It may be a placeholder. A request
+     * without it counts by the client's address. Each new value gets a new count, so verify the header before the handler.
+     */
+    String header() default "";
 
     /** The statuses that count, such as 401. Other requests are given back. By default all count. */
     int[] countStatus() default {};

@@ -12,6 +12,7 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Supplier;
@@ -35,6 +36,7 @@ final class RateLimitInterceptor implements AsyncHandlerInterceptor {
     private final ConfigurableBeanFactory beans;
     private final Map<Route, List<WeirFilter>> filters = new ConcurrentHashMap<>();
     private final Map<String, Set<Rate>> ratesByName = new ConcurrentHashMap<>();
+    private final Map<String, String> headersByName = new ConcurrentHashMap<>();
 
     RateLimitInterceptor(Supplier<WeirFilter.Builder> builders, ConfigurableBeanFactory beans) {
         this.builders = builders;
@@ -95,6 +97,11 @@ final class RateLimitInterceptor implements AsyncHandlerInterceptor {
             String name = limit.name().isEmpty() ? defaultName(route, level) : limit.name();
             WeirFilter.Builder builder = builders.get().rate(name, rates);
             requireSameRates(name, rates);
+            String header = Objects.requireNonNullElse(beans.resolveEmbeddedValue(limit.header()), "");
+            requireSameHeader(name, header);
+            if (!limit.header().isEmpty()) {
+                builder.keyHeader(header);
+            }
             int[] statuses = limit.countStatus();
             if (IntStream.of(statuses).anyMatch(status -> status < 100 || status > 599)) {
                 throw new IllegalArgumentException("countStatus is " + Arrays.toString(statuses) + ": give 100 to 599");
@@ -117,6 +124,15 @@ final class RateLimitInterceptor implements AsyncHandlerInterceptor {
         if (earlier != null && !earlier.equals(own)) {
             throw new IllegalArgumentException(
                     "the name " + name + " has other rates elsewhere: give the same rates, or another name");
+        }
+    }
+
+    /** Otherwise a caller could use up the count of a user, by sending that user's name in the header. */
+    private void requireSameHeader(String name, String header) {
+        String earlier = headersByName.putIfAbsent(name, header);
+        if (earlier != null && !earlier.equalsIgnoreCase(header)) {
+            throw new IllegalArgumentException(
+                    "the name " + name + " counts by something else elsewhere: give the same header, or another name");
         }
     }
 

@@ -91,7 +91,7 @@ class SpringTest {
                 "server.forward-headers-strategy=native",
                 "spring.threads.virtual.enabled=true");
         open = start(
-                List.of(Inheriting.class),
+                List.of(Inheriting.class, ByHeader.class),
                 "spring.security.filter.dispatcher-types=include",
                 "server.forward-headers-strategy=framework");
     }
@@ -508,6 +508,29 @@ class SpringTest {
         void suggest() {}
     }
 
+    @RestController
+    static class ByHeader {
+        @RateLimit(value = "3/h", header = "${tenant.header:X-Tenant}")
+        @GetMapping("/tenant")
+        void tenant() {
+            Shop.SERVED.incrementAndGet();
+        }
+    }
+
+    @RestController
+    static class BadHeader {
+        @RateLimit(value = "3/h", header = "X-Tenant:")
+        @GetMapping("/tenant")
+        void tenant() {}
+    }
+
+    @RestController
+    static class OtherHeader {
+        @RateLimit(value = "100/d", name = "rows", header = "X-Tenant")
+        @GetMapping("/tenant")
+        void tenant() {}
+    }
+
     static class Proxied {
         @Bean
         static BeanNameAutoProxyCreator proxies() {
@@ -592,6 +615,20 @@ class SpringTest {
     @Test
     void aNameWithDifferentRatesStopsTheStart() {
         assertStops("the name search has other rates", () -> start(List.of(SameName.class)));
+    }
+
+    @Test
+    void aLimitCountsByAHeaderOrElseByTheAddress() throws IOException {
+        for (String header : List.of("X-Tenant: ann", "x-tenant: bob", "X-Other: ann")) {
+            assertEquals(3, servedOfEight(port(open), List.of("/tenant"), header), header);
+        }
+        assertEquals(429, Http.get(port(open), "/tenant", "X-Tenant: ").status());
+    }
+
+    @Test
+    void aMalformedOrDifferentHeaderStopsTheStart() {
+        assertStops("\"X-Tenant:\" is not the name of a header", () -> start(List.of(BadHeader.class)));
+        assertStops("the name rows counts by something else", () -> start(List.of(OtherHeader.class)));
     }
 
     @Test
