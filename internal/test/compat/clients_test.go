@@ -31,7 +31,7 @@ type clientPackage struct {
 const sdkTools = "../../../dist/sdk-tools"
 
 var clientPackages = []clientPackage{
-	{"python", sdkTools + "/oldest/bin/python", "names.py", []string{"-c", "import django, fastapi, flask"}},
+	{"python", sdkTools + "/oldest/bin/python", "names.py", []string{"-c", "import django, fastapi, flask, limits"}},
 	{"node", sdkTools + "/newest/bin/node", "names.cjs", []string{"-e", "require.resolve('typescript')"}},
 }
 
