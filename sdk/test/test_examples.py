@@ -18,7 +18,8 @@ FOLDER = Path("testdata/examples")
 # Each example is known by a word that no earlier one of its page has.
 PYTHON = {"fastapi": "current_user_id", "flask": "load_user", "django": "HttpRequest"}
 NODE = {"limits": "// limits.ts", "express": "middleware(", "fastify": "fastifyLimit", "hono": "honoLimit",
-        "next": "const GET", "koa": "koaLimit", "nest": "nestLimit", "worker": "cloudflare:workers"}
+        "next": "const GET", "koa": "koaLimit", "nest": "nestLimit", "worker": "cloudflare:workers",
+        "unlimited": "UnlimitedClient"}
 BY_USER = [200] * 5 + [429, 200]  # six requests of one user, and one of another
 
 
@@ -32,7 +33,8 @@ def python_examples(node):
               for block in blocks_of("sdk/python/README.md", "python")]
     for i, block in enumerate(blocks):
         name = next((name for name, word in PYTHON.items() if word in block), i)
-        (FOLDER / f"with_{name}.py").write_text(block if "Client(" in block else blocks[i - 1] + block)
+        is_whole = "Client(" in block or "storage_uri" in block
+        (FOLDER / f"with_{name}.py").write_text(block if is_whole else blocks[i - 1] + block)
     (FOLDER / "paced.py").write_text(with_word(blocks_of("docs/outgoing.md", "python"), "httpx2"))
 
 
@@ -63,6 +65,12 @@ def test_python_limits_by_user(python_examples, framework):
 def test_node_limits_by_user(node_examples, framework):
     output = subprocess.check_output(["node", "drive.mjs", framework], cwd=FOLDER, timeout=60)
     assert json.loads(output.splitlines()[-1]) == BY_USER
+
+
+def test_the_examples_of_tests_need_no_node(node_examples: None) -> None:
+    example = with_word(blocks_of("sdk/python/README.md", "python"), "UnlimitedClient")
+    subprocess.run([sys.executable, "-c", example], check=True, timeout=60)
+    subprocess.run(["node", "unlimited.js"], cwd=FOLDER, check=True, timeout=60)
 
 
 def test_the_guard_for_nest_counts_each_call_of_a_resolver(node_examples: None) -> None:
