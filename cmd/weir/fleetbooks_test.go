@@ -63,7 +63,8 @@ func (f *fleet) exact() error {
 		if err != nil {
 			return err
 		}
-		if got.GetDegraded() || int(got.GetRemaining()) != countedLimit-f.charged {
+		isCold := got.GetDegradedReason() == weirv1.DegradedReason_DEGRADED_REASON_COLD
+		if (got.GetDegraded() && (!isCold || !f.mayBeCold)) || int(got.GetRemaining()) != countedLimit-f.charged {
 			return fmt.Errorf("key %d at %s, after %d hits: %v", key, m.NodeID, f.charged, got)
 		}
 	}

@@ -57,6 +57,8 @@ type fleet struct {
 	changes  int // of the policies
 	charged  int // the hits of each counted key
 	firstKey int // of the counted keys
+	// mayBeCold is set if a key's owner and replica may have been lost together. Its verdicts then say cold until its window ends.
+	mayBeCold bool
 
 	mu      sync.Mutex
 	running []*machine // written under mu, by the test's goroutine

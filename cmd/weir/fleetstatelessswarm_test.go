@@ -34,6 +34,7 @@ func TestFleetStatelessSwarm(t *testing.T) {
 }
 
 func (s *statelessSwarm) play() {
+	s.mayBeCold = true
 	s.chooseSeeds()
 	if s.random.IntN(8) > 0 { // TLS handshakes take most of the time of a run
 		s.keys = ""
