@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -16,6 +17,7 @@ import (
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/httpverdict"
+	"github.com/weir-io/weir/internal/attribute/urlpath"
 )
 
 // releaseTimeout bounds giving permits back after the handler has returned.
@@ -152,10 +154,10 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 		return
 	}
 	request := m.request(r)
-	if name := ambiguous(r, request.Attributes); name != "" {
-		m.opts.OnError(r, status.Errorf(codes.InvalidArgument, "attribute %s is ambiguous", name))
+	if name, cause := ambiguous(r, request.Attributes); cause != "" {
+		m.opts.OnError(r, status.Errorf(codes.InvalidArgument, "attribute %s is ambiguous: %s", name, cause))
 		refuse(r)
-		write(w, httpverdict.StatusMalformed, httpverdict.Malformed(httpverdict.StatusMalformed, "attribute "+name))
+		write(w, httpverdict.StatusMalformed, httpverdict.Refusal(httpverdict.StatusMalformed, string(cause)))
 		return
 	}
 	own := &passage{request: request, requestHeader: r.Header, responseHeader: w.Header()}
@@ -256,18 +258,21 @@ func tell(header http.Header, said *httpverdict.Verdict, legacy bool) {
 }
 
 // ambiguous returns the name of an attribute that the handler may read differently than the
-// check does, "" for none.
-func ambiguous(r *http.Request, attributes []Attribute) string {
+// check does, and why. The cause is "" if there is none.
+func ambiguous(r *http.Request, attributes []Attribute) (name string, cause urlpath.Cause) {
 	for i, a := range attributes {
 		if a.Value == "" || isEnds(a) { // left out, or made by weir
 			continue
 		}
 		twice := slices.ContainsFunc(attributes[:i], func(b Attribute) bool { return b.Key == a.Key && b.Value != "" })
-		if twice || a.Key == httpattr.NamePath && httpattr.Ambiguous(requestTarget(r)) {
-			return a.Key
+		if twice {
+			return a.Key, urlpath.Cause("the attribute " + a.Key + " is repeated")
+		}
+		if isPath(a) && httpattr.Ambiguous(requestTarget(r)) {
+			return a.Key, cmp.Or(urlpath.Refusal(requestTarget(r)), urlpath.FinalLineFeed)
 		}
 	}
-	return ""
+	return "", ""
 }
 
 // checkable replaces values that a check would refuse by ones of their own: clients choose

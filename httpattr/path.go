@@ -43,48 +43,11 @@ func decodedPath(target string) (path string, ok bool) {
 		return target, true
 	}
 	raw, _, _ := strings.Cut(target, "?")
-	raw, _, fragment := strings.Cut(raw, "#") // net/http keeps it as a part of the path
-	backslash := strings.Contains(raw, `\`)   // some servers end the host at it
-	if raw = rawPath(raw); raw == "" {
-		return "", isHostPort(target)
-	}
-	path, ok = urlpath.Unescape(raw)
-	return path, ok && !fragment && !backslash && !urlpath.Ambiguous(raw)
+	raw, _, _ = strings.Cut(raw, "#")
+	raw = urlpath.Of(raw)
+	path, _ = urlpath.Unescape(raw)
+	return path, urlpath.Refusal(target) == "" && !urlpath.EndsWithLineFeed(raw)
 }
-
-// rawPath returns the path of "/path", "scheme:/path" or "scheme://host/path", and "" for
-// any other form.
-func rawPath(target string) string {
-	if strings.HasPrefix(target, "/") {
-		return target
-	}
-	scheme, rest, _ := strings.Cut(target, ":")
-	if !consistsOf(scheme, letters+digits+"+-.") || !strings.HasPrefix(rest, "/") {
-		return ""
-	}
-	rest, hasHost := strings.CutPrefix(rest, "//")
-	if !hasHost {
-		return rest
-	}
-	if i := strings.IndexByte(rest, '/'); i >= 0 {
-		return rest[i:]
-	}
-	return "/"
-}
-
-const (
-	letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
-	digits  = "0123456789"
-)
-
-// isHostPort reports whether a target has the form that CONNECT takes.
-func isHostPort(target string) bool {
-	i := strings.LastIndexByte(target, ':')
-	return i >= 0 && consistsOf(target[:i], letters+digits+"-._[:]") && consistsOf(target[i+1:], digits)
-}
-
-// consistsOf reports whether s is one or more characters of set.
-func consistsOf(s, set string) bool { return s != "" && strings.Trim(s, set) == "" }
 
 // withoutDots removes dot segments (RFC 3986, 5.2.4) and empty segments from a path that
 // begins with a slash.

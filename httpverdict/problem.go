@@ -57,6 +57,11 @@ func Malformed(status int, part string) []byte {
 		Detail: "the " + part + " of the request is malformed or there twice: it cannot be told apart from others"}.text()
 }
 
+// Refusal returns the body of a response to a request that is refused for a cause, such as "the path has a dot segment".
+func Refusal(status int, cause string) []byte {
+	return problem{Type: "about:blank", Title: "Bad request", Status: status, Detail: cause}.text()
+}
+
 // Body returns the body of a denial with a status, which is mostly that of Status, and its
 // type: that of Response, or a problem document.
 func (v *Verdict) Body(status int) (contentType string, body []byte) {

@@ -69,7 +69,7 @@ func (n *instance) makeServers(bound *listeners) error {
 	n.servers = []server{{grpc, "gRPC", certs.GRPC, bound.grpc}, {http, "HTTP", certs.HTTP, bound.http}}
 	if bound.resp != nil {
 		redis := resp.New(resp.Config{
-			Limiter: n.limiter, Gate: gate, Budget: budget, Guard: guard, Domain: c.RESPDomain, Shed: &n.shed,
+			Limiter: n.limiter, Gate: gate, Budget: budget, Guard: guard, Domain: c.RESPDomain, Shed: &n.shed, Logger: n.log,
 		})
 		n.servers = append(n.servers, server{redis, "RESP", certs.RESP, bound.resp})
 	}
@@ -152,7 +152,7 @@ func (n *instance) mountFrontEnds(grpc *grpcapi.Server, http *httpapi.Server, ga
 	}).Methods())
 	rls := envoy.New(envoy.Config{
 		Limiter: n.limiter, Gate: gate, Policies: m.Store.Policies, Headers: c.EnvoyHeaders,
-		CountRefused: c.EnvoyCountRefused, Metrics: n.metrics,
+		CountRefused: c.EnvoyCountRefused, Metrics: n.metrics, Logger: n.log,
 	})
 	rls.Register(grpc)
 	rls.Mount(http)

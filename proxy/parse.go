@@ -5,6 +5,7 @@ import (
 
 	"github.com/weir-io/weir/httpverdict"
 	"github.com/weir-io/weir/internal/attribute/httpsource"
+	"github.com/weir-io/weir/internal/attribute/urlpath"
 )
 
 // A refusal answers a request before any limit is asked.
@@ -42,9 +43,14 @@ func (f *refusal) send(w http.ResponseWriter, v *visit) {
 	}
 }
 
-// writeMalformed answers a request of which a part is ambiguous.
-func writeMalformed(w http.ResponseWriter, part string) {
+// logRefusal logs why a request is refused.
+func (p *Proxy) logRefusal(cause urlpath.Cause) {
+	p.log.Warn("a request was refused", "cause", string(cause))
+}
+
+// writeMalformed responds to a request that is refused for a cause.
+func writeMalformed(w http.ResponseWriter, cause urlpath.Cause) {
 	w.Header().Set("Content-Type", httpverdict.ContentType)
 	w.WriteHeader(httpverdict.StatusMalformed)
-	_, _ = w.Write(httpverdict.Malformed(httpverdict.StatusMalformed, part)) // an error means that the client has disconnected
+	_, _ = w.Write(httpverdict.Refusal(httpverdict.StatusMalformed, string(cause))) // the client may have disconnected
 }

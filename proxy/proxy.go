@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -124,7 +125,7 @@ func New(cfg Config) (*Proxy, error) {
 	}
 	p := &Proxy{cfg: cfg, log: slog.New(slog.DiscardHandler)}
 	if cfg.Logger != nil { // while a node or the service is away, every request would make a line
-		p.log = slog.New(collapse.New(cfg.Logger.Handler(), "attribute", "route"))
+		p.log = slog.New(collapse.New(cfg.Logger.Handler(), "attribute", "route", "cause"))
 	}
 	if err := p.setSources(); err != nil {
 		return nil, err
@@ -245,7 +246,7 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (p *Proxy) answer(x *exchange, r *http.Request) {
 	r, parsed, refused := p.parse(x, r)
 	defer releaseBody(r)
-	attributes, odd := p.describe(r, parsed)
+	attributes, cause := p.describe(r, parsed)
 	for _, a := range x.api.attributes(p.cfg.API) {
 		if a.Value != "" {
 			attributes = append(attributes, a)
@@ -260,8 +261,9 @@ func (p *Proxy) answer(x *exchange, r *http.Request) {
 	switch {
 	case refused != nil:
 		refused.send(x, x.visit)
-	case odd != "":
-		writeMalformed(x, odd)
+	case cause != "":
+		p.logRefusal(cause)
+		writeMalformed(x, cause)
 	default:
 		p.handler.ServeHTTP(x, r.WithContext(context.WithValue(r.Context(), exchangeKey{}, x)))
 		p.recordCostFields(x)
@@ -272,15 +274,14 @@ func (p *Proxy) answer(x *exchange, r *http.Request) {
 	}
 }
 
-// describe returns the attributes of a request, or which part of it is ambiguous. The service
-// may read such a part in another way, and so get around a limit.
-func (p *Proxy) describe(r *http.Request, parsed httpsource.Parsed) (attributes []client.Attribute, odd string) {
-	if odd = oddInHTTP2(r); odd != "" {
-		return nil, odd
-	}
+// describe returns the attributes of a request, or why it is refused. The service may read an ambiguous part in another
+// way, and so get around a limit.
+func (p *Proxy) describe(r *http.Request, parsed httpsource.Parsed) (attributes []client.Attribute, cause urlpath.Cause) {
 	// The service gets this path, also if a header replaces the attribute or a handler before the proxy has changed it.
-	if httpsource.UnsafeToForward(targetOf(r)) || urlpath.Ambiguous("/"+r.URL.EscapedPath()) {
-		return nil, httpattr.NamePath
+	cause = cmp.Or(refusalInHTTP2(r), urlpath.Refusal(targetOf(r)), urlpath.SegmentRefusal("/"+r.URL.EscapedPath()))
+	cause = cmp.Or(cause, urlpath.RefusalWithoutReadings(targetOf(r)))
+	if cause != "" {
+		return nil, cause
 	}
 	sources := p.direct
 	peer, field := httpattr.Peer(r.RemoteAddr), httpsource.ClientField(p.proxied)
@@ -296,10 +297,10 @@ func (p *Proxy) describe(r *http.Request, parsed httpsource.Parsed) (attributes 
 	}
 	own := httpattr.Request{Method: r.Method, Target: targetOf(r), Host: r.Host}
 	attributes = make([]client.Attribute, 0, 8)
-	odd = parsed.Read(r, own, sources, p.cfg.Proxies, func(name, value string) {
+	cause = parsed.Read(r, own, sources, p.cfg.Proxies, func(name, value string) {
 		attributes = append(attributes, client.Attr(name, value))
 	})
-	return attributes, odd
+	return attributes, cause
 }
 
 // targetOf returns the target of a request as its client sent it.

@@ -114,7 +114,8 @@ func (t *tokens) claims(r *http.Request) (httpsource.Claims, *refusal) {
 	case fault == usertoken.Valid:
 		return claims, nil
 	case fault == usertoken.Repeated:
-		return nil, &refusal{malformed, func(w http.ResponseWriter) { writeMalformed(w, "field Authorization") }}
+		t.log.Warn("a request was refused", "cause", string(httpsource.RepeatedToken))
+		return nil, &refusal{malformed, func(w http.ResponseWriter) { writeMalformed(w, httpsource.RepeatedToken) }}
 	case required:
 		return nil, &refusal{denied, func(w http.ResponseWriter) { usertoken.Refuse(w, fault, 0) }}
 	}

@@ -1,6 +1,7 @@
 package decide
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -16,6 +17,7 @@ import (
 	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/httpverdict"
 	"github.com/weir-io/weir/internal/attribute/httpsource"
+	"github.com/weir-io/weir/internal/attribute/urlpath"
 	"github.com/weir-io/weir/internal/base/cors"
 	"github.com/weir-io/weir/internal/base/noverdict"
 	"github.com/weir-io/weir/internal/base/trouble"
@@ -58,7 +60,7 @@ type Handler struct {
 func New(cfg Config) *Handler {
 	h := &Handler{cfg: cfg, log: slog.New(slog.DiscardHandler)}
 	if cfg.Logger != nil { // a mistake comes with every question
-		h.log = slog.New(collapse.New(cfg.Logger.Handler(), "domain", "attribute"))
+		h.log = slog.New(collapse.New(cfg.Logger.Handler(), "domain", "attribute", "cause"))
 	}
 	return h
 }
@@ -111,12 +113,8 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer turn.Leave() // the answer is sent after the handler has returned
 	x := exchanges.Get().(*exchange)
 	defer x.release()
-	if odd := h.describe(x, q, r, claims); odd != "" {
-		if odd == httpattr.NameHost {
-			h.log.Warn("a request to /v1/decide names different hosts and was refused: let the proxy send one",
-				"domain", q.domain, trouble.Repeats)
-		}
-		q.refuse(w, r, odd)
+	if cause := h.describe(x, q, r, claims); cause != "" {
+		h.refuse(w, r, q, cause)
 		return
 	}
 	h.warn(r, q, x.attributes)
@@ -128,7 +126,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case v.Err != nil && v.Err.BadCost:
 		noverdict.Report(w, v.Err.Error())
-		q.refuse(w, r, "cost")
+		h.refuse(w, r, q, "the cost of the request is missing or not a whole number")
 	case v.Err != nil && v.Err.Code == limiter.InvalidArgument:
 		problem.Write(w, v.Err)
 	case v.Err != nil:
@@ -140,9 +138,8 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// describe takes the client's request into x, as attributes. It returns which part cannot
-// be told apart from others, "" for none.
-func (h *Handler) describe(x *exchange, q *question, r *http.Request, claims httpsource.Claims) (odd string) {
+// describe takes the client's request into x, as attributes. It returns why the request is refused, or "".
+func (h *Handler) describe(x *exchange, q *question, r *http.Request, claims httpsource.Claims) urlpath.Cause {
 	x.attributes = x.attributes[:0]
 	forwarded := httpattr.Request{
 		Method: first(r.Header["X-Forwarded-Method"]), Target: first(r.Header["X-Forwarded-Uri"]),
@@ -210,15 +207,17 @@ func canonical(name string) string {
 	return http.CanonicalHeaderKey(name)
 }
 
-// refuse answers a request of which a part cannot be told apart from others. It is a denial
-// if the proxy said what one is: some let everything pass that ends in another status.
-func (q *question) refuse(w http.ResponseWriter, r *http.Request, part string) {
-	status := q.deny
-	if status == 0 {
-		status = httpverdict.StatusMalformed
-	}
+// refusalField is the response header that says why a request was refused.
+const refusalField = "Weir-Refusal"
+
+// refuse responds to a request that cannot be counted, and logs why. The status is that of a denial if the proxy has
+// named one, because some proxies serve the request after any other status.
+func (h *Handler) refuse(w http.ResponseWriter, r *http.Request, q *question, cause urlpath.Cause) {
+	h.log.Warn("a request to /v1/decide was refused", "domain", q.domain, "cause", string(cause), trouble.Repeats)
+	status := cmp.Or(q.deny, httpverdict.StatusMalformed)
 	w.Header().Set("Content-Type", httpverdict.ContentType)
+	w.Header().Set(refusalField, string(cause))
 	cors.ExposeRefusal(w.Header(), r)
 	w.WriteHeader(status)
-	_, _ = w.Write(httpverdict.Malformed(status, part)) // as in answer
+	_, _ = w.Write(httpverdict.Refusal(status, string(cause))) // as in answer
 }

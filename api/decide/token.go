@@ -22,7 +22,7 @@ func (h *Handler) claims(w http.ResponseWriter, r *http.Request, q *question) (_
 	case fault == usertoken.Valid:
 		return claims, true
 	case fault == usertoken.Repeated:
-		q.refuse(w, r, "field Authorization")
+		h.refuse(w, r, q, httpsource.RepeatedToken)
 		return nil, false
 	case q.requiresToken && !usertoken.IsPreflight(q.method(r), r.Header, false): // the body is not the client's
 		cors.ExposeRefusal(w.Header(), r)

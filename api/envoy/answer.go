@@ -14,6 +14,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/grpccodec"
 	"github.com/weir-io/weir/httpverdict"
+	"github.com/weir-io/weir/internal/attribute/urlpath"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
 )
@@ -113,9 +114,8 @@ func excessive(c *call) answer {
 }
 
 // ambiguousPath encodes the answer to a call whose path is ambiguous.
-func ambiguousPath() answer {
-	return appendBody(appendVarint(nil, 1, codeOverLimit), "the path of this request is ambiguous: send it without dot segments, "+
-		"and without parameters that have an escaped slash or fill a whole segment\n")
+func ambiguousPath(cause urlpath.Cause) answer {
+	return appendBody(appendVarint(nil, 1, codeOverLimit), string(cause)+"\n")
 }
 
 // appendBody appends raw_body, which Envoy sends to its client.

@@ -135,12 +135,21 @@ func (m *message) check(caller *auth.Caller) *limiter.Error {
 	return nil
 }
 
-// hasAmbiguousPath reports whether a descriptor has a path that the service may read in another way than policies do.
-func (m *message) hasAmbiguousPath() bool {
-	return slices.ContainsFunc(m.entries, func(e envoyattr.Entry) bool {
-		isURLPath := e.Key == ":path" || (e.Key == httpattr.NamePath && strings.HasPrefix(e.Value, "/"))
-		return isURLPath && urlpath.UnsafeToForward(e.Value)
-	})
+// pathRefusal returns a cause if a descriptor has a path that the service may read in another way than policies do.
+func (m *message) pathRefusal() urlpath.Cause {
+	for _, e := range m.entries {
+		if !isURLPath(e) {
+			continue
+		}
+		if cause := cmp.Or(urlpath.SegmentRefusal(e.Value), urlpath.RefusalWithoutReadings(e.Value)); cause != "" {
+			return cause
+		}
+	}
+	return ""
+}
+
+func isURLPath(e envoyattr.Entry) bool {
+	return e.Key == ":path" || (e.Key == httpattr.NamePath && strings.HasPrefix(e.Value, "/"))
 }
 
 // periods are the lengths of the units of a limit, by their number in type.v3.RateLimitUnit.

@@ -39,7 +39,7 @@ policies:
 		if got := told(r); err != nil || got != step.want {
 			t.Errorf("step %d: got %q, %v; want %q", i, got, err, step.want)
 		}
-		if body := string(r.GetRawBody()); strings.Contains(body, "ambiguous") != (step.want == refused) {
+		if body := string(r.GetRawBody()); strings.Contains(body, "the path ") != (step.want == refused) {
 			t.Errorf("step %d: the body is %q", i, body)
 		}
 	}

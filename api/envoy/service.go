@@ -14,6 +14,7 @@ package envoy
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strconv"
 	"strings"
@@ -27,8 +28,10 @@ import (
 	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/api/codec"
 	"github.com/weir-io/weir/api/problem"
+	"github.com/weir-io/weir/collapse"
 	"github.com/weir-io/weir/envoyattr"
 	"github.com/weir-io/weir/httpverdict"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
@@ -49,16 +52,25 @@ type Config struct {
 	CountRefused bool
 	// Metrics is where the metrics are registered; nil = nowhere.
 	Metrics prometheus.Registerer
+	// Logger is told why a call was refused for its path. If it is nil, nothing is logged.
+	Logger *slog.Logger
 }
 
 // A Service answers calls of Envoy.
 type Service struct {
 	cfg     Config
 	metrics *metrics
+	log     *slog.Logger
 }
 
 // New returns a Service.
-func New(cfg Config) *Service { return &Service{cfg: cfg, metrics: newMetrics(cfg.Metrics)} }
+func New(cfg Config) *Service {
+	s := &Service{cfg: cfg, metrics: newMetrics(cfg.Metrics), log: slog.New(slog.DiscardHandler)}
+	if cfg.Logger != nil {
+		s.log = slog.New(collapse.New(cfg.Logger.Handler(), "cause"))
+	}
+	return s
+}
 
 // Register adds the service to a server that uses the codec of package grpccodec.
 func (s *Service) Register(r grpc.ServiceRegistrar) {
@@ -135,7 +147,8 @@ func (s *Service) respond(ctx context.Context, c *call) (answer, *limiter.Error)
 		return nil, err
 	}
 	snapshot := s.cfg.Policies()
-	c.ambiguous = c.hasAmbiguousPath()
+	cause := c.pathRefusal()
+	c.ambiguous = cause != ""
 	s.ask(ctx, c, s.metrics.of(snapshot))
 	if c.excess = c.beyond(); c.excess != "" {
 		if c.excess == tooMuchMemory {
@@ -151,9 +164,10 @@ func (s *Service) respond(ctx context.Context, c *call) (answer, *limiter.Error)
 		return refusal(c), nil
 	}
 	if c.ambiguous {
+		s.log.Warn("a call of Envoy was refused", "cause", string(cause), trouble.Repeats)
 		c.refused = true
 		s.report(ctx, c)
-		return ambiguousPath(), nil
+		return ambiguousPath(cause), nil
 	}
 	err := c.judge()
 	s.report(ctx, c)

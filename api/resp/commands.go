@@ -2,6 +2,7 @@ package resp
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"runtime/debug"
 	"slices"
@@ -16,6 +17,7 @@ import (
 	"github.com/weir-io/weir/envoyattr"
 	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/attribute/urlpath"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
 )
@@ -160,8 +162,7 @@ func check(c *connection, p *pipeline, args [][]byte) {
 	for i := 3; i < len(args); i += 2 {
 		// The caller's own clients choose the values, and an error would be a way around the limit.
 		name, value := view(args[i]), view(args[i+1])
-		if name == ":path" && urlpath.UnsafeToForward(value) {
-			p.say(refusedWithoutLimit)
+		if name == ":path" && c.refuse(p, cmp.Or(urlpath.SegmentRefusal(value), urlpath.RefusalWithoutReadings(value))) {
 			return
 		}
 		if name == httpattr.NamePath {
@@ -170,6 +171,16 @@ func check(c *connection, p *pipeline, args [][]byte) {
 		attributes = append(attributes, policy.Attribute{Key: name, Value: envoyattr.Value(name, value)})
 	}
 	p.ask(limiter.Request{Domain: domain, Attributes: withEnds(withPath(attributes, args[3:]), args[3:])}, hits)
+}
+
+// refuse denies a check for a cause and logs it. It reports false, and does nothing, if the cause is "".
+func (c *connection) refuse(p *pipeline, cause urlpath.Cause) bool {
+	if cause == "" {
+		return false
+	}
+	c.server.log.Warn("a WEIR.CHECK was refused", "cause", string(cause), trouble.Repeats)
+	p.say(refusedWithoutLimit)
+	return true
 }
 
 // withPath adds the attribute path for a request target that was sent as :path, as Envoy's calls have it.

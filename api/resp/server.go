@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"sync"
 	"time"
 
 	"github.com/weir-io/weir/api/admission"
+	"github.com/weir-io/weir/collapse"
 	"github.com/weir-io/weir/internal/base/shed"
 	"github.com/weir-io/weir/internal/security/access"
 	"github.com/weir-io/weir/limiter"
@@ -25,6 +27,8 @@ type Config struct {
 
 	MaxConnections int          // 0 = 10,000
 	Shed           *shed.Counts // counts the connections beyond them; nil = nothing does
+	// Logger is told why a check was refused for its path. If it is nil, nothing is logged.
+	Logger *slog.Logger
 }
 
 // Limits of a server and its connections.
@@ -36,6 +40,7 @@ const (
 // Server answers clients of Redis.
 type Server struct {
 	cfg   Config
+	log   *slog.Logger
 	calls map[string]*access.Call // of the commands that pass the guard
 	ctx   context.Context         // of all checks; ends when Shutdown does not wait any longer
 	end   context.CancelFunc
@@ -50,7 +55,10 @@ type Server struct {
 
 // New returns a server that listens nowhere yet.
 func New(cfg Config) *Server {
-	s := &Server{cfg: cfg, calls: callsOf(cfg.Guard), conns: map[*connection]bool{}}
+	s := &Server{cfg: cfg, calls: callsOf(cfg.Guard), conns: map[*connection]bool{}, log: slog.New(slog.DiscardHandler)}
+	if cfg.Logger != nil {
+		s.log = slog.New(collapse.New(cfg.Logger.Handler(), "cause"))
+	}
 	s.ctx, s.end = context.WithCancel(context.Background())
 	return s
 }

@@ -159,6 +159,8 @@ end
 local function deny(txn, status, header, body)
 	if header["www-authenticate"] then -- the query has token=required, and the token is not valid
 		status, body = 401, string.gsub(body, '"status":429', '"status":401')
+	elseif header["weir-refusal"] then -- the request is ambiguous
+		status, body = 400, string.gsub(body, '"status":429', '"status":400')
 	end
 	local reply = txn:reply({ status = status, body = body })
 	for name, value in pairs(header) do

@@ -25,7 +25,7 @@ func TestEverySpellingOfABearerKey(t *testing.T) {
 	for first, a := range keys {
 		for second, b := range keys {
 			r, got := &http.Request{Header: http.Header{"Authorization": {first}, "X-Api-Key": {second}}}, map[string]string{}
-			odd := Read(r, httpattr.Request{Target: "/"}, sources, nil, func(name, value string) { got[name] = value })
+			odd := Parsed{}.Read(r, httpattr.Request{Target: "/"}, sources, nil, func(name, value string) { got[name] = value })
 			wantOdd := a == refused || b == refused || (a != "" && b != "" && a != b)
 			right := got["api_key"] == max(a, b) && got["whole"] == httpattr.Value(first)
 			if (odd != "") != wantOdd || (!wantOdd && !right) {

@@ -20,7 +20,6 @@ import (
 
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/httpattr"
-	"github.com/weir-io/weir/internal/attribute/urlpath"
 )
 
 // ForwardedFor is the field that names the client, unless a Source names another.
@@ -118,124 +117,6 @@ func (s Source) check() error {
 func (s Source) conflicts(other Source) bool {
 	alone := s.isConstant() || other.isConstant() || s.Replaces() || s.InToken() || other.InToken()
 	return s.Name == other.Name && (alone || strings.EqualFold(s.place(), other.place()))
-}
-
-// Read calls add for each attribute of r. The sources must have passed [Check]. Method, Target
-// and Host of base apply unless a source replaces them. If a part of r is ambiguous, Read returns
-// its name, as "path" or "field X-Api-Key", and the caller must refuse the request.
-func Read(r *http.Request, base httpattr.Request, sources []Source, trusted httpattr.Proxies,
-	add func(name, value string),
-) (ambiguous string) {
-	return Parsed{}.Read(r, base, sources, trusted, add)
-}
-
-// An attribute is one that a source has given.
-type attribute struct{ name, value string }
-
-// Read is the function of that name for a request whose token or body gives attributes.
-func (p Parsed) Read(r *http.Request, base httpattr.Request, sources []Source, trusted httpattr.Proxies,
-	add func(name, value string),
-) (ambiguous string) {
-	if hasAmbiguousMethod(base) {
-		return httpattr.NameMethod
-	}
-	others := make([]attribute, 0, 8)
-	var ends []attribute
-	has := func(name string) bool { return hasAttribute(others, name) }
-	clientField, host := ForwardedFor, ""
-	for _, s := range sources {
-		if s.isConstant() {
-			if s.Value != "" {
-				others = append(others, attribute{s.Name, s.fixed()})
-			}
-			continue
-		}
-		if s.Name == httpattr.NameClientIP {
-			clientField = s.Header
-			continue
-		}
-		var one [1]string
-		values, ok := s.values(r, p, sources, one[:0])
-		if !ok || len(values) > 1 {
-			return s.place()
-		}
-		if s.hasAlias(r.Header, values, sources) {
-			return s.place() + aliasHint
-		}
-		if s.Bearer {
-			values, ok = bearerKeys(values)
-		}
-		if !ok {
-			return s.place()
-		}
-		if len(values) == 0 || has(s.Name) && slices.Contains(others, attribute{s.Name, httpattr.Value(values[0])}) {
-			continue
-		}
-		if has(s.Name) {
-			return s.place()
-		}
-		switch text := values[0]; s.Name {
-		case httpattr.NameMethod:
-			base.Method = cmp.Or(text, base.Method)
-		case httpattr.NameHost:
-			host = text
-		case httpattr.NamePath:
-			authority := authorityOf(text)
-			if strings.ContainsAny(authority, "?#@") { // nginx writes the client's Host there, unchecked
-				return "field " + s.Header
-			}
-			base.Target, base.Host = cmp.Or(text, base.Target), cmp.Or(authority, base.Host)
-		default:
-			others = append(others, attribute{s.Name, httpattr.Value(text)})
-			if name, value, ok := httpattr.Ends(s.Name, text); ok {
-				ends = append(ends, attribute{name, value})
-			}
-		}
-	}
-	if UnsafeToForward(base.Target) {
-		return "path"
-	}
-	if HidesPath(cmp.Or(host, base.Host)) {
-		return "field Host"
-	}
-	base.Client = httpattr.ClientIn(httpattr.Peer(r.RemoteAddr), clientField, r.Header.Values(clientField), trusted)
-	var one bool
-	if base.Host, one = oneHost(cmp.Or(host, base.Host)); !one && !has(httpattr.NameHost) {
-		return httpattr.NameHost
-	}
-	room := bounds.MaxAttributes - len(others)
-	for name, value := range base.Attributes() {
-		if !has(name) {
-			add(name, value)
-			room--
-		}
-	}
-	addEnds := func(name, value string) {
-		if room > 0 && !has(name) {
-			others, room = append(others, attribute{name, value}), room-1
-		}
-	}
-	for name, value := range base.Ends() {
-		if !has(strings.TrimPrefix(name, httpattr.EndsPrefix)) { // else a fixed value replaces it
-			addEnds(name, value)
-		}
-	}
-	for _, a := range ends {
-		addEnds(a.name, a.value)
-	}
-	for _, a := range others {
-		add(a.name, a.value)
-	}
-	return ""
-}
-
-func hasAttribute(all []attribute, name string) bool {
-	return slices.ContainsFunc(all, func(a attribute) bool { return a.name == name })
-}
-
-// UnsafeToForward is like [urlpath.UnsafeToForward] for a whole request target, which must also be well-formed.
-func UnsafeToForward(target string) bool {
-	return httpattr.Ambiguous(target) || urlpath.HidesHost(target) || urlpath.HidesSlash(target)
 }
 
 // HidesPath reports whether a host has a character that ends the host of a URL. A service that joins the host and the

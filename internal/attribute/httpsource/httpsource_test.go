@@ -10,6 +10,7 @@ import (
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/attribute/httpsource"
+	"github.com/weir-io/weir/internal/attribute/urlpath"
 )
 
 // read returns the attributes of a request from a trusted proxy; fields are names and values in turn.
@@ -19,10 +20,10 @@ func read(sources []httpsource.Source, fields ...string) (attributes []string, a
 	for i := 0; i < len(fields); i += 2 {
 		r.Header.Add(fields[i], fields[i+1])
 	}
-	ambiguous = httpsource.Read(r, httpattr.Request{Target: "/own"}, sources, httpattr.Loopback, func(name, value string) {
+	cause := httpsource.Parsed{}.Read(r, httpattr.Request{Target: "/own"}, sources, httpattr.Loopback, func(name, value string) {
 		attributes = append(attributes, name+"="+value)
 	})
-	return attributes, ambiguous
+	return attributes, string(cause)
 }
 
 func TestRead(t *testing.T) {
@@ -35,7 +36,7 @@ func TestRead(t *testing.T) {
 	}
 	for _, c := range []struct {
 		fields []string
-		want   string // between client_ip and tenant, or the ambiguous part
+		want   string // between client_ip and tenant, or the cause of the refusal
 	}{
 		{nil, "path=/own"},
 		{[]string{"A", "1"}, "path=/own key=1"},
@@ -44,20 +45,20 @@ func TestRead(t *testing.T) {
 		{[]string{"U", "/a//b?to=http://c/d"}, "path=/a/b"},
 		{[]string{"U", "http://A.example:80/b?c"}, "path=/b host=a.example"},
 		{[]string{"U", "http://a.example/b", "H", "H.example:80"}, "path=/b host=h.example"},
-		{[]string{"A", "1", "B", "2"}, "field B"},
-		{[]string{"A", "1", "A", "1"}, "field A"},
-		{[]string{"U", "/a", "U", "/b"}, "field U"},
-		{[]string{"U", "http://a.example?/b"}, "field U"},
-		{[]string{"U", "/%zz"}, "path"},
-		{[]string{"U", `/a\b`}, "path"},
-		{[]string{"U", `http://a.example\b/c`}, "path"},
-		{[]string{"U", "//a/b"}, "path"},
-		{[]string{"U", "http://a.example//b/c"}, "path"},
-		{[]string{"U", "http:///a/b"}, "path"},
-		{[]string{"U", "//favicon.ico?a/b"}, "path"},
-		{[]string{"U", "//a/"}, "path"},
-		{[]string{"H", "a.example/b"}, "field Host"},
-		{[]string{"H", `a.example:80\b`}, "field Host"},
+		{[]string{"A", "1", "B", "2"}, "the field B differs from another source of key"},
+		{[]string{"A", "1", "A", "1"}, "the field A is repeated"},
+		{[]string{"U", "/a", "U", "/b"}, "the field U is repeated"},
+		{[]string{"U", "http://a.example?/b"}, "the field U has a URL with a ?, a # or an @ in its host"},
+		{[]string{"U", "/%zz"}, string(urlpath.MalformedEscape)},
+		{[]string{"U", `/a\b`}, string(urlpath.Backslash)},
+		{[]string{"U", `http://a.example\b/c`}, string(urlpath.Backslash)},
+		{[]string{"U", "//a/b"}, string(urlpath.LeadingSlashes)},
+		{[]string{"U", "http://a.example//b/c"}, string(urlpath.LeadingSlashes)},
+		{[]string{"U", "http:///a/b"}, string(urlpath.LeadingSlashes)},
+		{[]string{"U", "//favicon.ico?a/b"}, string(urlpath.LeadingSlashes)},
+		{[]string{"U", "//a/"}, string(urlpath.LeadingSlashes)},
+		{[]string{"H", "a.example/b"}, "the host has a slash, a backslash, a ? or a #"},
+		{[]string{"H", `a.example:80\b`}, "the host has a slash, a backslash, a ? or a #"},
 	} {
 		attributes, ambiguous := read(sources, c.fields...)
 		got := strings.TrimPrefix(strings.Join(attributes, " "), "client_ip=127.0.0.1 ")

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/attribute/urlpath"
 )
 
 var routedMethods = []string{
@@ -13,12 +14,15 @@ var routedMethods = []string{
 	http.MethodPatch, http.MethodDelete, http.MethodOptions, http.MethodTrace,
 }
 
-// hasAmbiguousMethod reports whether some router serves a request that is not valid with its method. Django reads "post"
+// methodRefusal returns a cause if some router serves a request that is not valid with its method. Django reads "post"
 // as "POST". The target "*" is only for OPTIONS, but Fastify reads "GET *" as "GET /".
-func hasAmbiguousMethod(r httpattr.Request) bool {
-	if r.Target == "*" && r.Method != "" {
-		return r.Method != http.MethodOptions
+func methodRefusal(r httpattr.Request) urlpath.Cause {
+	if r.Target == "*" && r.Method != "" && r.Method != http.MethodOptions {
+		return "the target * is only for the method OPTIONS"
 	}
 	upper := strings.ToUpper(r.Method)
-	return upper != r.Method && slices.Contains(routedMethods, upper)
+	if upper != r.Method && slices.Contains(routedMethods, upper) {
+		return "the method is not in capitals"
+	}
+	return ""
 }

@@ -7,17 +7,18 @@ import (
 
 	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/attribute/httpsource"
+	"github.com/weir-io/weir/internal/attribute/urlpath"
 )
 
 func TestRequestLinesThatRoutersConfuse(t *testing.T) {
 	for _, c := range []struct{ method, target, want string }{
-		{"post", "/a", "method"},
-		{"gET", "/a", "method"},
-		{"GET", "*", "method"},
-		{"GET", "/a%5Cb", "path"},
-		{"GET", "/a%5cb", "path"},
-		{"GET", "//a", "path"},
-		{"GET", "http:///a", "path"},
+		{"post", "/a", "the method is not in capitals"},
+		{"gET", "/a", "the method is not in capitals"},
+		{"GET", "*", "the target * is only for the method OPTIONS"},
+		{"GET", "/a%5Cb", string(urlpath.EscapedBackslash)},
+		{"GET", "/a%5cb", string(urlpath.EscapedBackslash)},
+		{"GET", "//a", string(urlpath.LeadingSlashes)},
+		{"GET", "http:///a", string(urlpath.LeadingSlashes)},
 		{"OPTIONS", "*", ""},
 		{"ListOrders", "/a", ""},
 		{"GET", "/a//b?c=%5C", ""},
@@ -25,8 +26,9 @@ func TestRequestLinesThatRoutersConfuse(t *testing.T) {
 		{"GET", "http://a", ""},
 	} {
 		line := httpattr.Request{Method: c.method, Target: c.target}
-		if got := httpsource.Read(httptest.NewRequest(http.MethodGet, "/", nil), line, nil, nil, func(_, _ string) {}); got != c.want {
-			t.Errorf("%s %s: the ambiguous part is %q, want %q", c.method, c.target, got, c.want)
+		got := httpsource.Parsed{}.Read(httptest.NewRequest(http.MethodGet, "/", nil), line, nil, nil, func(_, _ string) {})
+		if string(got) != c.want {
+			t.Errorf("%s %s: the cause is %q, want %q", c.method, c.target, got, c.want)
 		}
 	}
 }

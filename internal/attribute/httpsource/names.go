@@ -22,9 +22,6 @@ func hyphenate(r rune) rune {
 	return '-'
 }
 
-// aliasHint follows the name of a field in the refusal of its alias.
-const aliasHint = " (or its alias with an underscore or another mark)"
-
 // hasAlias reports whether a header has an alias of the field of s, with other values than that field. The service
 // could then read a value that was not counted. An alias that is itself one of the sources is counted, and so is allowed.
 func (s Source) hasAlias(header http.Header, values []string, sources []Source) bool {

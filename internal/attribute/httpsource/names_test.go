@@ -11,22 +11,22 @@ import (
 )
 
 func TestAliasesOfAField(t *testing.T) {
-	const hint = " (or its alias with an underscore or another mark)"
+	const hint = " is sent with other punctuation in its name"
 	sources := []httpsource.Source{
 		{Name: "key", Header: "x-api-key"}, {Name: "team", Header: "team_id"},
 		{Name: "user", Header: "X-User"}, {Name: "user", Header: "X_User"}, {Name: "path", Header: "X-Path"},
 	}
 	for _, c := range []struct {
 		fields []string
-		want   string // after client_ip and path, or the ambiguous part
+		want   string // after client_ip and path, or the cause of the refusal
 	}{
-		{[]string{"X_Api_Key", "1"}, "field x-api-key" + hint},
-		{[]string{"x.API-key", "1"}, "field x-api-key" + hint},
-		{[]string{"X~Api+Key", ""}, "field x-api-key" + hint},
-		{[]string{"X-Api-Key", "1", "X_Api_Key", "2"}, "field x-api-key" + hint},
-		{[]string{"X-Api-Key", "1", "X_Api_Key", "1", "X_Api_Key", "2"}, "field x-api-key" + hint},
-		{[]string{"Team-Id", "1"}, "field team_id" + hint},
-		{[]string{"X-User", "1", "X_User", "2"}, "field X_User"},
+		{[]string{"X_Api_Key", "1"}, "the field x-api-key" + hint},
+		{[]string{"x.API-key", "1"}, "the field x-api-key" + hint},
+		{[]string{"X~Api+Key", ""}, "the field x-api-key" + hint},
+		{[]string{"X-Api-Key", "1", "X_Api_Key", "2"}, "the field x-api-key" + hint},
+		{[]string{"X-Api-Key", "1", "X_Api_Key", "1", "X_Api_Key", "2"}, "the field x-api-key" + hint},
+		{[]string{"Team-Id", "1"}, "the field team_id" + hint},
+		{[]string{"X-User", "1", "X_User", "2"}, "the field X_User differs from another source of user"},
 		{[]string{"X-Api-Key", "1", "X_Api_Key", "1"}, " key=1"},
 		{[]string{"TEAM_ID", "1"}, " team=1"},
 		{[]string{"X_User", "1"}, " user=1"}, // both names are sources
@@ -59,21 +59,21 @@ func TestAliasesOfAParameterOrCookie(t *testing.T) {
 		{query: "[api_key][][]=1", want: "1"},
 		{query: "[api_key]x=1", want: "1"}, // Express
 		{query: "api_key[]x=1", want: "1"},
-		{query: "api_key=1&api_key[]=2", want: "parameter api_key"},
+		{query: "api_key=1&api_key[]=2", want: "the parameter api_key is repeated"},
 		{query: "api_keys[]=1&api_key2=2&api_key[0][a]=3&a[api_key]=4"},
-		{query: "api_key=1&api.key=2", want: "parameter api_key"},
-		{cookie: "api_key=1; api[key=2", want: "cookie api_key"},
+		{query: "api_key=1&api.key=2", want: "the parameter api_key is repeated"},
+		{cookie: "api_key=1; api[key=2", want: "the cookie api_key is repeated"},
 		{query: "apikey=1&api-key=2&_api_key=3&api_key[a]=4", cookie: "_api_key=1; api-key=2"},
 	} {
 		r := httptest.NewRequest(http.MethodGet, "/?"+c.query, nil)
 		r.Header.Set("Cookie", c.cookie)
 		var key string
-		ambiguous := httpsource.Read(r, httpattr.Request{}, sources, nil, func(name, value string) {
+		ambiguous := httpsource.Parsed{}.Read(r, httpattr.Request{}, sources, nil, func(name, value string) {
 			if name == "key" {
 				key = value
 			}
 		})
-		if got := key + ambiguous; got != c.want {
+		if got := key + string(ambiguous); got != c.want {
 			t.Errorf("query %q, cookie %q: got %q, want %q", c.query, c.cookie, got, c.want)
 		}
 	}
@@ -93,12 +93,12 @@ func TestAParameterOrCookieWithItsOwnSourceIsNoAlias(t *testing.T) {
 		r := httptest.NewRequest(http.MethodGet, "/?"+c.query, nil)
 		r.Header.Set("Cookie", c.cookie)
 		var attributes []string
-		ambiguous := httpsource.Read(r, httpattr.Request{}, sources, nil, func(name, value string) {
+		ambiguous := httpsource.Parsed{}.Read(r, httpattr.Request{}, sources, nil, func(name, value string) {
 			if name != httpattr.NameClientIP {
 				attributes = append(attributes, name+"="+value)
 			}
 		})
-		if got := strings.Join(attributes, " ") + ambiguous; got != c.want {
+		if got := strings.Join(attributes, " ") + string(ambiguous); got != c.want {
 			t.Errorf("query %q, cookie %q: got %q, want %q", c.query, c.cookie, got, c.want)
 		}
 	}

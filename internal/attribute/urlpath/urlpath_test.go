@@ -1,6 +1,7 @@
 package urlpath_test
 
 import (
+	"cmp"
 	"regexp"
 	"strings"
 	"testing"
@@ -8,20 +9,29 @@ import (
 	"github.com/weir-io/weir/internal/attribute/urlpath"
 )
 
-func TestAmbiguous(t *testing.T) {
-	for want, paths := range map[bool][]string{
-		true: {
+func TestRefusal(t *testing.T) {
+	for want, targets := range map[urlpath.Cause][]string{
+		urlpath.DotSegment: {
 			"/a/../b", "/a/./b", "/a/..", "/.", "/a/..?b", "/a/%2e%2E/b", "/a%2f..%2Fb", "/a/..;/b", "/a/.;x=1/b", "/a/..%3bx/b",
-			"/a;%2fb", "/a;x%2F/b", "/;x/a", `/a\b`, `/a\b?#`, `/a\`, "/a/..%5Cb", "/a%0a", "/a%0A?b",
+			"/a/..%5Cb", "http://a/..",
 		},
-		false: {
-			"", "*", "/", "/a//b", "/.well-known/..a/...", "/a?b=/../c;%2f", "/a%2fb;x", "/a;x/b%2fc", "/a;../b", "/a/;x",
-			"/a/%252e%252e/b", "/100%", `/a?b=\`, "/a%5Cb", "/a%0ab", "/a?b%0a", "/a%250a",
+		urlpath.SlashInParameter: {"/a;%2fb", "/a;x%2F/b"},
+		urlpath.OnlyParameters:   {"/;x/a"},
+		urlpath.Backslash:        {`/a\b`, `/a\b?#`, `/a\`, `http://a\b/c`},
+		urlpath.Fragment:         {"/a#b"},
+		urlpath.MalformedEscape:  {"/100%", "/%zz"},
+		urlpath.NotATarget:       {"a/b"},
+		urlpath.FinalLineFeed:    {"/a%0a", "/a%0A?b"},
+		urlpath.LeadingSlashes:   {"//a", "//x/a", "http://a//x", "http:///x/a"},
+		urlpath.EscapedBackslash: {"/a%5Cb", "/a%5cb"},
+		"": {
+			"", "*", "/", "//", "/a//b", "/.well-known/..a/...", "/a?b=/../c;%2f", "/a%2fb;x", "/a;x/b%2fc", "/a;../b", "/a/;x",
+			"/a/%252e%252e/b", `/a?b=\`, "/a%0ab", "/a?b%0a", "/a%250a", "/a?b=%5C", "a:443", "http://a",
 		},
 	} {
-		for _, path := range paths {
-			if got := urlpath.Ambiguous(path); got != want {
-				t.Errorf("Ambiguous(%q) = %t, want %t", path, got, want)
+		for _, target := range targets {
+			if got := cmp.Or(urlpath.Refusal(target), urlpath.RefusalWithoutReadings(target)); got != want {
+				t.Errorf("%q: the cause is %q, want %q", target, got, want)
 			}
 		}
 	}
