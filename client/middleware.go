@@ -108,6 +108,8 @@ type MiddlewareOptions struct {
 //     UTF-8 are replaced by their hash, and [httpattr.Ends] is added for globs.
 //   - The answer is also 400 if the check has an attribute twice, or has a path and the
 //     request's target is [httpattr.Ambiguous].
+//   - If the check has the request's path and that has "%2F", it counts both with a slash in that place
+//     and as one segment. Such a path is refused if it has more than 2,048 bytes.
 //   - If no policy applies to the first 20 requests, or an attribute is empty in all of them,
 //     that is logged to [log/slog.Default].
 func Middleware(c Checker, request func(*http.Request) Request, opts MiddlewareOptions) func(http.Handler) http.Handler {
@@ -154,7 +156,12 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 		return
 	}
 	request := m.request(r)
-	if name, cause := ambiguous(r, request.Attributes); cause != "" {
+	name, cause := ambiguous(r, request.Attributes)
+	if cause == "" {
+		name = httpattr.NamePath
+		request.Attributes, cause = withRawPath(r, request.Attributes)
+	}
+	if cause != "" {
 		m.opts.OnError(r, status.Errorf(codes.InvalidArgument, "attribute %s is ambiguous: %s", name, cause))
 		refuse(r)
 		write(w, httpverdict.StatusMalformed, httpverdict.Refusal(httpverdict.StatusMalformed, string(cause)))
@@ -268,8 +275,12 @@ func ambiguous(r *http.Request, attributes []Attribute) (name string, cause urlp
 		if twice {
 			return a.Key, urlpath.Cause("the attribute " + a.Key + " is repeated")
 		}
-		if isPath(a) && httpattr.Ambiguous(requestTarget(r)) {
-			return a.Key, cmp.Or(urlpath.Refusal(requestTarget(r)), urlpath.FinalLineFeed)
+		if !isPath(a) || !httpattr.Ambiguous(requestTarget(r)) {
+			continue
+		}
+		cause = urlpath.Refusal(requestTarget(r))
+		if cause != "" || !slices.ContainsFunc(attributes, isRawPath) { // the raw path has a reading without a final line feed
+			return a.Key, cmp.Or(cause, urlpath.FinalLineFeed)
 		}
 	}
 	return "", ""
@@ -343,6 +354,9 @@ func (m *middleware) undecided(w http.ResponseWriter, r *http.Request, next http
 	lost, settles := errors.AsType[unreserved](err)
 	passes := m.opts.NoAnswer != FailClosed && r.Context().Err() == nil
 	switch code := status.Code(err); {
+	case urlpath.CauseOf(err) != "":
+		refuse(r)
+		write(w, httpverdict.StatusMalformed, httpverdict.Refusal(httpverdict.StatusMalformed, string(urlpath.CauseOf(err))))
 	case code == codes.InvalidArgument, code == codes.ResourceExhausted: // malformed, or too large a message
 		refuse(r)
 		write(w, httpverdict.StatusMalformed, httpverdict.Malformed(httpverdict.StatusMalformed, "value of an attribute"))

@@ -224,6 +224,8 @@ type Verdict struct {
 	Err      error // of one item of a batch: it was not decided, all else is unset
 	// Local is set if the client has decided by itself, as [FailLocal] does. The DegradedReason is no_answer then.
 	Local bool
+	// PathReadings is set if a node has counted the request under each reading of its attribute weir.raw_path.
+	PathReadings bool
 
 	turn        []byte  // for Settle, if a booked turn is not used
 	reservation []byte  // for Settle
@@ -282,7 +284,7 @@ func verdict(r *weirv1.CheckResponse) Verdict {
 		},
 		Reason:        Reason(reasonWords.of(r.GetReason())),
 		PolicyVersion: r.GetPolicyVersion(), By: r.GetBy(), reservation: r.GetReservation(), turn: r.GetTurn(),
-		Borrowed: r.GetBorrowed(), Repeated: r.GetRepeated(),
+		Borrowed: r.GetBorrowed(), Repeated: r.GetRepeated(), PathReadings: r.GetPathReadings(),
 	}
 	if a := r.GetResponse(); a != nil {
 		v.Response = &Response{Status: int(a.GetStatus()), ContentType: a.GetContentType(), Body: a.GetBody(), Headers: a.GetHeaders()}

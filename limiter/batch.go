@@ -144,12 +144,14 @@ type Verdict struct {
 	Allowed  bool
 	Borrowed bool // it is allowed beyond one of its limits, because a cap had room to spare
 	Repeated bool // a limit knew its IdempotencyKey or ReservationID, so the call had no effect on that limit
-	Reason   Reason
-	By       string // the record or emergency that decided, as "client", "list:bots" or "emergency:flood"
-	Degraded bucket.Degraded
-	Wait     time.Duration // the longest of all
-	Deciding int           // place in Limits of the limit that decided, -1 for none
-	Limits   []LimitStatus // every limit charged, in document order
+	// PathReadings is set if the request has its raw path, and was counted under each reading of it.
+	PathReadings bool
+	Reason       Reason
+	By           string // the record or emergency that decided, as "client", "list:bots" or "emergency:flood"
+	Degraded     bucket.Degraded
+	Wait         time.Duration // the longest of all
+	Deciding     int           // place in Limits of the limit that decided, -1 for none
+	Limits       []LimitStatus // every limit charged, in document order
 	// Description is nil unless the request has asked for it.
 	Description *applied.Description
 	// BlockedFor is the time until a record no longer blocks the request, or 0 if its block has no end.

@@ -31,8 +31,9 @@ type Error struct {
 	Field   string // the field that was wrong, as "attributes[2].value"; may be empty
 	// Reason, unless it is empty, is a stable word for programs: "overloaded", "upgrade_pending" or "unknown_field".
 	Reason string
-	// BadCost is set if the attribute that holds the cost of the request is not a valid number.
-	// The client of a proxy may have written it, so front ends of proxies deny such a request.
+	// BadCost is set if the attribute that holds the cost of the request is not a valid number, or if its path
+	// could be billed in two ways. The client of a proxy may have written either, so front ends of proxies deny such
+	// a request.
 	BadCost bool
 	// TooMany is set if more limits of the request belong to one other node than can be sent to it at once.
 	// Front ends of proxies deny such a request too.

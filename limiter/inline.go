@@ -211,6 +211,9 @@ func (b *Batch) inline(l *Limiter, snapshot *policy.Snapshot, r *Request) *Error
 			return err
 		}
 		snapshot.ChooseNext(r.Domain, r.Attributes, c)
+		if err := b.ambiguousBill(r); err != nil {
+			return err
+		}
 		c.Winners = slices.DeleteFunc(c.Winners, overridden)
 	} else {
 		c.Winners, c.Access, c.By = c.Winners[:0], policy.NoAccess, ""

@@ -13,6 +13,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/charge"
 	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/attribute/urlpath"
 	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/base/shed"
 	"github.com/weir-io/weir/internal/security/auth"
@@ -276,6 +277,9 @@ func (b *Batch) choose(l *Limiter, snapshot *policy.Snapshot, i int, join bool) 
 		if r.Describe && r.Intent == bucket.Ask {
 			v.Description = snapshot.Describe(r.Domain, r.Attributes, &b.choice)
 		}
+		if b.choice.PathReadings {
+			v.PathReadings, v.Err = true, b.ambiguousBill(r)
+		}
 	}
 	if v.Err == nil && r.adjusts() {
 		v.issuer = issuer{snapshot: snapshot, request: r}
@@ -303,6 +307,14 @@ func (b *Batch) choose(l *Limiter, snapshot *policy.Snapshot, i int, join bool) 
 	if b.held() > b.load.room {
 		b.weigh(i)
 	}
+}
+
+// ambiguousBill returns the refusal of a check whose readings of the path in b.choice would bill different buckets, or nil.
+func (b *Batch) ambiguousBill(r *Request) *Error {
+	if !b.choice.AmbiguousBill || r.Intent != bucket.Ask {
+		return nil
+	}
+	return &Error{Code: InvalidArgument, Field: urlpath.RawAttribute, Message: string(urlpath.OtherBill), BadCost: true}
 }
 
 // charge appends the charges of the winners of b.choice. Fields are set in place, and

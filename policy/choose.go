@@ -55,7 +55,7 @@ type memo struct {
 }
 
 // Choose finds the policies that apply to a request and fills in c. It does not
-// allocate once c is warm.
+// allocate once c is warm, unless the path has several readings.
 func (s *Snapshot) Choose(f Facts, domain string, attributes []Attribute, c *Choice) {
 	c.SetFacts(f)
 	s.ChooseNext(domain, attributes, c)
@@ -66,6 +66,16 @@ func (c *Choice) SetFacts(f Facts) { c.scratch.facts = f }
 
 // ChooseNext is Choose by the facts that c was given last. It spares a batch a copy for each request.
 func (s *Snapshot) ChooseNext(domain string, attributes []Attribute, c *Choice) {
+	c.PathReadings, c.AmbiguousBill = false, false
+	if valueOf(attributes, urlpath.RawAttribute) != "" {
+		s.chooseForReadings(domain, attributes, c)
+		return
+	}
+	s.chooseForPath(domain, attributes, c)
+}
+
+// chooseForPath is ChooseNext for one reading of the path: the one in the attribute path.
+func (s *Snapshot) chooseForPath(domain string, attributes []Attribute, c *Choice) {
 	c.Winners, c.Exempt, c.Known = c.Winners[:0], false, s.global != nil
 	c.Unlimited, c.Trials, c.Missed = c.Unlimited[:0], c.Trials[:0], nil
 	sc := &c.scratch
@@ -323,6 +333,7 @@ func (d *domainPolicies) win(c *Choice, e *entry) {
 	c.Winners = append(c.Winners, Winner{})
 	won := &c.Winners[len(c.Winners)-1]
 	won.Policy, won.Limits, won.Hash, won.Shadow = p, d.limitsFor(p, sc.client, sc.facts.Now), e.keyer.hash(sc), e.shadow
+	won.entry = e
 	if p.leaves {
 		won.Leave = sc.leaves(p.spec.LeaveFree)
 	}

@@ -109,6 +109,11 @@ type Winner struct {
 	Hash   bucket.Hash     // H of the request's key under this policy
 	Shadow bool            // reported only
 	Leave  uint8           // the percent of each limit that the request must leave free
+
+	// reading is the number of the path's reading for which the policy was chosen. It is 0 for the attribute path.
+	reading uint8
+	// entry is the one that has matched. It is nil if the policy was not chosen by matching.
+	entry *entry
 }
 
 // A Choice is what applies to one request. Choose reuses its memory; the zero
@@ -120,6 +125,11 @@ type Choice struct {
 	Access  Access   // what records decided: then no policy applies
 	By      string   // what decided Access, as "client" or "list:NAME"
 	Failed  int      // conditions that could not be evaluated; their policies did not match
+	// PathReadings is set if the request has its raw path, and policies were chosen for each reading of it.
+	PathReadings bool
+	// AmbiguousBill is set if the path begins with two slashes, and its readings would bill different buckets. A request
+	// that has not been served yet must then be refused.
+	AmbiguousBill bool
 	// OnlyGlobal is set if the domain has no document, though other domains besides "*" have.
 	OnlyGlobal bool
 	// Overridden is a derived attribute that a policy reads, and for which the request sent another value

@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
+	"github.com/weir-io/weir/internal/attribute/urlpath"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/pattern"
 )
@@ -64,7 +66,35 @@ func (s *Snapshot) explain(c *Choice, domain string) []Contest {
 		contests = append(contests, d.explain(sc)...)
 		sc.forget()
 	}
-	return slices.DeleteFunc(contests, func(g Contest) bool { return !c.decides(g.Contenders[0].Policy) })
+	contests = slices.DeleteFunc(contests, func(g Contest) bool { return !c.decides(g.Contenders[0].Policy) })
+	for _, g := range contests {
+		for i := range g.Contenders {
+			c.correct(&g.Contenders[i])
+		}
+	}
+	return contests
+}
+
+// correct changes the outcome of a policy's contest if another spelling of the path has changed the choice.
+func (c *Choice) correct(p *Contender) {
+	at := slices.IndexFunc(c.Winners, func(w Winner) bool { return w.Policy == p.Policy })
+	switch {
+	case c.Access != NoAccess:
+	case at >= 0 && p.Outcome > Reported:
+		w := &c.Winners[at]
+		p.Outcome, p.Why = Wins, "a route matches another spelling of the request, and no better policy matches it as written"
+		if path := w.pathOf(c.scratch.attributes); path != "" {
+			p.Why = "some routers read the path as " + quoted(strings.ReplaceAll(path, urlpath.KeptSlash, "%2F"))
+		}
+		if w.Shadow {
+			p.Outcome = Reported
+		}
+	case p.Outcome != Wins:
+	case p.Policy.Unlimited && !c.Exempt:
+		p.Outcome, p.Why = Loses, "another reading of the path is not exempt"
+	case at < 0 && p.Policy.spec.Meter != nil:
+		p.Outcome, p.Why = Loses, "a policy that matches another spelling of the path bills the request"
+	}
 }
 
 // explain shows the contests of one document.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/attribute/urlpath"
 	"github.com/weir-io/weir/policy/document"
 )
 
@@ -106,6 +107,9 @@ func (s *Snapshot) ExplainRequest(f Facts, domain string, attributes []Attribute
 		e.Reason = "no_policy"
 	}
 	e.By = c.By
+	if c.AmbiguousBill {
+		e.Problem = string(urlpath.OtherBill)
+	}
 	if len(c.Trials) > 0 {
 		e.PolicyVersion = c.Trials[0].Deciding()
 	}
@@ -168,6 +172,9 @@ func (e *Explanation) charge(w *Winner, sc *choiceScratch, hits int64) {
 	for i := range w.Policy.spec.Key {
 		k := &w.Policy.spec.Key[i]
 		key[k.Attribute] = k.Spell(sc.Value(k.Attribute))
+		if k.Attribute == httpattr.NamePath && w.reading > 0 {
+			key[k.Attribute] = k.Spell(w.pathOf(sc.attributes))
+		}
 	}
 	for i := range w.Limits {
 		l := &w.Limits[i]
@@ -209,6 +216,9 @@ func (e *Explanation) attributes(s *Snapshot, sc *choiceScratch) {
 		if name != document.DomainAttribute && sc.hasSource(name) && sc.derive(name) != "" {
 			e.Derived[name] = sc.derive(name)
 		}
+	}
+	if read[httpattr.NamePath] {
+		read[urlpath.RawAttribute] = true
 	}
 	if sc.agent.read {
 		read[httpattr.NameUserAgent] = true

@@ -89,6 +89,8 @@ type keyPart struct {
 	canon     *canon.Canon // nil if values stay as they are
 	vanishes  bool         // canon may leave nothing of a value
 	isPath    bool         // the attribute is path, whose parameters a key drops
+	// hasTemplates is set if a template stands for the value. It sees an escaped slash within its segment.
+	hasTemplates bool
 }
 
 func newKeyer(secret sipKey, domain string, p *document.Policy, number func(string) int32) keyer {
@@ -99,7 +101,7 @@ func newKeyer(secret sipKey, domain string, p *document.Policy, number func(stri
 		part, name := keyPart{attribute: number(p.Key[i].Attribute)}, p.Key[i].Attribute
 		part.isPath = name == httpattr.NamePath
 		if c := &p.Key[i].Canon; !c.None() {
-			part.canon, part.vanishes = c, c.MayVanish()
+			part.canon, part.vanishes, part.hasTemplates = c, c.MayVanish(), c.Templates() != nil
 			name += "|" + c.String() // another spelling is another key; no name has a bar
 		}
 		if i == 0 {

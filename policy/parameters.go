@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"cmp"
 	"unsafe"
 
 	"github.com/weir-io/weir/httpattr"
@@ -143,8 +144,12 @@ func (sc *choiceScratch) strippedAccess(s *Snapshot, d *domainPolicies) (access 
 
 // keyValue returns the value of a part of a key, before the steps that normalise it.
 func (sc *choiceScratch) keyValue(p *keyPart) string {
-	if p.isPath && sc.path.value != "" {
-		return sc.path.value
+	if !p.isPath {
+		return sc.values[p.attribute]
 	}
-	return sc.values[p.attribute]
+	path := cmp.Or(sc.path.value, sc.values[p.attribute])
+	if p.hasTemplates {
+		return path
+	}
+	return urlpath.WithSlashes(path)
 }

@@ -15,12 +15,14 @@ type Reader struct {
 	client string // the attribute that names the client; "" once its record was looked up
 	ip     pattern.Address
 	of     *Snapshot
+	// path is the reading that SelectReading has found, or "" for the attribute path.
+	path string
 }
 
 // Load makes r read a request. It keeps the arguments until [Reader.Drop].
 func (r *Reader) Load(s *Snapshot, f Facts, domain string, attributes []Attribute) {
 	r.sc.ask(f, domain, attributes)
-	r.client, r.of = "", s
+	r.client, r.of, r.path = "", s, ""
 	if f.Records != nil {
 		r.client = s.domains[domain].clientAttribute()
 	}
@@ -48,6 +50,9 @@ func (r *Reader) Impostor() bool { return r.sc.ofAgent(reserved.AgentVerified) =
 // AppendPart appends the value of one part of a policy's key, spelt as it is counted.
 func (r *Reader) AppendPart(b []byte, part *document.KeyPart) []byte {
 	value := r.Value(part.Attribute)
+	if part.Attribute == httpattr.NamePath && r.path != "" {
+		return append(b, part.Spell(r.path)...)
+	}
 	if part.Attribute == httpattr.NamePath && urlpath.HasParameters(value) {
 		r.sc.stripPath(value)
 		value = r.sc.path.value

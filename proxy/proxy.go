@@ -137,7 +137,7 @@ func New(cfg Config) (*Proxy, error) {
 		Rewrite: p.rewrite, Transport: p.newTransport(), FlushInterval: flushAfter, BufferPool: buffers{}, ErrorHandler: p.failed,
 		ModifyResponse: recordAnswer, ErrorLog: slog.NewLogLogger(p.log.Handler(), slog.LevelWarn),
 	}
-	checker := cfg.Checker
+	var checker client.Checker = requiringReadings{cfg.Checker}
 	if cfg.Metrics != nil || cfg.AccessLog != "" {
 		if err := p.observe(); err != nil {
 			return nil, err
@@ -159,6 +159,10 @@ func New(cfg Config) (*Proxy, error) {
 
 // logError logs an error of the middleware.
 func (p *Proxy) logError(r *http.Request, err error) {
+	if cause := urlpath.CauseOf(err); cause != "" {
+		p.logRefusal(cause)
+		return
+	}
 	if errors.Is(err, client.ErrPermitLost) {
 		p.log.Warn("a request goes on without its permit", "error", err)
 		return
@@ -279,7 +283,6 @@ func (p *Proxy) answer(x *exchange, r *http.Request) {
 func (p *Proxy) describe(r *http.Request, parsed httpsource.Parsed) (attributes []client.Attribute, cause urlpath.Cause) {
 	// The service gets this path, also if a header replaces the attribute or a handler before the proxy has changed it.
 	cause = cmp.Or(refusalInHTTP2(r), urlpath.Refusal(targetOf(r)), urlpath.SegmentRefusal("/"+r.URL.EscapedPath()))
-	cause = cmp.Or(cause, urlpath.RefusalWithoutReadings(targetOf(r)))
 	if cause != "" {
 		return nil, cause
 	}

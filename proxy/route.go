@@ -73,6 +73,9 @@ func appendRoutedPaths(paths []string, r *http.Request) []string {
 	if !plain { // a long segment has become its hash, which would not match a glob such as /login.*
 		sent = path.Clean(r.URL.Path)
 	}
-	loose := loosePath(sent)
-	return append(paths, strings.ToLower(sent), loose, loose+"/")
+	for _, reading := range append(urlpath.ReadingsOf(targetOf(r)), sent) {
+		loose := loosePath(reading)
+		paths = append(paths, strings.ToLower(reading), loose, loose+"/")
+	}
+	return paths
 }

@@ -150,6 +150,9 @@ func (f *Frame) appendVerdict(b []byte, i int) []byte {
 	if v.Borrowed {
 		b = append(b, tagBorrowed, tag16, 1)
 	}
+	if v.PathReadings {
+		b = append(protowire.AppendTag(b, 40, protowire.VarintType), 1)
+	}
 	if v.Repeated {
 		b = append(b, tagRepeated, tag32, 1)
 	}

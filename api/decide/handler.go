@@ -126,7 +126,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case v.Err != nil && v.Err.BadCost:
 		noverdict.Report(w, v.Err.Error())
-		h.refuse(w, r, q, "the cost of the request is missing or not a whole number")
+		h.refuse(w, r, q, cmp.Or(urlpath.CauseOf(v.Err), "the cost of the request is missing or not a whole number"))
 	case v.Err != nil && v.Err.Code == limiter.InvalidArgument:
 		problem.Write(w, v.Err)
 	case v.Err != nil:

@@ -44,6 +44,8 @@ type message struct {
 
 // A descriptor is one RateLimitDescriptor.
 type descriptor struct {
+	// rawPath is the path as it was written, or "" if it has only one reading.
+	rawPath    string
 	first, end int    // its entries
 	hits       uint64 // its own, if own is set; else those of the call
 	own        bool
@@ -135,17 +137,45 @@ func (m *message) check(caller *auth.Caller) *limiter.Error {
 	return nil
 }
 
-// pathRefusal returns a cause if a descriptor has a path that the service may read in another way than policies do.
-func (m *message) pathRefusal() urlpath.Cause {
-	for _, e := range m.entries {
+// notePaths sets the raw path of each descriptor whose path has several readings. It returns a cause if the call must be
+// refused for a path.
+func (m *message) notePaths() (cause urlpath.Cause) {
+	for i := range m.descriptors {
+		d := &m.descriptors[i]
+		raw, refused := rawPathOf(m.entries[d.first:d.end])
+		d.rawPath, cause = raw, cmp.Or(cause, refused)
+	}
+	return cause
+}
+
+// rawPathOf returns the value of [urlpath.RawAttribute] for a descriptor, or why the descriptor is refused.
+func rawPathOf(entries []envoyattr.Entry) (raw string, cause urlpath.Cause) {
+	// The attribute path comes from the first entry of that name, or else from the first :path.
+	source := slices.IndexFunc(entries, func(e envoyattr.Entry) bool { return e.Key == httpattr.NamePath })
+	if source < 0 {
+		source = slices.IndexFunc(entries, isURLPath)
+	}
+	for i, e := range entries {
 		if !isURLPath(e) {
 			continue
 		}
-		if cause := cmp.Or(urlpath.SegmentRefusal(e.Value), urlpath.RefusalWithoutReadings(e.Value)); cause != "" {
-			return cause
+		cause = cmp.Or(cause, urlpath.SegmentRefusal(e.Value))
+		if i == source {
+			value, noRoom := urlpath.Raw(e.Value)
+			raw, cause = value, cmp.Or(cause, noRoom)
+		} else if e.Value != entries[source].Value {
+			cause = cmp.Or(cause, urlpath.RefusalWithoutReadings(e.Value))
 		}
 	}
-	return ""
+	if raw == "" || cause != "" {
+		return "", cause
+	}
+	named := envoyattr.Append(nil, entries)
+	isRaw := func(e envoyattr.Entry) bool { return e.Key == urlpath.RawAttribute }
+	if len(named) >= bounds.MaxAttributes || slices.ContainsFunc(named, isRaw) {
+		return "", urlpath.NoRoom
+	}
+	return raw, ""
 }
 
 func isURLPath(e envoyattr.Entry) bool {
@@ -184,7 +214,11 @@ func (m *message) request(d *descriptor, k *known) limiter.Request {
 		key := envoyattr.Key(entries) + limit.Period.String() // windows of two lengths cannot share a count
 		r.Inline = &limiter.Inline{Name: "envoy", Key: key, Limit: limit, Overrides: true}
 	}
-	m.named = envoyattr.WithEnds(envoyattr.Append(m.named[:0], entries), entries)
+	m.named = envoyattr.Append(m.named[:0], entries)
+	if d.rawPath != "" {
+		m.named = append(m.named, envoyattr.Entry{Key: urlpath.RawAttribute, Value: d.rawPath})
+	}
+	m.named = envoyattr.WithEnds(m.named, entries)
 	first := len(m.attributes)
 	for _, e := range m.named {
 		m.attributes = append(m.attributes, policy.Attribute{Key: e.Key, Value: e.Value})

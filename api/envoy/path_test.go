@@ -27,13 +27,14 @@ policies:
 		{of(":path", "/v1/%2e/a"), refused},
 		{of("path", "/x/../v1/a"), refused},
 		{of(":path", `/v1\a`), refused},
-		{of(":path", "//x/v1/a"), refused},
-		{of(":path", "//favicon.ico"), refused},
-		{of(":path", "/v1%5Ca"), refused},
+		{of(":path", "//favicon.ico"), "OK: OK 0"},
 		{of("path", "docs/../a"), "OK: OK 0"},                   // not the path of a URL
 		{of(":path", "/v1;x/a?next=/../b"), "OK: OK 9 10/HOUR"}, // the refused calls took nothing
 		{hits(of(":path", "/v1/./a"), 4), refused},              // this cost may have happened already
 		{of(":path", "/v1/a"), "OK: OK 4 10/HOUR"},
+		{of(":path", "//x/v1/a"), "OK: OK 3 10/HOUR"},
+		{of(":path", "/v1%5Ca"), "OK: OK 2 10/HOUR"},
+		{of("path", "//x/v1/a"), "OK: OK 1 10/HOUR"},
 	} {
 		r, err := client.ShouldRateLimit(t.Context(), &request{Domain: "edge", Descriptors: []*descriptor{step.descriptor}})
 		if got := told(r); err != nil || got != step.want {

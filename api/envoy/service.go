@@ -147,7 +147,7 @@ func (s *Service) respond(ctx context.Context, c *call) (answer, *limiter.Error)
 		return nil, err
 	}
 	snapshot := s.cfg.Policies()
-	cause := c.pathRefusal()
+	cause := c.notePaths()
 	c.ambiguous = cause != ""
 	s.ask(ctx, c, s.metrics.of(snapshot))
 	if c.excess = c.beyond(); c.excess != "" {

@@ -64,6 +64,9 @@ func appendVerdict(b []byte, batch *limiter.Batch, i int) []byte {
 	if v.Repeated {
 		b = append(b, `,"repeated":true`...)
 	}
+	if v.PathReadings {
+		b = append(b, `,"path_readings":true`...)
+	}
 	if v.By != "" {
 		b = appendString(append(b, `,"by":`...), v.By)
 	}

@@ -993,6 +993,7 @@ components:
         reservation: {type: string, contentEncoding: base64}
         borrowed: {type: boolean, description: A cap had room for a request beyond its own limit.}
         repeated: {type: boolean, description: "A limit knew the idempotency_key or reservation_id, so the call had no effect on it."}
+        path_readings: {type: boolean, description: The request was counted under each reading of its attribute weir.raw_path.}
         turn: {type: string, contentEncoding: base64, description: Settle it with 0 hits to give back a turn that is not used.}
         by: {type: string, description: "client, list:NAME or emergency:NAME, if one of them decided."}
         response: {$ref: "#/components/schemas/Denial"}

@@ -2,7 +2,6 @@ package resp
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"runtime/debug"
 	"slices"
@@ -162,7 +161,7 @@ func check(c *connection, p *pipeline, args [][]byte) {
 	for i := 3; i < len(args); i += 2 {
 		// The caller's own clients choose the values, and an error would be a way around the limit.
 		name, value := view(args[i]), view(args[i+1])
-		if name == ":path" && c.refuse(p, cmp.Or(urlpath.SegmentRefusal(value), urlpath.RefusalWithoutReadings(value))) {
+		if name == ":path" && c.refuse(p, urlpath.SegmentRefusal(value)) {
 			return
 		}
 		if name == httpattr.NamePath {
@@ -170,7 +169,32 @@ func check(c *connection, p *pipeline, args [][]byte) {
 		}
 		attributes = append(attributes, policy.Attribute{Key: name, Value: envoyattr.Value(name, value)})
 	}
-	p.ask(limiter.Request{Domain: domain, Attributes: withEnds(withPath(attributes, args[3:]), args[3:])}, hits)
+	attributes, cause := withRawPath(withPath(attributes, args[3:]), args[3:])
+	if c.refuse(p, cause) {
+		return
+	}
+	p.ask(limiter.Request{Domain: domain, Attributes: withEnds(attributes, args[3:])}, hits)
+}
+
+// withRawPath adds the path of :path as it was written, if routers read it in several ways. It returns a cause if the
+// check cannot be counted under each reading.
+func withRawPath(attributes []policy.Attribute, pairs [][]byte) ([]policy.Attribute, urlpath.Cause) {
+	at := slices.IndexFunc(attributes, func(a policy.Attribute) bool { return a.Key == ":path" })
+	if at < 0 {
+		return attributes, ""
+	}
+	target := view(pairs[2*at+1])
+	if pathAdded := len(attributes) > len(pairs)/2; !pathAdded {
+		return attributes, urlpath.RefusalWithoutReadings(target)
+	}
+	raw, cause := urlpath.Raw(target)
+	switch {
+	case raw == "":
+		return attributes, cause
+	case len(attributes) == bounds.MaxAttributes:
+		return attributes, urlpath.NoRoom
+	}
+	return append(attributes, policy.Attribute{Key: urlpath.RawAttribute, Value: raw}), ""
 }
 
 // refuse denies a check for a cause and logs it. It reports false, and does nothing, if the cause is "".

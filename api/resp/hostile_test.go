@@ -125,12 +125,15 @@ func testAmbiguousTargetIsRefused(t *testing.T) {
 		"/files/../x":    "[1 -1 -1 -1 0]",
 		"/x/..;/files/a": "[1 -1 -1 -1 0]",
 		`/files\a`:       "[1 -1 -1 -1 0]",
-		"//x/files/a":    "[1 -1 -1 -1 0]",
+		"//simple/":      "[0 -1 -1 -1 0]",
 		"/files;x/a?/..": "[0 2 1 -1 2800]",
 	} {
 		if got := c.ask(t, "WEIR.CHECK", "shop", "1", ":path", target); got != want {
 			t.Errorf("%s: got %s, want %s", target, got, want)
 		}
+	}
+	if got, want := c.ask(t, "WEIR.CHECK", "shop", "1", ":path", "//x/files/a"), "[0 2 0 -1 2800]"; got != want {
+		t.Errorf("a path with two readings: got %s, want %s", got, want)
 	}
 }
 

@@ -37,6 +37,9 @@ func (k *KeyPart) String() string {
 func (k *KeyPart) Spell(value string) string {
 	if k.Attribute == httpattr.NamePath {
 		value = urlpath.WithoutParameters(value)
+		if k.Canon.Templates() == nil {
+			value = urlpath.WithSlashes(value)
+		}
 	}
 	if k.Canon.None() {
 		return value

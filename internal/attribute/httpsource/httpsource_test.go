@@ -36,7 +36,7 @@ func TestRead(t *testing.T) {
 	}
 	for _, c := range []struct {
 		fields []string
-		want   string // between client_ip and tenant, or the cause of the refusal
+		want   string // without client_ip and tenant, or the cause of the refusal
 	}{
 		{nil, "path=/own"},
 		{[]string{"A", "1"}, "path=/own key=1"},
@@ -52,17 +52,17 @@ func TestRead(t *testing.T) {
 		{[]string{"U", "/%zz"}, string(urlpath.MalformedEscape)},
 		{[]string{"U", `/a\b`}, string(urlpath.Backslash)},
 		{[]string{"U", `http://a.example\b/c`}, string(urlpath.Backslash)},
-		{[]string{"U", "//a/b"}, string(urlpath.LeadingSlashes)},
-		{[]string{"U", "http://a.example//b/c"}, string(urlpath.LeadingSlashes)},
-		{[]string{"U", "http:///a/b"}, string(urlpath.LeadingSlashes)},
-		{[]string{"U", "//favicon.ico?a/b"}, string(urlpath.LeadingSlashes)},
-		{[]string{"U", "//a/"}, string(urlpath.LeadingSlashes)},
+		{[]string{"U", "//a/b"}, "path=/a/b weir.raw_path=//a/b"},
+		{[]string{"U", "http://a.example//b/c"}, "path=/b/c host=a.example weir.raw_path=//b/c"},
+		{[]string{"U", "http:///a/b"}, "path=/a/b weir.raw_path=///a/b"},
+		{[]string{"U", "//favicon.ico?a/b"}, "path=/favicon.ico weir.raw_path=//favicon.ico"},
+		{[]string{"U", "//a/"}, "path=/a/ weir.raw_path=//a/"},
 		{[]string{"H", "a.example/b"}, "the host has a slash, a backslash, a ? or a #"},
 		{[]string{"H", `a.example:80\b`}, "the host has a slash, a backslash, a ? or a #"},
 	} {
 		attributes, ambiguous := read(sources, c.fields...)
 		got := strings.TrimPrefix(strings.Join(attributes, " "), "client_ip=127.0.0.1 ")
-		if got = strings.TrimSuffix(got, " tenant=own.example") + ambiguous; got != c.want {
+		if got = strings.Replace(got, " tenant=own.example", "", 1) + ambiguous; got != c.want {
 			t.Errorf("%q: got %q, want %q", c.fields, got, c.want)
 		}
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/attribute/httpsource"
-	"github.com/weir-io/weir/internal/attribute/urlpath"
 )
 
 func TestRequestLinesThatRoutersConfuse(t *testing.T) {
@@ -15,10 +14,10 @@ func TestRequestLinesThatRoutersConfuse(t *testing.T) {
 		{"post", "/a", "the method is not in capitals"},
 		{"gET", "/a", "the method is not in capitals"},
 		{"GET", "*", "the target * is only for the method OPTIONS"},
-		{"GET", "/a%5Cb", string(urlpath.EscapedBackslash)},
-		{"GET", "/a%5cb", string(urlpath.EscapedBackslash)},
-		{"GET", "//a", string(urlpath.LeadingSlashes)},
-		{"GET", "http:///a", string(urlpath.LeadingSlashes)},
+		{"GET", "/a%5Cb", ""},
+		{"GET", "/a%5cb", ""},
+		{"GET", "//a", ""},
+		{"GET", "http:///a", ""},
 		{"OPTIONS", "*", ""},
 		{"ListOrders", "/a", ""},
 		{"GET", "/a//b?c=%5C", ""},

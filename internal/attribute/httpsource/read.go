@@ -36,6 +36,9 @@ func (p Parsed) Read(r *http.Request, base httpattr.Request, sources []Source, t
 	}
 	field := ClientField(sources)
 	d.base.Client = httpattr.ClientIn(httpattr.Peer(r.RemoteAddr), field, r.Header.Values(field), trusted)
+	if cause := d.addRawPath(); cause != "" {
+		return cause
+	}
 	d.emit(add)
 	return ""
 }
@@ -133,7 +136,7 @@ func (s Source) cause(predicate string) urlpath.Cause {
 
 // validate returns why the target or the host must be refused, or "". It reduces a list of equal hosts to one.
 func (d *description) validate() urlpath.Cause {
-	if cause := cmp.Or(urlpath.Refusal(d.base.Target), urlpath.RefusalWithoutReadings(d.base.Target)); cause != "" {
+	if cause := urlpath.Refusal(d.base.Target); cause != "" {
 		return cause
 	}
 	hosts := cmp.Or(d.host, d.base.Host)
@@ -145,6 +148,29 @@ func (d *description) validate() urlpath.Cause {
 		return DifferentHosts
 	}
 	d.base.Host = host
+	return ""
+}
+
+// addRawPath adds the path as it was written, if routers read it in several ways. It returns a cause if a check has no
+// room for it.
+func (d *description) addRawPath() urlpath.Cause {
+	if d.has(httpattr.NamePath) { // a fixed value replaces the path
+		return ""
+	}
+	raw, cause := urlpath.Raw(d.base.Target)
+	if raw == "" {
+		return cause
+	}
+	count := len(d.others)
+	for name := range d.base.Attributes() {
+		if !d.has(name) {
+			count++
+		}
+	}
+	if count >= bounds.MaxAttributes || d.has(urlpath.RawAttribute) {
+		return urlpath.NoRoom
+	}
+	d.others = append(d.others, attribute{urlpath.RawAttribute, raw})
 	return ""
 }
 

@@ -1,12 +1,24 @@
 package urlpath
 
-import "strings"
+import (
+	"errors"
+	"strings"
+)
 
 // A Cause says why a request is refused. It is a sentence for the request's sender, without quotes or backslashes.
 type Cause string
 
 // Error returns the sentence.
 func (c Cause) Error() string { return string(c) }
+
+// CauseOf returns the cause that an error wraps, or that a node has sent in it. It returns "" for any other error.
+func CauseOf(err error) Cause {
+	if err != nil && strings.Contains(err.Error(), string(OtherBill)) {
+		return OtherBill
+	}
+	cause, _ := errors.AsType[Cause](err)
+	return cause
+}
 
 // The causes for which a target is always refused.
 const (

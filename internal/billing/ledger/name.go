@@ -68,6 +68,7 @@ func (l *Ledger) Name(snapshot *policy.Snapshot, request *policy.Reader, s *limi
 		}
 	}
 	ofOneClient := false
+	request.SelectReading(s.Policy, s.Hash)
 	for i := range spec.Key {
 		part := &spec.Key[i]
 		add(keyTag, part.Attribute, string(request.AppendPart(nil, part)))

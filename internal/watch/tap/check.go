@@ -1,6 +1,7 @@
 package tap
 
 import (
+	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/watch/label"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
@@ -68,6 +69,9 @@ func (c *Check) Key(s *limiter.LimitStatus) label.Set {
 	}
 	for i := range spec.Key {
 		part := &spec.Key[i]
+		if part.Attribute == httpattr.NamePath {
+			c.read().SelectReading(s.Policy, s.Hash)
+		}
 		open, from := c.text.Begin(part.Attribute)
 		c.text = c.names.End(c.view.Policies, part.Attribute, c.read().AppendPart(open, part), from)
 	}

@@ -738,6 +738,9 @@ type CheckResponse struct {
 	Turn []byte `protobuf:"bytes,25,opt,name=turn,proto3" json:"turn,omitempty"`
 	// The request is allowed beyond one of its limits, because a cap had room to spare.
 	Borrowed bool `protobuf:"varint,30,opt,name=borrowed,proto3" json:"borrowed,omitempty"`
+	// Set if the request has the attributes path and weir.raw_path, and was counted under each reading of that path.
+	// Nodes of v0.8.0 and earlier never set it.
+	PathReadings bool `protobuf:"varint,40,opt,name=path_readings,json=pathReadings,proto3" json:"path_readings,omitempty"`
 	// A limit knew the request's idempotency_key or reservation_id, so the call had no effect on it.
 	Repeated      bool `protobuf:"varint,41,opt,name=repeated,proto3" json:"repeated,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -931,6 +934,13 @@ func (x *CheckResponse) GetTurn() []byte {
 func (x *CheckResponse) GetBorrowed() bool {
 	if x != nil {
 		return x.Borrowed
+	}
+	return false
+}
+
+func (x *CheckResponse) GetPathReadings() bool {
+	if x != nil {
+		return x.PathReadings
 	}
 	return false
 }
@@ -2804,7 +2814,7 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\x05count\x18\x04 \x01(\x04R\x05count\x12\x16\n" +
 	"\x06period\x18\x05 \x01(\x01R\x06period\x12\x14\n" +
 	"\x05burst\x18\x06 \x01(\x04R\x05burst\x12\x16\n" +
-	"\x06anchor\x18\a \x01(\tR\x06anchor\"\xac\x06\n" +
+	"\x06anchor\x18\a \x01(\tR\x06anchor\"\xd1\x06\n" +
 	"\rCheckResponse\x12\x18\n" +
 	"\aallowed\x18\x01 \x01(\bR\aallowed\x12'\n" +
 	"\x06reason\x18\x02 \x01(\x0e2\x0f.weir.v1.ReasonR\x06reason\x12\x16\n" +
@@ -2831,7 +2841,8 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\bresponse\x18\x14 \x01(\v2\x11.weir.v1.ResponseR\bresponse\x126\n" +
 	"\vdescription\x18\x15 \x01(\v2\x14.weir.v1.DescriptionR\vdescription\x12\x12\n" +
 	"\x04turn\x18\x19 \x01(\fR\x04turn\x12\x1a\n" +
-	"\bborrowed\x18\x1e \x01(\bR\bborrowed\x12\x1a\n" +
+	"\bborrowed\x18\x1e \x01(\bR\bborrowed\x12#\n" +
+	"\rpath_readings\x18( \x01(\bR\fpathReadings\x12\x1a\n" +
 	"\brepeated\x18) \x01(\bR\brepeated\"A\n" +
 	"\vDescription\x122\n" +
 	"\bpolicies\x18\x01 \x03(\v2\x16.weir.v1.AppliedPolicyR\bpolicies\"\xe5\x03\n" +
