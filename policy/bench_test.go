@@ -50,6 +50,12 @@ var shapes = []shape{
 	}), func(i int) (string, []policy.Attribute) {
 		return domainOf(i), attributes("method", "GET", "client", "c", "path", fmt.Sprintf("/v1/s%d/items/7", i))
 	}},
+	{"endpoints", oneDoc(func(i int) string {
+		return fmt.Sprintf("name: p%d, match: {method: GET, path: /v1/s%d/*/lines}, key: [client], group: g", i, i)
+	}), endpointRequest},
+	{"routes", oneDoc(func(i int) string {
+		return fmt.Sprintf("name: p%d, routes: [GET /v1/s%d/*/lines], key: [client], group: g", i, i)
+	}), endpointRequest},
 	{"networks", oneDoc(func(i int) string {
 		return fmt.Sprintf("name: p%d, match: {client_ip: 10.%d.%d.0/24}, key: [client_ip], group: g", i, i%20_000/256, i%256)
 	}), func(i int) (string, []policy.Attribute) {
@@ -64,6 +70,10 @@ var shapes = []shape{
 	}, func(i int) (string, []policy.Attribute) {
 		return fmt.Sprintf("d%d", i), attributes("method", "GET", "client", "c")
 	}},
+}
+
+func endpointRequest(i int) (string, []policy.Attribute) {
+	return domainOf(i), attributes("method", "GET", "client", "c", "path", fmt.Sprintf("/v1/s%d/7/lines", i))
 }
 
 type asked struct {

@@ -35,10 +35,12 @@ type choiceScratch struct {
 	there   uint64            // bits of the first 64 that are there
 	present []int32           // numbers of all that are there
 	matched []int32           // entries that match
+	loose   []looseMatch      // entries whose routes match, but not as written
 	order   []uint64          // winners: place in the document, entry, shadow
 	key     []byte            // what is hashed
 	spelled canon.Buffer
 	path    strippedPath
+	folded  foldedPaths
 	memo    [2]memo // own domain, "*"
 
 	named byName
@@ -122,14 +124,20 @@ func (s *Snapshot) own(domain string, m *memo) *domainPolicies {
 func (d *domainPolicies) choose(c *Choice, m *memo) {
 	x, sc := d.index, &c.scratch
 	sc.load(x, m)
-	sc.matched = sc.matched[:0]
+	sc.matched, sc.loose = sc.matched[:0], sc.loose[:0]
 	x.match(sc)
 	if sc.path.value != "" {
 		x.matchStrippedPath(sc)
 	}
-	if len(sc.matched) == 1 {
+	switch {
+	case len(sc.loose) > 0:
+		d.decideLoosely(c)
+		for _, m := range sc.loose { // for findLacking
+			sc.matched = append(sc.matched, m.at)
+		}
+	case len(sc.matched) == 1:
 		d.win(c, &d.entries[sc.matched[0]])
-	} else if len(sc.matched) > 1 {
+	case len(sc.matched) > 1:
 		d.decide(c)
 	}
 	if keyed := len(sc.matched) > 0 && len(x.entries[sc.matched[0]].keyer.parts) > 0; !keyed && d.name != document.Global {
@@ -155,6 +163,7 @@ func (sc *choiceScratch) forget() {
 		sc.values[n] = ""
 	}
 	sc.present, sc.there, sc.path.value = sc.present[:0], 0, ""
+	sc.folded.stripped, sc.folded.ends = "", ""
 }
 
 // load brings a request's attributes into the order of their numbers.
@@ -193,6 +202,9 @@ func (sc *choiceScratch) load(x *index, m *memo) {
 	}
 	if x.path >= 0 && urlpath.HasParameters(sc.values[x.path]) {
 		sc.stripPath(sc.values[x.path])
+	}
+	if x.folded >= 0 {
+		x.foldPath(sc)
 	}
 }
 
@@ -239,6 +251,12 @@ func (x *index) visit(list []int32, sc *choiceScratch) {
 		if !e.fits(sc) || x.withholdsExemption(e, sc) {
 			continue
 		}
+		if e.route != nil && !x.asWritten(e, sc) {
+			if !e.rank.policy.Unlimited {
+				sc.loose = append(sc.loose, looseMatch{list[i], sc.path.inUse})
+			}
+			continue
+		}
 		sc.matched = append(sc.matched, list[i])
 		if !e.shadow && i+1 < len(list) && list[i+1] < e.groupEnd {
 			rest := list[i+1:]
@@ -247,7 +265,7 @@ func (x *index) visit(list []int32, sc *choiceScratch) {
 	}
 }
 
-// fits reports whether an entry that the request has found matches it.
+// fits reports whether an entry that the request has found matches it. A route may match only loosely.
 func (e *entry) fits(sc *choiceScratch) bool {
 	if e.need&^sc.there != 0 {
 		return false
@@ -273,6 +291,9 @@ func (e *entry) fits(sc *choiceScratch) bool {
 			return false
 		}
 	}
+	if e.route != nil && !e.route.mayHaveMethod(sc) {
+		return false
+	}
 	for i := range e.keyer.parts {
 		if !sc.has(&e.keyer.parts[i]) {
 			return false
@@ -281,10 +302,21 @@ func (e *entry) fits(sc *choiceScratch) bool {
 	return e.guard == nil || sc.holds(e.guard)
 }
 
-// decide finds the winners of the groups among the entries that match: the first that
-// enforces, for the verdict, and the very first, if that is a shadow, beside it.
+// decide adds the winners of the groups to a choice.
 func (d *domainPolicies) decide(c *Choice) {
 	sc := &c.scratch
+	d.findWinners(sc)
+	if len(sc.order) > 1 {
+		slices.Sort(sc.order)
+	}
+	for _, w := range sc.order {
+		d.win(c, &d.entries[uint32(w)])
+	}
+}
+
+// findWinners sets sc.order to the winners of the groups among the entries that match: the first that
+// enforces, for the verdict, and the very first, if that is a shadow, beside it.
+func (d *domainPolicies) findWinners(sc *choiceScratch) {
 	entries := d.entries
 	slices.Sort(sc.matched)
 	sc.order = sc.order[:0]
@@ -310,12 +342,6 @@ func (d *domainPolicies) decide(c *Choice) {
 				sc.order = append(sc.order, entries[at].winner(at))
 			}
 		}
-	}
-	if len(sc.order) > 1 {
-		slices.Sort(sc.order)
-	}
-	for _, w := range sc.order {
-		d.win(c, &entries[uint32(w)])
 	}
 }
 

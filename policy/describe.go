@@ -20,10 +20,8 @@ type described struct {
 // prepareDescriptions gives each policy its rank, and room for its description.
 func (d *domainPolicies) prepareDescriptions() {
 	all := make([]described, len(d.policies))
-	for i := range d.entries {
-		all[d.entries[i].doc].rank = uint32(i)
-	}
 	for i := range d.policies {
+		all[i].rank = uint32(d.place[i])
 		d.policies[i].described = &all[i]
 	}
 }
@@ -65,6 +63,9 @@ func (p *CompiledPolicy) describe(client string, attributes []Attribute) applied
 	})
 	out := d.policy
 	out.Key, out.DependsOn = nil, withSources(out.DependsOn, client)
+	if !p.Unlimited && p.spec.RoutesName(httpattr.NameMethod) && valueOf(attributes, httpattr.NameMethod) == "" {
+		out.Match = withoutMethod(out.Match)
+	}
 	for _, name := range d.policy.Key {
 		if valueOf(attributes, name) == "" {
 			name = sourceOf(name, client)
@@ -100,6 +101,9 @@ func describeSpec(spec *document.Policy) applied.Policy {
 		if !part.Canon.None() {
 			p.Steps[part.Attribute] = part.Canon.String()
 		}
+		if part.Folded && part.Canon.None() {
+			p.Normalized, p.Steps[part.Attribute] = true, "lower"
+		}
 		if derived { // the policy applies only if the attribute has a value
 			p.DependsOn = append(p.DependsOn, part.Attribute)
 		}
@@ -111,6 +115,9 @@ func describeSpec(spec *document.Policy) applied.Policy {
 		} else {
 			p.DependsOn = append(p.DependsOn, c.Attribute)
 		}
+	}
+	if spec.Routes != nil {
+		describeRoutes(&p, spec)
 	}
 	if spec.When != nil {
 		p.DependsOn = append(p.DependsOn, spec.When.Names()...)

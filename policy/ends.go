@@ -4,10 +4,14 @@ import "github.com/weir-io/weir/httpattr"
 
 // endsOf returns both ends of a value that counts by its hash, "" if the request has none: see [httpattr.Ends].
 func (sc *choiceScratch) endsOf(attribute string) string {
-	if sc.path.inUse && attribute == httpattr.NamePath {
+	switch {
+	case sc.path.inUse && attribute == httpattr.NamePath:
 		return sc.path.ends
-	}
-	if sc.hasSource(attribute) {
+	case sc.path.inUse && attribute == foldedPath && sc.ended:
+		return sc.folded.strippedEnds
+	case attribute == foldedPath:
+		return sc.folded.ends
+	case sc.hasSource(attribute):
 		return ""
 	}
 	for i := range sc.attributes {

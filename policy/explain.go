@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/attribute/urlpath"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/pattern"
@@ -94,6 +95,8 @@ func (c *Choice) correct(p *Contender) {
 		p.Outcome, p.Why = Loses, "another reading of the path is not exempt"
 	case at < 0 && p.Policy.spec.Meter != nil:
 		p.Outcome, p.Why = Loses, "a policy that matches another spelling of the path bills the request"
+	case at < 0 && p.Policy.spec.Shares:
+		p.Outcome, p.Why = Loses, "a policy with the same id matches another spelling of the path, and charges its buckets"
 	}
 }
 
@@ -151,16 +154,56 @@ func (d *domainPolicies) explain(sc *choiceScratch) []Contest {
 			}
 			contest.Contenders = append(contest.Contenders, contender)
 		}
+		contest.Contenders = oneForEachPolicy(contest.Contenders)
 		contests = append(contests, contest)
 	}
 	slices.SortFunc(contests, func(a, b Contest) int { return cmp.Compare(a.Group, b.Group) })
 	return contests
 }
 
-// misfit says why an entry does not match, "" if it does.
+// oneForEachPolicy keeps the best outcome of the routes of each policy.
+func oneForEachPolicy(all []Contender) (kept []Contender) {
+	best := map[*CompiledPolicy]int{}
+	for i, c := range all {
+		at, seen := best[c.Policy]
+		if !seen || c.Outcome < all[at].Outcome || (strings.HasSuffix(all[at].Why, noRoute) && !strings.HasSuffix(c.Why, noRoute)) {
+			best[c.Policy] = i
+		}
+	}
+	for i, c := range all {
+		if best[c.Policy] == i {
+			kept = append(kept, c)
+		}
+	}
+	return kept
+}
+
+// noRoute ends the reason of an entry whose route does not match.
+const noRoute = " matches none of its routes as written"
+
+// routeMisfit says why the loaded request does not have an entry's route as written, "" if it does.
+func (e *entry) routeMisfit(sc *choiceScratch) string {
+	r := e.route
+	if r == nil || (sc.values[r.path] != "" && r.matches(sc)) {
+		return ""
+	}
+	path, method := sc.values[r.path], sc.sent(httpattr.NameMethod)
+	if path == "" {
+		return "routes need the attribute path, which the request lacks"
+	}
+	return quoted(strings.TrimSpace(method+" "+path)) + noRoute
+}
+
+// misfit says why an entry does not match as written, "" if it does.
 func (d *domainPolicies) misfit(e *entry, sc *choiceScratch) string {
+	if why := e.routeMisfit(sc); why != "" {
+		return why
+	}
 	for i := range e.conditions {
 		c := &e.conditions[i]
+		if c.attribute == d.folded {
+			continue
+		}
 		value := sc.values[c.attribute]
 		if value == "" && sc.hasSource(c.spec.Attribute) {
 			return fmt.Sprintf("match names %q, which is not known of this request", c.spec.Attribute)

@@ -91,6 +91,7 @@ type keyPart struct {
 	isPath    bool         // the attribute is path, whose parameters a key drops
 	// hasTemplates is set if a template stands for the value. It sees an escaped slash within its segment.
 	hasTemplates bool
+	folded       bool // see [document.KeyPart.Folded]
 }
 
 func newKeyer(secret sipKey, domain string, p *document.Policy, number func(string) int32) keyer {
@@ -99,7 +100,7 @@ func newKeyer(secret sipKey, domain string, p *document.Policy, number func(stri
 	k.head = binary.AppendUvarint(k.head, uint64(len(p.Key)))
 	for i := range p.Key {
 		part, name := keyPart{attribute: number(p.Key[i].Attribute)}, p.Key[i].Attribute
-		part.isPath = name == httpattr.NamePath
+		part.isPath, part.folded = name == httpattr.NamePath, p.Key[i].Folded
 		if c := &p.Key[i].Canon; !c.None() {
 			part.canon, part.vanishes, part.hasTemplates = c, c.MayVanish(), c.Templates() != nil
 			name += "|" + c.String() // another spelling is another key; no name has a bar

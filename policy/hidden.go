@@ -26,9 +26,12 @@ func (x *index) hidden(file string) (warnings []string) {
 			if steps--; steps < 0 || len(warnings) >= maxHidden {
 				return warnings
 			}
-			if by := &x.entries[j]; !by.shadow && by.holdsAll(e) {
-				p := e.rank.policy
-				warnings = append(warnings, document.Problem{File: file, Line: p.Line, Column: p.Column, Path: "policies[" + p.Name + "]",
+			if by := &x.entries[j]; !by.shadow && by.doc != e.doc && by.holdsAll(e) {
+				p, path := e.rank.policy, "policies["+e.rank.policy.Name+"]"
+				if e.route != nil {
+					path += fmt.Sprintf(".routes[%s]", e.route)
+				}
+				warnings = append(warnings, document.Problem{File: file, Line: p.Line, Column: p.Column, Path: path,
 					Message: fmt.Sprintf("never applies: policy %q on line %d comes first in group %q and matches all that it does; give it a higher priority, or remove it", by.rank.policy.Name, by.rank.policy.Line, p.Group)}.String())
 				break
 			}
@@ -42,16 +45,17 @@ func (e *entry) holdsAll(other *entry) bool {
 	if e.guard != nil {
 		return false
 	}
+	own, others := e.stated(), other.stated()
 	named := func(attribute int32) *condition {
-		for i := range other.conditions {
-			if other.conditions[i].attribute == attribute {
-				return &other.conditions[i]
+		for i := range others {
+			if others[i].attribute == attribute {
+				return &others[i]
 			}
 		}
 		return nil
 	}
-	for i := range e.conditions {
-		c := &e.conditions[i]
+	for i := range own {
+		c := &own[i]
 		o := named(c.attribute)
 		if c.kind == pattern.Any && o == nil && other.keyer.has(c.attribute) {
 			continue

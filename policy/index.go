@@ -17,13 +17,14 @@ const fewEntries = 12
 // fewNames is the number of attributes up to which names are compared one by one.
 const fewNames = 12
 
-// An entry is a policy as the index has it. A domain's entries are sorted by group and,
-// within it, by who wins.
+// An entry is a policy, or one of its routes, as the index has it. A domain's entries are sorted
+// by group and, within it, by who wins.
 type entry struct {
 	need       uint64 // bits of the first 64 attributes that must be there
 	conditions []condition
 	keyer      keyer
-	guard      *guard // nil for none
+	guard      *guard      // nil for none
+	route      *entryRoute // nil unless the policy has routes
 	rank       rank
 	sure       int32 // place of the condition that who finds the entry has met, -1 for none
 	doc        int32 // place in the document
@@ -51,8 +52,9 @@ type index struct {
 	numbers map[string]int32 // the same, if they are many
 	derived []int32          // numbers of the attributes that a request cannot set
 	path    int32            // number of the attribute path, -1 if no policy names it
+	folded  int32            // number of foldedPath, -1 if no policy has routes
 	entries []entry          // those with mode off last, found by nothing
-	place   []int32          // of a document's policies among entries
+	place   []int32          // of a document's policies among entries: that of the best-ranked route
 	always  []int32          // entries that no attribute finds
 	by      []attributeIndex // by number of attribute
 }
@@ -69,25 +71,21 @@ type attributeIndex struct {
 // newIndex builds the index of a document.
 func newIndex(d *document.Document, keys hashKeys) *index {
 	x := &index{numbers: map[string]int32{}}
-	x.entries = make([]entry, len(d.Policies))
+	x.entries = make([]entry, 0, len(d.Policies))
 	for i := range d.Policies {
 		p := &d.Policies[i]
-		e := &x.entries[i]
-		e.sure, e.doc, e.rank, e.shadow = -1, int32(i), rank{p, specificityOf(p)}, p.Mode == document.Shadow
+		e := entry{sure: -1, doc: int32(i), rank: rank{p, specificityOf(p)}, shadow: p.Mode == document.Shadow}
 		e.conditions = make([]condition, len(p.Match))
 		for j := range p.Match {
-			c := &p.Match[j]
-			e.conditions[j] = condition{attribute: x.number(c.Attribute), kind: c.Kind, spec: c}
-			if c.Kind == pattern.Value {
-				e.conditions[j].value = c.Plain[0]
-			}
+			e.conditions[j] = x.condition(&p.Match[j])
 		}
 		e.keyer = newKeyer(keys.of(p), d.Domain, p, x.number)
 		e.guard = newGuard(p, x.number)
-		for _, a := range e.attributes() {
-			if a < 64 {
-				e.need |= 1 << a
-			}
+		if p.Routes == nil {
+			x.add(e)
+		}
+		for j := range p.Routes {
+			x.add(x.withRoute(e, &p.Routes[j]))
 		}
 	}
 	for n, name := range x.names {
@@ -98,10 +96,29 @@ func newIndex(d *document.Document, keys hashKeys) *index {
 	if len(x.names) <= fewNames {
 		x.numbers = nil
 	}
-	x.path = x.find(httpattr.NamePath)
-	x.sort()
+	x.path, x.folded = x.find(httpattr.NamePath), x.find(foldedPath)
+	x.sort(len(d.Policies))
 	x.file()
 	return x
+}
+
+// condition numbers the attribute of a condition.
+func (x *index) condition(spec *document.Condition) condition {
+	c := condition{attribute: x.number(spec.Attribute), kind: spec.Kind, spec: spec}
+	if spec.Kind == pattern.Value {
+		c.value = spec.Plain[0]
+	}
+	return c
+}
+
+// add appends an entry, and notes which attributes it needs.
+func (x *index) add(e entry) {
+	for _, a := range e.attributes() {
+		if a < 64 {
+			e.need |= 1 << a
+		}
+	}
+	x.entries = append(x.entries, e)
 }
 
 // number returns an attribute's number, the next one for a new attribute.
@@ -143,7 +160,7 @@ func (e *entry) attributes() []int32 {
 }
 
 // sort brings the entries into their fixed order and numbers the groups.
-func (x *index) sort() {
+func (x *index) sort(policies int) {
 	off := func(e *entry) int {
 		if e.rank.policy.Mode == document.Off {
 			return 1
@@ -153,7 +170,7 @@ func (x *index) sort() {
 	slices.SortFunc(x.entries, func(a, b entry) int {
 		return cmp.Or(cmp.Compare(off(&a), off(&b)), cmp.Compare(a.rank.policy.Group, b.rank.policy.Group), a.rank.compare(b.rank))
 	})
-	x.place = make([]int32, len(x.entries))
+	x.place = make([]int32, policies)
 	end, group := int32(len(x.entries)), int32(0)
 	for i := len(x.entries) - 1; i >= 0; i-- {
 		e := &x.entries[i]

@@ -40,7 +40,7 @@ func (sc *choiceScratch) matchedIn(entries []entry, group int32) bool {
 func (e *entry) lacks(sc *choiceScratch) int32 {
 	for i := range e.keyer.parts {
 		if attribute := e.keyer.parts[i].attribute; sc.values[attribute] == "" {
-			if keyless := (entry{conditions: e.conditions, sure: -1}); keyless.fits(sc) {
+			if keyless := (entry{conditions: e.conditions, route: e.route, sure: -1}); keyless.fits(sc) {
 				return attribute
 			}
 			break

@@ -2,6 +2,7 @@ package policy
 
 import (
 	"cmp"
+	"strings"
 	"unsafe"
 
 	"github.com/weir-io/weir/httpattr"
@@ -92,13 +93,16 @@ func (x *index) secondWinner(matched []int32, sc *choiceScratch) int32 {
 	return -1
 }
 
-// fitsWithPath reports whether an entry would match the loaded request if that had another path.
+// fitsWithPath reports whether an entry would match the loaded request as written if that had another path.
 func (x *index) fitsWithPath(e *entry, sc *choiceScratch, path string) bool {
 	whole := *e
 	whole.sure = -1 // the index has compared a condition only with the path as it was sent
 	sent, failed := sc.values[x.path], sc.failed
 	sc.values[x.path] = path
-	fits := whole.fits(sc)
+	if e.route != nil {
+		whole.sure = 0 // the route is compared in place of its condition on the folded path
+	}
+	fits := whole.fits(sc) && (e.route == nil || e.route.matches(sc))
 	sc.values[x.path], sc.failed = sent, failed
 	return fits
 }
@@ -107,6 +111,10 @@ func (x *index) fitsWithPath(e *entry, sc *choiceScratch, path string) bool {
 func (sc *choiceScratch) withStrippedPath(x *index, compare func()) {
 	sent, failed := sc.values[x.path], sc.failed
 	sc.values[x.path], sc.path.inUse = sc.path.value, true
+	if x.folded >= 0 {
+		defer func(folded string) { sc.values[x.folded] = folded }(sc.values[x.folded])
+		sc.values[x.folded] = sc.folded.stripped
+	}
 	compare()
 	sc.values[x.path], sc.path.inUse = sent, false
 	sc.failed = failed // a condition that cannot be evaluated was counted with the path as it was sent
@@ -148,8 +156,14 @@ func (sc *choiceScratch) keyValue(p *keyPart) string {
 		return sc.values[p.attribute]
 	}
 	path := cmp.Or(sc.path.value, sc.values[p.attribute])
-	if p.hasTemplates {
+	if p.folded {
+		path = sc.folded.stripped
+	}
+	if p.hasTemplates || !strings.Contains(path, urlpath.KeptSlash) {
 		return path
+	}
+	if p.folded {
+		return urlpath.Fold(urlpath.WithSlashes(path))
 	}
 	return urlpath.WithSlashes(path)
 }

@@ -57,6 +57,10 @@ func (r *Reader) AppendPart(b []byte, part *document.KeyPart) []byte {
 		r.sc.stripPath(value)
 		value = r.sc.path.value
 	}
+	if part.Folded {
+		r.sc.folded.buffer = r.sc.folded.buffer[:0]
+		value = r.sc.folded.fold(value)
+	}
 	if part.Canon.None() {
 		return append(b, value...)
 	}

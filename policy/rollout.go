@@ -112,6 +112,9 @@ func twins(current, candidate *domainPolicies) map[*CompiledPolicy]*CompiledPoli
 	for _, d := range []*domainPolicies{current, candidate} {
 		for i := range d.entries {
 			e := &d.entries[i]
+			if d.place[e.doc] != int32(i) { // a further route of its policy
+				continue
+			}
 			p, key := &d.policies[e.doc], strconv.AppendBool(slices.Clone(e.keyer.head), e.rank.policy.Global)
 			if p.Unlimited || p.Mode == document.Off {
 				continue

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/attribute/route"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/pattern"
 )
@@ -45,6 +47,25 @@ func specificityOf(p *document.Policy) (s specificity) {
 		s.scheduled = 1
 	}
 	return s
+}
+
+// addRoute makes a rank that of a match with the method and path of a route.
+func (a *rank) addRoute(r *route.Route) {
+	name := func(attribute string) {
+		if !slices.ContainsFunc(a.policy.Key, func(k document.KeyPart) bool { return k.Attribute == attribute }) {
+			a.attributes++
+		}
+	}
+	name(httpattr.NamePath)
+	if r.Path.Kind == pattern.Wild {
+		a.literal += r.Path.Globs[0].Chars
+	} else {
+		a.values++
+	}
+	if r.Method != "" {
+		name(httpattr.NameMethod)
+		a.values++
+	}
 }
 
 func (s specificity) compare(o specificity) int {

@@ -100,7 +100,7 @@ func (t *tieFinder) distinctive(set []int32) (attribute int32) {
 	}
 	seen, count, most := map[named]bool{}, map[int32]int{}, 0
 	for _, at := range set {
-		for _, c := range t.index.entries[at].conditions {
+		for _, c := range t.index.entries[at].stated() {
 			for _, v := range c.spec.Values {
 				if n := (named{c.attribute, v}); !seen[n] {
 					seen[n] = true
@@ -137,7 +137,7 @@ func (t *tieFinder) sort(set []int32, attribute int32) (items []tieItem, rest []
 	specs := make([]*document.Condition, len(set))
 	globs, nets := false, false // whether the attribute has any
 	for i, at := range set {
-		for _, c := range t.index.entries[at].conditions {
+		for _, c := range t.index.entries[at].stated() {
 			if c.attribute == attribute {
 				specs[i] = c.spec
 				globs, nets = globs || len(c.spec.Globs) > 0, nets || len(c.spec.Nets) > 0
@@ -191,7 +191,8 @@ func (t *tieFinder) compare(a, b int32) {
 	if t.steps -= pairSteps; a == b || t.done() || !t.bothMatch(&t.index.entries[a], &t.index.entries[b]) {
 		return
 	}
-	pair := [2]int32{min(a, b), max(a, b)}
+	one, other := t.index.entries[a].doc, t.index.entries[b].doc
+	pair := [2]int32{min(one, other), max(one, other)}
 	if t.seen[pair] {
 		return
 	}
@@ -229,12 +230,12 @@ func neverTogether(a, b []*schedule.Schedule) bool {
 // bothMatch reports whether one request can match both: on every attribute that both
 // name, some value fits both. It reports false when the steps run out.
 func (t *tieFinder) bothMatch(a, b *entry) bool {
-	for i := range a.conditions {
-		for j := range b.conditions {
-			if a.conditions[i].attribute != b.conditions[j].attribute {
-				continue
-			}
-			if !a.conditions[i].spec.Overlaps(&b.conditions[j].spec.Set, &t.steps) {
+	if a.doc == b.doc { // two routes of one policy
+		return false
+	}
+	for _, x := range a.stated() {
+		for _, y := range b.stated() {
+			if x.attribute == y.attribute && !x.spec.Overlaps(&y.spec.Set, &t.steps) {
 				return false
 			}
 		}

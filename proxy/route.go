@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"net/http"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/weir-io/weir/httpattr"
+	routesyntax "github.com/weir-io/weir/internal/attribute/route"
 	"github.com/weir-io/weir/internal/attribute/urlpath"
 	"github.com/weir-io/weir/policy/pattern"
 )
@@ -22,21 +22,19 @@ type route struct {
 
 type routes []route
 
-var routeSyntax = regexp.MustCompile(`^(?:([A-Za-z]+) +)?(/[^\s?#%;]*)$`)
-
 // parseRoutes reads routes of the form "POST /login" or "/v1/**".
 func parseRoutes(texts []string) (routes, error) {
 	var all routes
 	for _, text := range texts {
-		parts := routeSyntax.FindStringSubmatch(strings.TrimSpace(text))
-		if parts == nil {
-			return nil, fmt.Errorf("%.80q is not a route: write one as /v1/** or 'POST /login', without query and escapes", text)
+		method, glob, err := routesyntax.Split(text)
+		if err != nil {
+			return nil, fmt.Errorf("%.80q %w", text, err)
 		}
-		path, err := pattern.Parse(loosePath(parts[2]), false)
+		path, err := pattern.Parse(loosePath(glob), false)
 		if err != nil {
 			return nil, fmt.Errorf("route %.80q: %w", text, err)
 		}
-		all = append(all, route{parts[0], strings.ToUpper(parts[1]), pattern.One(path)})
+		all = append(all, route{strings.TrimSpace(text), method, pattern.One(path)})
 	}
 	return all, nil
 }
@@ -61,9 +59,8 @@ func (all routes) index(r *http.Request) int {
 	}
 	paths, method := appendRoutedPaths(make([]string, 0, 3), r), strings.ToUpper(r.Method)
 	return slices.IndexFunc(all, func(one route) bool {
-		hasMethod := one.method == "" || one.method == method || (one.method == http.MethodGet && method == http.MethodHead)
 		matches := func(path string) bool { return one.path.Matches(path, new(pattern.Address)) }
-		return hasMethod && slices.ContainsFunc(paths, matches)
+		return routesyntax.HasMethod(one.method, method) && slices.ContainsFunc(paths, matches)
 	})
 }
 

@@ -3,6 +3,8 @@ package simulate
 import (
 	"slices"
 
+	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/attribute/route"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/pattern"
@@ -91,8 +93,12 @@ func (s *shape) has(attributes []policy.Attribute) bool {
 	return true
 }
 
-// fits reports whether a request has what a policy's match names.
+// fits reports whether a request has what a policy's routes and match name.
 func fits(p *document.Policy, domain string, attributes []policy.Attribute) bool {
+	method, path := valueOf(httpattr.NameMethod, domain, attributes), valueOf(httpattr.NamePath, domain, attributes)
+	if p.Routes != nil && !slices.ContainsFunc(p.Routes, func(r route.Route) bool { return r.MayMatch(method, path) }) {
+		return false
+	}
 	for i := range p.Match {
 		c := &p.Match[i]
 		value := valueOf(c.Attribute, domain, attributes)

@@ -266,6 +266,6 @@ func (a *Admin) hasSeveralKeys(domain, limit string) bool {
 func (a *Admin) needsAttributes(domain, limit string) bool {
 	return a.anyPolicyOf(domain, limit, func(p *policy.CompiledPolicy) bool {
 		ofRequest := func(m document.Condition) bool { return !reserved.OfClient(m.Attribute) }
-		return p.Spec().When != nil || slices.ContainsFunc(p.Spec().Match, ofRequest)
+		return p.Spec().When != nil || p.Spec().Routes != nil || slices.ContainsFunc(p.Spec().Match, ofRequest)
 	})
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/weir-io/weir/cmd/weir/internal/input"
 	"github.com/weir-io/weir/cmd/weir/internal/logfiles"
 	"github.com/weir-io/weir/cmd/weir/internal/settings"
+	"github.com/weir-io/weir/internal/attribute/urlpath"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/files"
@@ -168,6 +169,9 @@ func (c *simulateCmd) simulateWithin(ctx context.Context, s *console.Streams, in
 		attrs = attrs[:0]
 		for name, value := range rec.Attributes() {
 			attrs = append(attrs, policy.Attribute{Key: name, Value: value})
+		}
+		if raw, _ := urlpath.Raw(rec.Request.Target); raw != "" {
+			attrs = append(attrs, policy.Attribute{Key: urlpath.RawAttribute, Value: raw})
 		}
 		request := simulate.Request{Domain: domain, Attributes: attrs, Time: rec.Time.UnixNano()}
 		if rec.Seconds {

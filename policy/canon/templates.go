@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/weir-io/weir/internal/attribute/urlpath"
 )
 
 // maxTemplates bounds the templates of one attribute.
@@ -26,13 +28,27 @@ type segment struct {
 
 // Add adds a template after those that are there. Its segments are texts or {name}, which is
 // one segment of any text; a last ** is anything, and nothing too.
-func (t *Templates) Add(text string) error {
+func (t *Templates) Add(text string) error { return t.add(text, text) }
+
+// Folded returns the same templates for paths in lower case and without a final slash.
+func (t *Templates) Folded() *Templates {
+	folded := &Templates{}
+	for _, text := range t.texts {
+		if folded.add(text, urlpath.Fold(text)) != nil { // an earlier one differs only in spelling, and takes its values
+			folded.texts = append(folded.texts, text)
+		}
+	}
+	return folded
+}
+
+// add adds a template that stands for the values that match segments.
+func (t *Templates) add(text, segments string) error {
 	if len(t.texts) >= maxTemplates {
 		return fmt.Errorf("an attribute has at most %d templates", maxTemplates)
 	}
 	at := &t.root
 	number := int32(len(t.texts)) + 1
-	rest, more := text, true
+	rest, more := segments, true
 	for more {
 		var s string
 		s, rest, more = strings.Cut(rest, "/")

@@ -133,6 +133,7 @@ func (p *Policy) does() string {
 	for i := range p.Match {
 		b = strconv.AppendQuote(strconv.AppendQuote(b, p.Match[i].Attribute), p.Match[i].String())
 	}
+	b = append(b, routesText(p.Routes)...)
 	b = append(append(b, whenText(p.When)...), scheduleText(p.Schedules)...)
 	return string(b)
 }
@@ -151,6 +152,7 @@ func change(o, p *Policy) PlanEntry {
 	var c changes
 	c.add("name", o.Name, p.Name)
 	c.add("id", o.ID, p.ID)
+	c.add("routes", routesText(o.Routes), routesText(p.Routes))
 	c.match(o.Match, p.Match)
 	c.add("when", whenText(o.When), whenText(p.When))
 	c.add("schedule", scheduleText(o.Schedules), scheduleText(p.Schedules))
@@ -193,6 +195,8 @@ func fresh(o, p *Policy) string {
 		why = append(why, "the key's attributes change")
 	case keyText(o.Key) != keyText(p.Key):
 		why = append(why, "the normalisation of the key's values changes")
+	case !slices.EqualFunc(o.Key, p.Key, func(a, b KeyPart) bool { return a.Folded == b.Folded || a.Canon.Templates() != nil }):
+		why = append(why, "paths with capitals or a final slash get another key")
 	}
 	for i := range p.Key {
 		if !sameTemplates(o.Key, &p.Key[i]) {

@@ -6,6 +6,7 @@ import (
 	"github.com/weir-io/weir/adapt/loop"
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/attribute/route"
 	"github.com/weir-io/weir/policy/pattern"
 	"github.com/weir-io/weir/policy/schedule"
 	"github.com/weir-io/weir/policy/strictyaml"
@@ -70,6 +71,7 @@ type Policy struct {
 	Name          string
 	ID            string               // carries the counts through a rename; default: the name
 	Match         []Condition          // sorted by attribute
+	Routes        []route.Route        // any of them must match; none = every method and path
 	When          *when.Condition      // nil for none
 	Schedules     []*schedule.Schedule // any of them must be on; none = always
 	Key           []KeyPart            // sorted by attribute; none = one bucket for all

@@ -21,7 +21,7 @@ const maxLimits = 64
 
 var (
 	documentFields = []string{"domain", "clients", "respond", "detect", "templates", "policies"}
-	policyFields   = []string{"name", "id", "labels", "match", "when", "schedule", "key", "limits", "adapt", "group", "priority", "mode", "partition_mode", "fail_mode", "cold_start", "response", "meter", "leave_free", "global"}
+	policyFields   = []string{"name", "id", "labels", "match", "routes", "when", "schedule", "key", "limits", "adapt", "group", "priority", "mode", "partition_mode", "fail_mode", "cold_start", "response", "meter", "leave_free", "global"}
 )
 
 // Fields that belong to later versions, and what to do without them. They are refused by
@@ -56,6 +56,8 @@ type reader struct {
 
 	templates map[string]*canon.Templates // by attribute
 	signals   map[string]*loop.Settings   // by name
+
+	foldedTemplates *canon.Templates // those of path for policies with routes; nil until one needs them
 
 	warnings      Problems
 	defaultBursts int     // token buckets without a burst
@@ -233,6 +235,7 @@ func (r *reader) policy(d *Document, n ast.Node, path string) {
 		r.maskedNetworks(f.Key, f.Path, p.Match)
 		r.adviseDomain(f, d.Domain, p.Match)
 	}
+	r.routes(&p, fields["routes"])
 	p.When = r.when(fields["when"])
 	p.Schedules = r.schedules(fields["schedule"])
 	p.Labels = r.labels(fields["labels"])
@@ -240,7 +243,7 @@ func (r *reader) policy(d *Document, n ast.Node, path string) {
 	if f := fields["key"]; f == nil {
 		r.Report(strictyaml.TokenOf(n), path+".key", "missing: name the attributes that get a bucket each, as [client], or [] for one bucket for all")
 	} else if !strictyaml.Blank(f.Value) {
-		p.Key = r.key(f)
+		p.Key = r.key(f, p.Routes != nil)
 	}
 	if f := fields["limits"]; f == nil {
 		r.Report(strictyaml.TokenOf(n), path+".limits", "missing: write at least one limit, or \"limits: unlimited\"")

@@ -22,6 +22,8 @@ import (
 type KeyPart struct {
 	Attribute string
 	Canon     canon.Canon
+	// Folded is set for the path of a policy with routes. Its letter case and a final slash then do not count.
+	Folded bool
 }
 
 // String returns the part as documents write it.
@@ -41,6 +43,9 @@ func (k *KeyPart) Spell(value string) string {
 			value = urlpath.WithSlashes(value)
 		}
 	}
+	if k.Folded {
+		value = urlpath.Fold(value)
+	}
 	if k.Canon.None() {
 		return value
 	}
@@ -49,8 +54,8 @@ func (k *KeyPart) Spell(value string) string {
 	return string(k.Canon.Apply(value, &ip, &buf))
 }
 
-// key reads the attributes of a key, sorted by name.
-func (r *reader) key(f *strictyaml.Field) []KeyPart {
+// key reads the attributes of a key, sorted by name. routed is set if the policy has routes.
+func (r *reader) key(f *strictyaml.Field, routed bool) []KeyPart {
 	list, ok := f.Value.(*ast.SequenceNode)
 	if !ok {
 		r.Report(strictyaml.TokenOf(f.Value), f.Path, "want a list of attribute names, not %s: write [client]", strictyaml.KindOf(f.Value))
@@ -63,10 +68,11 @@ func (r *reader) key(f *strictyaml.Field) []KeyPart {
 			r.Report(strictyaml.TokenOf(v), path, "blank: name an attribute or remove it")
 			continue
 		}
-		part, ok := r.keyPart(v, path)
+		part, ok := r.keyPart(v, path, routed)
 		if !ok {
 			continue
 		}
+		part.Folded = routed && part.Attribute == httpattr.NamePath
 		if slices.ContainsFunc(parts, func(o KeyPart) bool { return o.Attribute == part.Attribute }) {
 			r.Report(strictyaml.TokenOf(v), path, "repeated: %q is in the key already; keep one", part.Attribute)
 			continue
@@ -78,7 +84,7 @@ func (r *reader) key(f *strictyaml.Field) []KeyPart {
 }
 
 // keyPart reads one attribute of a key: a name, or {NAME: STEPS}.
-func (r *reader) keyPart(n ast.Node, path string) (part KeyPart, ok bool) {
+func (r *reader) keyPart(n ast.Node, path string, routed bool) (part KeyPart, ok bool) {
 	at := n
 	if _, mapping := strictyaml.EntriesOf(n); mapping {
 		fields := r.Fields(n, path, "want an attribute")
@@ -108,7 +114,7 @@ func (r *reader) keyPart(n ast.Node, path string) (part KeyPart, ok bool) {
 			return part, false
 		}
 		var err error
-		if part.Canon, err = canon.Parse(words, f.Name == ClientIP, r.templates[f.Name]); err != nil {
+		if part.Canon, err = canon.Parse(words, f.Name == ClientIP, r.templatesOf(f.Name, routed)); err != nil {
 			r.Report(strictyaml.TokenOf(f.Value), f.Path, "%v", err)
 			return part, false
 		}
@@ -127,6 +133,18 @@ func (r *reader) keyPart(n ast.Node, path string) (part KeyPart, ok bool) {
 		return part, true
 	}
 	return part, false
+}
+
+// templatesOf returns the templates of an attribute for a policy, or nil if there are none.
+func (r *reader) templatesOf(attribute string, routed bool) *canon.Templates {
+	t := r.templates[attribute]
+	if t == nil || !routed || attribute != httpattr.NamePath {
+		return t
+	}
+	if r.foldedTemplates == nil {
+		r.foldedTemplates = t.Folded()
+	}
+	return r.foldedTemplates
 }
 
 // endsInStep reports whether a text without quotes also reads as an attribute and a step, as user:lower.

@@ -66,7 +66,8 @@ func whyNotShared(p, o *Policy) string {
 
 // chosenByRequest reports whether more than the client's record decides if a policy matches.
 func chosenByRequest(p *Policy) bool {
-	return p.When != nil || slices.ContainsFunc(p.Match, func(c Condition) bool { return !reserved.OfClient(c.Attribute) })
+	return p.When != nil || p.Routes != nil ||
+		slices.ContainsFunc(p.Match, func(c Condition) bool { return !reserved.OfClient(c.Attribute) })
 }
 
 // countAlike reports whether a key can change between two limits without losing what it has used.

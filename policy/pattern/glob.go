@@ -21,7 +21,8 @@ type Glob struct {
 // A globToken is a literal, or a wildcard.
 type globToken struct {
 	literal string
-	wild    int // 0 literal, 1 within a segment, 2 across
+	wild    int  // 0 literal, 1 within a segment, 2 across
+	filled  bool // it is a whole segment, and does not match an empty one
 }
 
 // maxWilds bounds the wildcards of one glob.
@@ -109,6 +110,20 @@ func (g *Glob) crossSlashes(from int) *Glob {
 	return &across
 }
 
+// noEmptySegments returns a copy of g in which a star that is a whole segment needs at least one character.
+func (g *Glob) noEmptySegments() *Glob {
+	filled := *g
+	filled.tokens = slices.Clone(g.tokens)
+	for i := 1; i < len(g.tokens); i++ {
+		endsSegment := i+1 == len(g.tokens) || g.tokens[i+1].literal == "" || g.tokens[i+1].literal[0] == '/'
+		filled.tokens[i].filled = g.tokens[i].wild == 1 && strings.HasSuffix(g.tokens[i-1].literal, "/") && endsSegment
+	}
+	if g.parent != nil {
+		filled.parent = g.parent.noEmptySegments()
+	}
+	return &filled
+}
+
 // PrefixSuffices reports whether every value that begins with Prefix fits; if Bare is set,
 // whether Bare fits and every value that begins with Bare and a slash.
 func (g *Glob) PrefixSuffices() bool {
@@ -139,6 +154,7 @@ func matchTokens(tokens []globToken, s string) bool {
 			deepAt, deepS, starAt = ti, si, -1
 			ti++
 			continue
+		case ti < len(tokens) && tokens[ti].filled && (si == len(s) || s[si] == '/'):
 		case ti < len(tokens) && tokens[ti].wild == 1:
 			starAt, starS = ti, si
 			ti++

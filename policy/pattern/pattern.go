@@ -116,6 +116,14 @@ func (p Pattern) CrossSlashes() Pattern {
 	return p
 }
 
+// NoEmptySegments returns p with stars that do not match an empty segment, so that "/v1/*" does not match "/v1/".
+func (p Pattern) NoEmptySegments() Pattern {
+	if p.glob != nil {
+		p.glob = p.glob.noEmptySegments()
+	}
+	return p
+}
+
 var escaper = strings.NewReplacer("*", `\*`, `\`, `\\`)
 
 // FitsPath reports whether a text that begins with a slash may fit.

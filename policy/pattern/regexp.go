@@ -45,6 +45,10 @@ func (s *Set) Regexp() (expr string, ok bool) {
 func (g *Glob) regexp() string {
 	var b strings.Builder
 	for _, t := range g.tokens {
+		if t.filled {
+			b.WriteString("[^/]+")
+			continue
+		}
 		b.WriteString([...]string{regexp.QuoteMeta(t.literal), "[^/]*", ".*"}[t.wild])
 	}
 	return b.String()

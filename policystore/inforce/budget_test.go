@@ -51,6 +51,7 @@ func TestFootprint(t *testing.T) {
 		"limits: [" + sixteen("{name: l%d, algorithm: token_bucket, rate: 1/s}") + "]",
 		"match: {c: [" + sixteen("v#x%d") + "]}, " + oneLimit,
 		"match: {c: [" + sixteen("/#/*/%d/**") + "]}, " + oneLimit,
+		"routes: [" + sixteen("GET /#/*/%d/**") + "], " + oneLimit,
 		"match: {" + sixteen("a#x%d: b") + "}, " + oneLimit,
 		`match: {c: c#}, when: 'attr["a"].matches("#[a-z]{1000}")', ` + oneLimit,
 	} {

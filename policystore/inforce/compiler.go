@@ -160,6 +160,9 @@ func (cp *Compiler) checkOldNodes(doc *document.Document) error {
 	if err := checkNFKC(doc); err != nil && !cp.speak(format.NFKC) {
 		return err
 	}
+	if err := CheckRoutes(doc); err != nil && !cp.speak(format.Routes) {
+		return err
+	}
 	if cp.speak(max(format.ColonsInNames, format.AnyCase, format.FreshStarts)) {
 		return nil
 	}

@@ -19,6 +19,8 @@ const (
 	attributeBytes = 200 // of match
 	valueBytes     = 190
 	globBytes      = 270 // in addition to valueBytes
+	routeBytes     = 2200
+	conditionBytes = 64  // of match, for each route
 	partBytes      = 100 // of a key, a schedule or a label
 )
 
@@ -29,6 +31,7 @@ func footprint(doc *document.Document) int {
 	for i := range doc.Policies {
 		p := &doc.Policies[i]
 		size += policyBytes + len(p.Limits)*limitBytes + (len(p.Key)+len(p.Schedules)+len(p.Labels))*partBytes
+		size += len(p.Routes) * (routeBytes + len(p.Match)*conditionBytes)
 		for j := range p.Match {
 			size += attributeBytes + len(p.Match[j].Values)*valueBytes + len(p.Match[j].Globs)*globBytes
 		}

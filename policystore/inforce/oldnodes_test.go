@@ -131,3 +131,16 @@ func TestNFKCWaitsForTheUpgrade(t *testing.T) {
 		}
 	}
 }
+
+func TestRoutesWaitForTheUpgrade(t *testing.T) {
+	doc, err := document.Parse("a.yaml", []byte("domain: a\npolicies: [{name: p, routes: [/a], key: [], limits: unlimited}]"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for protocol, refused := range map[uint32]bool{10: true, 11: false} {
+		err := (&Compiler{cfg: Config{Protocol: func() uint32 { return protocol }}}).checkOldNodes(doc)
+		if got := err != nil && strings.Contains(err.Error(), "finish the upgrade first"); got != refused {
+			t.Errorf("protocol %d: %v", protocol, err)
+		}
+	}
+}

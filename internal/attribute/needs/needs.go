@@ -26,9 +26,10 @@ func Of(s *policy.Snapshot, attributes ...string) map[Need]bool {
 	return all
 }
 
-// Names reports whether a policy has an attribute in its match, key or when.
+// Names reports whether a policy has an attribute in its routes, match, key or when.
 func Names(p *document.Policy, attribute string) bool {
-	return slices.ContainsFunc(p.Match, func(c document.Condition) bool { return c.Attribute == attribute }) ||
+	return p.RoutesName(attribute) ||
+		slices.ContainsFunc(p.Match, func(c document.Condition) bool { return c.Attribute == attribute }) ||
 		slices.ContainsFunc(p.Key, func(k document.KeyPart) bool { return k.Attribute == attribute }) ||
 		p.When != nil && slices.Contains(p.When.Names(), attribute) ||
 		p.LeaveFree != nil && slices.Contains(p.LeaveFree.When.Names(), attribute)

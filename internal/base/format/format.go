@@ -50,7 +50,7 @@ const LogKey = "WeirFormat"
 // The peer protocols that this release speaks. Two nodes use the newest one that both speak.
 const (
 	OldestProtocol = 3
-	NewestProtocol = 10
+	NewestProtocol = 11
 )
 
 // The first peer protocols whose nodes know something.
@@ -75,6 +75,7 @@ const (
 	Subscriptions = 9 // they know starts that begin no period, ends of subscriptions, and the earlier retention of meters
 
 	LateRefunds = 10 // they free nothing in a later window for a refund with an age
+	Routes      = 11 // they know the field routes
 )
 
 // A NewerError is returned for data that a newer release wrote. The data must be left as it is.

@@ -78,7 +78,8 @@ func (withoutAccess) ListAccess(string, policy.Values, int64) *policy.ActingList
 // excludes reports whether the client's record keeps all its requests from a policy, as it does after an upgrade.
 func (p *plan) excludes(c *policy.CompiledPolicy) bool {
 	spec := c.Spec()
-	byRecordAlone := spec.When == nil && spec.Schedules == nil && len(spec.Key) == 1 && c.OfOneClient() && c.Mode == document.Enforce
+	byRecordAlone := spec.When == nil && spec.Schedules == nil && spec.Routes == nil &&
+		len(spec.Key) == 1 && c.OfOneClient() && c.Mode == document.Enforce
 	for _, m := range spec.Match {
 		value, ofRecord := p.values.Value(m.Attribute), reserved.OfClient(m.Attribute) && m.Kind != pattern.Named
 		if p.tracked && ofRecord && (value == "" || !m.Matches(value, new(pattern.Address))) {

@@ -12,6 +12,7 @@ import (
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
 	"github.com/weir-io/weir/cmd/weir/internal/settings"
+	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -96,6 +97,11 @@ func (e *Explanation) summarize(docs []*document.Document, domain string, attrib
 			}
 			for _, c := range d.Policies[i].Match {
 				named = append(named, c.Attribute)
+			}
+			for _, name := range []string{httpattr.NameMethod, httpattr.NamePath} {
+				if d.Policies[i].RoutesName(name) {
+					named = append(named, name)
+				}
 			}
 			if c := d.Policies[i].When; c != nil {
 				named = append(named, c.Names()...)

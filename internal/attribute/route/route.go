@@ -1,0 +1,77 @@
+// Package route reads routes such as "POST /login" or "/v1/orders/*/lines", which select requests by method and path.
+//
+// The package is pure. A [Route] is immutable and safe for concurrent use.
+package route
+
+import (
+	"errors"
+	"regexp"
+	"strings"
+
+	"github.com/weir-io/weir/internal/attribute/urlpath"
+	"github.com/weir-io/weir/policy/pattern"
+)
+
+// A Route is one route of a policy.
+type Route struct {
+	// Method is in capitals. It is "" if the route has every method.
+	Method string
+	// Path is a plain path or a glob, as it was written.
+	Path pattern.Set
+	// Folded is Path for paths that have passed [urlpath.Fold].
+	Folded pattern.Set
+}
+
+var syntax = regexp.MustCompile(`^(?:([A-Za-z]+) +)?(/[^\s?#%;]*)$`)
+
+// Split returns the method of a route in capitals, and its path.
+func Split(text string) (method, path string, err error) {
+	parts := syntax.FindStringSubmatch(strings.TrimSpace(text))
+	if parts == nil {
+		return "", "", errors.New("is not a route: write one as /v1/** or 'POST /login', without query and escapes")
+	}
+	return strings.ToUpper(parts[1]), parts[2], nil
+}
+
+// New returns the route for the results of [Split].
+func New(method, path string) (Route, error) {
+	written, err := pattern.Parse(path, false)
+	if err != nil {
+		return Route{}, err
+	}
+	folded, err := pattern.Parse(urlpath.Fold(path), false)
+	if err != nil {
+		return Route{}, err
+	}
+	return Route{method, pattern.One(written.NoEmptySegments()), pattern.One(folded.NoEmptySegments())}, nil
+}
+
+// String returns the route as documents write it.
+func (r *Route) String() string { return strings.TrimSpace(r.Method + " " + r.Path.Values[0]) }
+
+// Methods returns the methods of the route, or nil if it has all.
+func (r *Route) Methods() []string {
+	switch r.Method {
+	case "":
+		return nil
+	case "GET":
+		return []string{"GET", "HEAD"}
+	}
+	return []string{r.Method}
+}
+
+// HasMethod reports whether a route with the method of its first argument serves a request's method. GET includes HEAD.
+func HasMethod(ofRoute, ofRequest string) bool {
+	return ofRoute == "" || ofRoute == ofRequest || (ofRoute == "GET" && ofRequest == "HEAD")
+}
+
+// MayHaveMethod is [HasMethod] apart from letter case. It is also true if the request's method is not known.
+func MayHaveMethod(ofRoute, ofRequest string) bool {
+	return HasMethod(ofRoute, ofRequest) || ofRequest == "" || strings.EqualFold(ofRoute, ofRequest) ||
+		(ofRoute == "GET" && strings.EqualFold(ofRequest, "HEAD"))
+}
+
+// MayMatch reports whether the route matches a request apart from letter case, a final slash and path parameters.
+func (r *Route) MayMatch(method, path string) bool {
+	return MayHaveMethod(r.Method, method) && r.Folded.Matches(urlpath.Fold(urlpath.WithoutParameters(path)), nil)
+}
