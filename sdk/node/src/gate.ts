@@ -3,7 +3,7 @@
 import { Identity, reserves, Ticket, Visit } from "./admission.js";
 import type { BaseClient } from "./client.js";
 import { BadRequest, WeirError } from "./errors.js";
-import { addressKey, addressOf, folded, hostOf, pathOf, PRIVATE } from "./normalise.js";
+import { addressKey, addressOf, folded, hostOf, pathOf, PRIVATE, rawPathOf } from "./normalise.js";
 import type { Origin } from "./place.js";
 import { PathWatch } from "./paths.js";
 import { needsUpgrade } from "./reason.js";
@@ -185,8 +185,10 @@ export class Gate<A extends unknown[]> {
     const own = Object.fromEntries(entriesOf(given));
     if (this.options.attributes) this.keys.see({ ...given, ...own }, "the policies that need it did not apply");
     const path = this.foldPaths ? folded(sent) : sent;
+    const raw = own.path ? "" : rawPathOf(seen.target);
     return [{
       method: seen.method, path, host: hostOf(seen.host), ...own,
+      ...raw && { "weir.raw_path": this.foldPaths ? folded(raw) : raw },
       client_ip: this.address(own.client_ip ? { address: own.client_ip, forwardedFor: "" } : seen),
     }, own.path ? "" : sent];
   }

@@ -1,7 +1,7 @@
 // Addresses, hosts and paths, written as policies see them.
 
 import { BadRequest } from "./errors.js";
-import { textOf } from "./request.js";
+import { fits, textOf } from "./request.js";
 
 const ORIGIN = /^https?:\/\/([\w.-]+|\[[\da-f:.]+\])(:\d+)?(?=\/|$)/i; // of a target that is a whole URL
 // Routers and `new URL` disagree on a dot segment, a backslash, a "#", a bad escape, or not one slash in front.
@@ -54,10 +54,20 @@ export function addressKey(address: string): string {
 const unescape = (raw: string) => raw.replace(/(%[\da-f]{2})+/gi, (escapes) =>
   textOf(Uint8Array.from(escapes.slice(1).split("%"), (digits) => parseInt(digits, 16))));
 
+const asWritten = (target: string) => target.split("?")[0].replace(ORIGIN, "") || "/";
+
 /** Returns the decoded path of a request's target, or "" if it is ambiguous. */
 export function pathOf(target: string): string {
-  const raw = target.split("?")[0].replace(ORIGIN, "") || "/";
+  const raw = asWritten(target);
   return AMBIGUOUS_PATH.test(raw) ? "" : unescape(raw).replace(/\/{2,}/g, "/");
+}
+
+/** Returns the path as it was written if it has "%2F", and otherwise "". Nodes then also count "a%2Fb" as one segment. */
+export function rawPathOf(target: string): string {
+  const raw = /%2f/i.test(target) ? asWritten(target) : "";
+  if (!/%2f/i.test(raw)) return "";
+  if (!fits(raw)) throw new BadRequest("the path has an escaped slash, and is too long to be checked");
+  return raw;
 }
 
 /** Returns a path in lower case and without a final slash. */

@@ -61,7 +61,7 @@ const SLASH = 0x2f;
 export const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);
 export const textOf = (bytes: Uint8Array): string => new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes);
 const digest = (data: string | Uint8Array) => `sha256:${sha256(typeof data === "string" ? bytesOf(data) : data)}`;
-const fits = (text: string, most = MAX_VALUE) => 3 * text.length <= most || bytesOf(text).length <= most;
+export const fits = (text: string, most = MAX_VALUE) => 3 * text.length <= most || bytesOf(text).length <= most;
 
 /** Returns the JSON of a value. Most are strings without escapes, and the test for that is faster than JSON.stringify. */
 const quoted = (value: unknown) =>

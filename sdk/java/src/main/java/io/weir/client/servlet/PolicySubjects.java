@@ -57,7 +57,9 @@ final class PolicySubjects implements Subjects {
         Map<String, @Nullable Object> attributes = new HashMap<>();
         hooks.forEach((name, hook) -> attributes.put(name, hook.valueOf(request)));
         attributes.putIfAbsent("method", request.getMethod());
-        attributes.putIfAbsent("path", RequestAttributes.path(request));
+        if (attributes.putIfAbsent("path", RequestAttributes.path(request)) == null) {
+            attributes.put("weir.raw_path", RequestAttributes.rawPath(request));
+        }
         attributes.putIfAbsent("host", RequestAttributes.host(request));
         attributes.computeIfAbsent("user", name -> RequestAttributes.user(request, weir));
         attributes.computeIfAbsent("client_ip", name -> Addresses.format(RequestAttributes.address(request, weir)));

@@ -28,6 +28,9 @@ final class RequestAttributes {
     private static final Pattern PARAMETERS = Pattern.compile(";[^/]*");
     private static final Pattern SLASHES = Pattern.compile("/{2,}");
 
+    /** The bytes that the value of an attribute may have. */
+    private static final int MAX_RAW_PATH = 2048;
+
     private RequestAttributes() {}
 
     static boolean hasAmbiguousPath(HttpServletRequest request) {
@@ -36,6 +39,26 @@ final class RequestAttributes {
 
     /** Returns the decoded path by which the application routes: below the context path, and without parameters. */
     static String path(HttpServletRequest request) {
+        return decode(belowContext(request));
+    }
+
+    /**
+     * Returns {@link #path} with its escapes if one is "%2F", and otherwise "". Nodes then also count "a%2Fb" as one
+     * segment.
+     */
+    static String rawPath(HttpServletRequest request) {
+        String uri = request.getRequestURI();
+        if (!uri.contains("%2F") && !uri.contains("%2f")) {
+            return "";
+        }
+        String raw = withoutDoubledSlashes(PARAMETERS.matcher(belowContext(request)).replaceAll(""));
+        if (raw.getBytes(UTF_8).length > MAX_RAW_PATH) {
+            throw new IllegalArgumentException("the path has an escaped slash, and is too long to be checked");
+        }
+        return raw;
+    }
+
+    private static String belowContext(HttpServletRequest request) {
         String path = request.getRequestURI();
         // The request may spell the context path in another way, so its segments are counted.
         for (String segment : request.getContextPath().split("/", -1)) {
@@ -44,7 +67,7 @@ final class RequestAttributes {
                 path = next < 0 ? "/" : withoutDoubledSlashes(path).substring(next);
             }
         }
-        return decode(path);
+        return path;
     }
 
     /** Decodes a path that is not ambiguous. It drops parameters such as ";v=1", which older nodes would match. */
