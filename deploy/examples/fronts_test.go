@@ -35,7 +35,8 @@ func weirProxyWithTokens(t testing.TB, s *site, _ bool) string {
 		t.Fatal(err)
 	}
 	return weirProxyWith(t, s, "--jwt-secret-file", secret,
-		"--require-token", "/v1/**", "--require-token", "POST /login", "--require-token", "GET /")
+		"--require-token", "/v1/**", "--require-token", "POST /login", "--require-token", "GET /",
+		"--require-token", "GET /projects/*/export")
 }
 
 func weirProxyWith(t testing.TB, s *site, flags ...string) string {

@@ -18,12 +18,13 @@ type spelling struct{ method, target, host, fields string }
 
 const keyField = "X-Api-Key: <key>"
 
-// The usual spellings of the requests for the three handlers.
+// The usual spellings of the requests for the four handlers.
 var (
 	home     = spelling{"GET", "/", "a", keyField}
 	orders   = spelling{"GET", "/v1/orders", "a", keyField}
 	login    = spelling{"POST", "/login", "a", keyField}
-	handlers = map[string]spelling{"home": home, "orders": orders, "login": login}
+	export   = spelling{"GET", "/projects/7/export", "a", keyField}
+	handlers = map[string]spelling{"home": home, "orders": orders, "login": login, "export": export}
 )
 
 func (s spelling) String() string {
@@ -41,7 +42,13 @@ func generate(seed uint64, n int) (all []spelling) {
 		}
 	}
 	g := generator{rand.New(rand.NewPCG(seed, 0))}
-	add(home, orders, login)
+	add(home, orders, login, export)
+	for _, target := range []string{ // ordinary clients send the first four
+		"//v1/orders", "/projects/CORP%5Cann/export", "/projects/acme%2Fshop/export", "//projects/a%2fb/export",
+		"//x/projects/a%2Fb/export", "/projects%5C7/export", "/projects/a%2Fb%5Cc/export", "/projects/7/export%0a",
+	} {
+		add(spelling{"GET", target, "a", keyField})
+	}
 	add(sharedSpellings(orders)...)
 	for _, b := range []byte(`/\;.#*_`) { // a short run has only these bytes, and some random spellings
 		add(withByte(b)...)
@@ -81,7 +88,7 @@ func withByte(b byte) (all []spelling) {
 	fill := strings.NewReplacer("@", raw).Replace
 	for _, line := range []string{
 		"GET @/v1/orders", "GET /@v1/orders", "GET /v1@/orders", "GET /v1/@orders", "GET /v1/orders@", "GET /v1@orders",
-		"GET @v1/orders", "POST /login@", "GET /@",
+		"GET @v1/orders", "POST /login@", "GET /@", "GET /projects/7@7/export",
 	} {
 		method, target, _ := strings.Cut(line, " ")
 		escaped := strings.ReplaceAll(target, "@", fmt.Sprintf("%%%02X", b))
@@ -104,7 +111,7 @@ type generator struct{ *rand.Rand }
 func (g generator) pick(choices ...string) string { return choices[g.IntN(len(choices))] }
 
 func (g generator) next() spelling {
-	s := []spelling{home, orders, orders, login, login}[g.IntN(5)]
+	s := []spelling{home, orders, orders, login, login, export, export}[g.IntN(7)]
 	for more := true; more; more = g.IntN(5) < 2 {
 		switch part := g.IntN(16); {
 		case part == 0:

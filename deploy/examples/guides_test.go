@@ -24,16 +24,17 @@ func blocksOf(page, language string) (all []string) {
 
 // A condition says to which requests a policy applies.
 type condition struct {
-	Match map[string]any `json:"match,omitempty"`
-	When  string         `json:"when,omitempty"`
+	Routes []string       `json:"routes,omitempty"`
+	Match  map[string]any `json:"match,omitempty"`
+	When   string         `json:"when,omitempty"`
 }
 
 func (c condition) selectsRoute() bool {
-	return c.Match["path"] != nil || c.Match["method"] != nil || strings.Contains(c.When, `attr["path"]`)
+	return c.Routes != nil || c.Match["path"] != nil || c.Match["method"] != nil || strings.Contains(c.When, `attr["path"]`)
 }
 
-// guidesPolicies returns a document with each condition on paths or methods that the manual shows, and one for the path "/".
-// A policy is named after the first page with its condition, and admits one request of each api_key.
+// guidesPolicies returns a document with each condition on paths or methods that the manual shows, and some for the
+// other handlers. A policy is named after the first page with its condition, and admits one request of each api_key.
 func guidesPolicies(t *testing.T) string {
 	document := "domain: site\npolicies:\n"
 	add := func(name string, c condition) {
@@ -43,6 +44,7 @@ func guidesPolicies(t *testing.T) string {
 		}
 	}
 	add("home", condition{Match: map[string]any{"path": "/"}})
+	add("export", condition{Routes: []string{"GET /projects/*/export"}})
 	lists := regexp.MustCompile(`(?m)^policies:\n +[-#]( .*\n)+`)
 	for _, page := range append(must(filepath.Glob("../../docs/*.md")), "../../README.md", "../../examples/web.yaml") {
 		for i, list := range lists.FindAll(must(os.ReadFile(page)), -1) {

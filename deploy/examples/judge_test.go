@@ -12,6 +12,7 @@ import (
 	"io"
 	"maps"
 	"net"
+	"net/url"
 	"os"
 	"regexp"
 	"slices"
@@ -38,6 +39,7 @@ type judge struct {
 }
 
 // If a router serves a handler with a key, every policy for the handler's usual request must have counted that key.
+// And no proxy refuses a request for its path, unless that is in the list of [mayBeRefused].
 func TestServedSpellingsAreCounted(t *testing.T) {
 	if *spellingCount == 0 {
 		t.Skip("make spellings runs this test")
@@ -74,7 +76,7 @@ func (j *judge) forward(t *testing.T) map[string][]string {
 		for name, start := range fronts {
 			service, ran := new(recorder), false
 			t.Run(name, func(t *testing.T) {
-				sendAll(t, start(t, service.before(t, *j.site), true), j.requests())
+				j.wantServed(t, sendAll(t, start(t, service.before(t, *j.site), true), j.requests()))
 				ran = true
 			})
 			if ran {
@@ -83,6 +85,52 @@ func (j *judge) forward(t *testing.T) map[string][]string {
 		}
 	})
 	return forwarded
+}
+
+// mayBeRefused reports whether weir may refuse a target. It is written from the manual, and shares no code with weir.
+func mayBeRefused(target string) bool {
+	path, _, _ := strings.Cut(target, "?")
+	decoded, err := url.PathUnescape(path)
+	decoded = strings.ReplaceAll(decoded, `\`, "/")
+	for _, c := range []struct{ text, pattern string }{
+		{path, `^([^/]|$)`},         // the target is not a path
+		{target, `[^!-~]`},          // a space, a control character or a byte beyond ASCII is not escaped
+		{path, `[\\#]`},             // a backslash or a # is not escaped
+		{path, `(?i);[^/]*%2f`},     // a parameter has an escaped slash
+		{decoded, `/\.\.?([;/]|$)`}, // a dot segment
+		{decoded, `/;[^/]*/`},       // a segment has only parameters
+	} {
+		if regexp.MustCompile(c.pattern).MatchString(c.text) {
+			return true
+		}
+	}
+	hasReadings := regexp.MustCompile(`(?i)^//|%2f|%5c|%0a$`).MatchString(path)
+	return err != nil || (hasReadings && len(path) > 2048)
+}
+
+// wantServed checks the heads of a proxy's responses to the spellings. Each key is new, so 429 is a refusal too.
+func (j *judge) wantServed(t *testing.T, responses []string) {
+	var faults []string
+	refused, compared := 0, 0
+	for i, s := range j.spellings {
+		if s.fields != keyField || s.host != home.host || (s.method != "GET" && s.method != "POST") {
+			continue
+		}
+		compared++
+		// A proxy also refuses requests by itself, but not with a problem document.
+		isProblem := strings.Contains(responses[i], "application/problem+json")
+		if !strings.HasPrefix(responses[i], "HTTP/1.1 429") && (!strings.HasPrefix(responses[i], "HTTP/1.1 400") || !isProblem) {
+			continue
+		}
+		refused++
+		if !mayBeRefused(s.target) {
+			faults = append(faults, fmt.Sprintf("%q", longRun.ReplaceAllString(s.target, "<long>")))
+		}
+	}
+	t.Logf("weir refused %d of %d paths", refused, compared)
+	if faults != nil {
+		t.Errorf("%d were refused without a cause, such as:\n%s", len(faults), strings.Join(faults[:min(len(faults), 30)], "\n"))
+	}
 }
 
 // A passed is a spelling with the request line that a proxy has made of it.

@@ -16,7 +16,7 @@ import (
 	"github.com/weir-io/weir/internal/test/process"
 )
 
-// A router runs one application in a framework. The application has the three handlers, and each of them responds with
+// A router runs one application in a framework. The application has the four handlers, and each of them responds with
 // "X-Served: NAME=KEY", where KEY is the X-Api-Key that it has read, in hexadecimal. In a framework with wildcards,
 // orders also serves the paths below its own.
 //
@@ -82,6 +82,7 @@ func startGoRouter(t *testing.T, weir *client.Client, limiter string) string {
 	mux := http.NewServeMux()
 	for pattern, name := range map[string]string{
 		"GET /{$}": "home", "GET /v1/orders": "orders", "GET /v1/orders/": "orders", "POST /login": "login",
+		"GET /projects/{project}/export": "export",
 	} {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("X-Served", fmt.Sprintf("%s=%x", name, r.Header.Get("X-Api-Key")))

@@ -49,12 +49,14 @@ func TestExamplesPassNoAmbiguousSpelling(t *testing.T) {
 			}{
 				{"/favicon.ico", "Host: a\r\nX_Other: 1", statuses{200, 200, 200, 200}},
 				{"/V1/orders", "Host: a", statuses{429, 429, 429, 429}},
-				{`/v1\orders`, "Host: a", statuses{400, 400, 400, 429}},    // Caddy and Traefik escape the backslash
-				{"//x/v1/orders", "Host: a", statuses{400, 400, 400, 200}}, // Traefik merges the slashes
+				{`/v1\orders`, "Host: a", statuses{400, 429, 400, 429}},    // Caddy and Traefik escape the backslash
+				{"//x/v1/orders", "Host: a", statuses{429, 429, 429, 200}}, // Traefik merges the slashes
 				{"*/../v1/orders", "Host: a", statuses{400, 400, 400, 400}},
-				{"http:///x/v1/orders", "Host: a", statuses{400, 200, 400, 200}}, // Caddy and Traefik send /x/v1/orders
+				{"http:///x/v1/orders", "Host: a", statuses{400, 200, 429, 200}}, // Caddy and Traefik send /x/v1/orders
 				{"http://a/b", "Host: a", statuses{200, 200, 200, 200}},
-				{"/a%0a", "Host: a", statuses{400, 400, 400, 429}},
+				{"/v1%0a", "Host: a", statuses{429, 429, 429, 429}},
+				{"//simple/CORP%5Cann", "Host: a", statuses{200, 200, 200, 200}},
+				{"/a/..;/b", "Host: a", statuses{400, 400, 400, 429}},
 				{"/orders", `Host: a\v1`, statuses{400, 400, 400, 400}},
 				{"/orders", `Host: a\v1?,a`, statuses{400, 400, 400, 400}},
 				{"/a", "Host: a\r\nX_Api_Key: forged", statuses{200, 400, 200, 429}},

@@ -44,6 +44,11 @@ public class Routers {
         return served("login", key);
     }
 
+    @GetMapping("/projects/{project}/export")
+    ResponseEntity<Void> export(@RequestHeader("X-Api-Key") String key) {
+        return served("export", key);
+    }
+
     private static ResponseEntity<Void> served(String handler, String key) {
         return ResponseEntity.ok()
                 .header("X-Served", handler + "=" + HexFormat.of().formatHex(key.getBytes(UTF_8)))

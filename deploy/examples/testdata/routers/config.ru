@@ -7,6 +7,7 @@ class Routers < Sinatra::Base
   get('/') { served('home') }
   get('/v1/orders') { served('orders') }
   get('/v1/orders/*') { served('orders') }
+  get('/projects/:project/export') { served('export') }
   post('/login') { served('login') }
 end
 

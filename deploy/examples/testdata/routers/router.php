@@ -5,7 +5,8 @@ if (getenv('LIMITER')) {
 }
 $routes = ['GET /' => 'home', 'GET /v1/orders' => 'orders', 'POST /login' => 'login'];
 $path = rawurldecode(parse_url($_SERVER['REQUEST_URI'], PHP_URL_PATH) ?? '/');
-$handler = $routes["{$_SERVER['REQUEST_METHOD']} $path"] ?? null;
+$request = "{$_SERVER['REQUEST_METHOD']} $path";
+$handler = preg_match('#^GET /projects/[^/]+/export$#D', $request) ? 'export' : $routes[$request] ?? null;
 if ($handler === null) {
     http_response_code(404);
     exit;

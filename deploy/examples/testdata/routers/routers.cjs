@@ -8,6 +8,7 @@ const copied = require("../../../../examples/node/weir-limit.cjs");
 const { PORT, NODE_URL, LIMITER } = process.env;
 const ROUTES = [
   ["get", "/", "home"], ["get", "/v1/orders", "orders"], ["get", "/v1/orders/*", "orders"], ["post", "/login", "login"],
+  ["get", "/projects/:project/export", "export"],
 ];
 const address = { host: "127.0.0.1", port: Number(PORT) };
 const cluster = { nodes: [NODE_URL], domain: "site", timeout: 60000 };
@@ -57,7 +58,8 @@ const frameworks = {
     const limit = middleware();
     http.createServer((req, res) => limit(req, res, () => {
       const url = URL.parse(req.url, `http://${req.headers.host}`); // new URL, without its exception
-      const route = ROUTES.find(([method, path]) => method.toUpperCase() === req.method && path === url?.pathname);
+      const wanted = url?.pathname.replace(/^\/projects\/[^/]+\//, "/projects/:project/");
+      const route = ROUTES.find(([method, path]) => method.toUpperCase() === req.method && path === wanted);
       res.writeHead(route ? 200 : 404, route && served(route[2], req.headers["x-api-key"])).end();
     })).listen(address);
   },

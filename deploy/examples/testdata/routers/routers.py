@@ -9,7 +9,7 @@ from weir_client import AsyncClient, Client
 LIMITER = os.environ["LIMITER"]
 CLUSTER: dict[str, Any] = {"nodes": [os.environ["NODE_URL"]], "domain": "site", "timeout": 60}
 ROUTES = [("GET", "/", "home"), ("GET", "/v1/orders", "orders"), ("GET", "/v1/orders/<path:rest>", "orders"),
-          ("POST", "/login", "login")]
+          ("POST", "/login", "login"), ("GET", "/projects/<project>/export", "export")]
 
 urlpatterns: list[Any] = []
 django_limiter: Any = None
@@ -38,7 +38,8 @@ def fastapi() -> Any:
     if LIMITER == "asgi":
         app.add_middleware(asgi.Limiter(weir, attributes=lambda scope: {"api_key": asgi.header(scope, "X-Api-Key")}))
     for method, path, name in ROUTES:
-        app.add_api_route(path.replace("<path:rest>", "{rest:path}"), view(name), methods=[method])
+        path = path.replace("<path:rest>", "{rest:path}").replace("<project>", "{project}")
+        app.add_api_route(path, view(name), methods=[method])
     return app
 
 
@@ -71,7 +72,7 @@ def django() -> Any:
     from django.views import View
     from weir_client.django import Limiter
 
-    def handle(view: Any, request: Any, rest: str = "") -> HttpResponse:
+    def handle(view: Any, request: Any, **parameters: str) -> HttpResponse:
         return HttpResponse(headers=_served(type(view).__name__, request))
 
     global django_limiter
