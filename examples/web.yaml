@@ -11,13 +11,12 @@ policies:
     limits:
       - {name: pace, algorithm: token_bucket, rate: 1/s, burst: 20}
   - name: login                         # guessing passwords is slow work
-    match: {method: POST}
-    when: 'attr["path"].matches("(?i)^/login(/|$)")'   # some routers ignore letter case
+    routes: ["POST /login/**"]
     key: [client_ip]
     limits:
       - {name: tries, algorithm: sliding_log, rate: 10/1h}
   - name: search                        # what costs the server most, for all together
-    when: 'attr["path"].matches("(?i)^/search(/|$)")'
+    routes: [/search/**]
     key: []
     limits:
       - {name: all, algorithm: sliding_window, rate: 120/1m}

@@ -1,7 +1,7 @@
 domain: site
 policies:
   - name: login
-    match: {path: /login}
+    routes: [/login]
     key: [client_ip]
     limits: [{algorithm: sliding_log, rate: 3/m}]
   - name: by-key

@@ -9,7 +9,7 @@ policies:
       - {name: pace, algorithm: token_bucket, rate: 100/s, burst: 200}
       - {name: day, algorithm: sliding_window, rate: 100_000/day}
   - name: exports                       # two at a time, five minutes at most
-    match: {path: /v1/exports/**}
+    routes: [/v1/exports/**]
     key: [client]
     limits:
       - {name: running, algorithm: concurrency, permits: 2, ttl: 5m}
