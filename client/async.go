@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 )
@@ -34,6 +35,7 @@ type AsyncOptions struct {
 // The other requests wait for a node, for at most 250 ms: those near a limit, those of a key whose first request has no
 // verdict yet, and those under a prepaid balance or a concurrency limit. So do those with new attributes of a caller
 // that is being denied. A caller is identified by all attributes except method, path, host, user_agent and referer.
+// A path with several readings, such as one with "%2F", is always checked by a node.
 // If a request near its limit gets no answer in that time, it is decided by the last counts, and reported if it passes.
 //
 // If the last report failed, checks return its error at once, and count nothing, until a node answers. So do those of
@@ -92,7 +94,8 @@ func (a *Async) Close() error {
 
 // Check returns the verdict on one request.
 func (a *Async) Check(ctx context.Context, r Request) (Verdict, error) {
-	if r.intent == reserve { // only a node can make a reservation
+	// Only a node can make a reservation, or derive the readings of a path.
+	if r.intent == reserve || slices.ContainsFunc(r.Attributes, isRawPath) {
 		return a.client.Check(ctx, r)
 	}
 	var room [512]byte

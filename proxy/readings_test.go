@@ -5,13 +5,24 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/proxy"
 )
 
-func TestPathsWithSeveralReadings(t *testing.T) { bubble.Run(t, testPathsWithSeveralReadings) }
+func TestPathsWithSeveralReadings(t *testing.T) {
+	bubble.Subtest(t, "direct", func(t *testing.T) { testPathsWithSeveralReadings(t, nil) })
+	bubble.Subtest(t, "async", func(t *testing.T) {
+		testPathsWithSeveralReadings(t, func(cfg *proxy.Config) {
+			async := client.NewAsync(cfg.Checker.(*client.Client), client.AsyncOptions{})
+			t.Cleanup(func() { _ = async.Close() }) // it has no error
+			cfg.Checker = async
+		})
+	})
+}
 
-func testPathsWithSeveralReadings(t *testing.T) {
-	s := start(t, 1, func(w http.ResponseWriter, r *http.Request) { w.Header().Set("Target", r.RequestURI) }, nil)
+func testPathsWithSeveralReadings(t *testing.T, change func(*proxy.Config)) {
+	s := start(t, 1, func(w http.ResponseWriter, r *http.Request) { w.Header().Set("Target", r.RequestURI) }, change)
 	s.cluster.Apply(s.cluster.Nodes[0], `domain: site
 policies:
   - {name: closed, routes: [/none, /projects/*/export], key: [], limits: [{algorithm: token_bucket, rate: 0/s}]}
