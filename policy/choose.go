@@ -130,7 +130,7 @@ func (d *domainPolicies) choose(c *Choice, m *memo) {
 		x.matchStrippedPath(sc)
 	}
 	switch {
-	case len(sc.loose) > 0:
+	case len(sc.loose) > 0, sc.path.value != "" && x.folded >= 0:
 		d.decideLoosely(c)
 		for _, m := range sc.loose { // for findLacking
 			sc.matched = append(sc.matched, m.at)

@@ -129,8 +129,9 @@ type looseMatch struct {
 	stripped bool
 }
 
-// decideLoosely is [domainPolicies.decide] if routes match loosely. They apply too, unless the winner of their group ranks
-// above them. So no spelling of a path gets a laxer policy. In such a group, only the best-ranked metered policy applies.
+// decideLoosely is [domainPolicies.decide] if routes may match more than one spelling of the path. Loose matches apply too,
+// unless the winner of their group ranks above them. So no spelling gets a laxer policy. A route never adds a second bill
+// to its group: the best-ranked metered policy applies alone.
 func (d *domainPolicies) decideLoosely(c *Choice) {
 	sc := &c.scratch
 	d.findWinners(sc)
@@ -140,7 +141,8 @@ func (d *domainPolicies) decideLoosely(c *Choice) {
 		}
 	}
 	slices.SortFunc(sc.order, func(a, b uint64) int { return cmp.Compare(uint32(a), uint32(b)) }) // by group and rank
-	from, billed := len(c.Winners), int32(-1)
+	from := len(c.Winners)
+	var billed *entry
 	for _, packed := range slices.Compact(sc.order) {
 		e, last := &d.entries[uint32(packed)], len(c.Winners)
 		d.win(c, e)
@@ -150,10 +152,10 @@ func (d *domainPolicies) decideLoosely(c *Choice) {
 		w := c.Winners[last]
 		c.Winners = c.Winners[:last]
 		if w.bills() {
-			if billed == e.group {
+			if billed != nil && billed.group == e.group && (billed.route != nil || e.route != nil) {
 				continue
 			}
-			billed = e.group
+			billed = e
 		}
 		c.addOnce(from, w)
 	}

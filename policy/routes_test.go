@@ -133,7 +133,9 @@ func TestAGroupBillsOnce(t *testing.T) {
 		"name: users, group: api, routes: ['/v1/users/*']" + metered,
 		"name: me, group: api, routes: ['/v1/users/me']" + metered,
 		"name: search, group: api, routes: ['/v1/search']",
+		"name: styles, group: api, routes: ['/v2/**.css']" + metered,
 	}, map[string]string{
+		"GET /v2/a;.css":    "styles",
 		"GET /v1/users/Ann": "users",
 		"GET /v1/users/ME":  "me",
 		"GET /V1/users/ann": "users",
