@@ -255,6 +255,12 @@ class WeirFilterTest {
     }
 
     @Test
+    void anEscapedSlashAlsoCountsWithinItsSegment() throws IOException {
+        assertTrue(Http.get(port, "/users/a%2Fb").headers().toString().contains("\"users\""));
+        assertEquals(400, Http.get(port, "/users/a%2F" + "x".repeat(2048)).status());
+    }
+
+    @Test
     void aLeakyBucketDelays() throws IOException {
         long began = System.nanoTime();
         assertEquals(List.of(200, 200), statuses(newKey(), "/shaped", "/shaped"));
