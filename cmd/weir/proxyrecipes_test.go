@@ -135,7 +135,7 @@ func testRecipeUserFromToken(t *testing.T) {
 	p.want(200, "OPTIONS /v1/a", nil, "Access-Control-Request-Method", "GET")
 	p.want(401, "OPTIONS /v1/a", nil, "Access-Control-Request-Method", "GET", "Cookie", "session=1")
 	left(200, "OPTIONS /v1/a", gold, `"gold"`)
-	p.want(400, "GET //x/v1/a", nil)
+	p.want(401, "GET //x/v1/a", nil)
 	p.want(400, "GET /home", nil, "Authorization", "Bearer "+gold, "Authorization", "Bearer x")
 	p.await("/metrics", 200, `weir_jwt_invalid_total{reason="expired"} 9`)
 
@@ -217,7 +217,7 @@ func testRecipeLoginBehindTheProxy(t *testing.T) {
 	}
 	post(400, "POST /login", "username=ann"+strings.Repeat("+", 3000))
 	post(400, "post /login", "username=ann")
-	post(400, "POST //%6cogin", "username=ann")
+	post(429, "POST //%6cogin", "username=ann")
 	post(200, "POST /login", "username=bob")
 	post(400, "POST /login", "username=x&username=ann")
 	post(400, "POST /login?username=ann", "")

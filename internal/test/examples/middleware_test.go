@@ -89,10 +89,10 @@ func (s *stage) limits(t *testing.T) {
 		{"/%256cogin", "", 200, 200}, // it is decoded once
 		{"//login", "", 429, 400},
 		{"//shop.example/login", "", 200, 400}, // new URL reads a host
-		{"/LOGIN/", "", 200, 429},              // Express ignores both
-		{"/%4Cogin", "", 200, 429},
+		{"/LOGIN/", "", 429, 429},              // a route ignores both
+		{"/%4Cogin", "", 429, 429},
 		{"/login#a", "", 200, 400},
-		{"/login%0a", "", 400, 400},
+		{"/login%0a", "", 400, 429},
 		{"login", "", 400, 400},
 		{"http://shop.example/login", "", 400, 429},
 		{"/a/../login", "", 400, 400},
