@@ -51,7 +51,8 @@ final class RequestAttributes {
         if (!uri.contains("%2F") && !uri.contains("%2f")) {
             return "";
         }
-        String raw = withoutDoubledSlashes(PARAMETERS.matcher(belowContext(request)).replaceAll(""));
+        String raw =
+                withoutDoubledSlashes(PARAMETERS.matcher(belowContext(request)).replaceAll(""));
         if (raw.getBytes(UTF_8).length > MAX_RAW_PATH) {
             throw new IllegalArgumentException("the path has an escaped slash, and is too long to be checked");
         }

@@ -256,7 +256,7 @@ class WeirFilterTest {
 
     @Test
     void anEscapedSlashAlsoCountsWithinItsSegment() throws IOException {
-        assertTrue(Http.get(port, "/users/a%2Fb").headers().toString().contains("\"users\""));
+        assertEquals(List.of(429, 200), statuses(newKey(), "/projects/a%2Fb/export", "/projects/a%2Fb"));
         assertEquals(400, Http.get(port, "/users/a%2F" + "x".repeat(2048)).status());
     }
 
