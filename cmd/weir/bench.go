@@ -25,7 +25,7 @@ type benchCmd struct {
 	Duration    time.Duration `default:"5s" placeholder:"TIME" help:"How long to measure checks; empty calls are measured for the same time."`
 	Turns       int           `default:"0" placeholder:"N" help:"How often checks and empty calls alternate; 0 means every second, and at least five times. With fewer turns, the result includes more of the work that follows checks, such as replication."`
 	Keys        int           `default:"10000" placeholder:"N" help:"Number of distinct keys, chosen at random (default ${default})."`
-	Rate        int           `default:"0" placeholder:"N" help:"Calls per second, sent on schedule even if earlier calls are unanswered; 0 means as fast as answers arrive."`
+	Rate        int           `default:"0" placeholder:"N" help:"Calls per second, sent on schedule even if earlier calls are unanswered; 0 means as fast as responses arrive."`
 	Domain      string        `default:"bench" help:"Domain of the checks."`
 	Attribute   string        `name:"key-attribute" default:"key" placeholder:"NAME" help:"Attribute that holds the key (default ${default})."`
 	Attributes  []string      `name:"attribute" sep:"none" placeholder:"NAME=VALUE" help:"Extra attribute for every check; repeatable. NAME without a value acts as --key-attribute."`
@@ -39,7 +39,7 @@ func (benchCmd) Help() string {
 
 Without --addr a node is started in this process, with a limit of a billion hits per key per day in domain "bench". With --nodes 3 it is a cluster of three, and one node gets all calls: first for keys that it owns, then for keys that it must forward. With more than 100,000 keys, the two kinds are not measured separately.
 
-A call that a node does not answer is counted as failed, and the next goes to another node, so a run survives a node's restart.
+A call that a node does not respond is counted as failed, and the next goes to another node, so a run survives a node's restart.
 
 With --addr, checks and empty calls both use TLS and the key, which needs the role limiter. Compare runs with and without them to see their cost.
 

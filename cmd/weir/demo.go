@@ -22,7 +22,7 @@ type demoCmd struct {
 func (demoCmd) Help() string {
 	return `Starts three nodes in this process, on free ports of loopback and with real sockets between them, applies policies of every algorithm through raft, and asks all three nodes at once for hot and cold keys. Then it compares what was admitted with what an exact limiter would have admitted, as computed by a reference model that shares no code with the limiter. The demo leaves no files or processes behind.
 
-Exits 0 when every answer was exact, 1 when not.
+Exits 0 when every response was exact, 1 when not.
 
 Examples:
 

@@ -19,7 +19,7 @@ import (
 
 type healthcheckCmd struct {
 	HTTPAddr string        `name:"http-addr" env:"WEIR_HTTP_ADDR" default:"127.0.0.1:7072" placeholder:"HOST:PORT" help:"HTTP address of the node (default ${default}, ${env})."`
-	Timeout  time.Duration `default:"2s" placeholder:"TIME" help:"How long to wait for the answer (default ${default})."`
+	Timeout  time.Duration `default:"2s" placeholder:"TIME" help:"How long to wait for the response (default ${default})."`
 
 	nodes.Security `group:"TLS and key"`
 
@@ -28,7 +28,7 @@ type healthcheckCmd struct {
 
 // Help is shown by --help.
 func (healthcheckCmd) Help() string {
-	return `Exits 0 when the node is ready: it has applied the policies and a partition table that lists it as a member. Exits 1 and says what is missing when the node is not ready or does not answer. It is meant for containers that contain only this binary.
+	return `Exits 0 when the node is ready: it has applied the policies and a partition table that lists it as a member. Exits 1 and says what is missing when the node is not ready or does not respond. It is meant for containers that contain only this binary.
 
 It needs no key and sends none. Given the settings of a node that uses TLS, it accepts that node's own certificate regardless of the host names in it.
 

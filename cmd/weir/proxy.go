@@ -39,7 +39,7 @@ type proxyCmd struct {
 	Attribute      []string         `sep:"none" placeholder:"NAME=VALUE" help:"An extra attribute: NAME=header:FIELD, NAME=bearer:FIELD (a key without its scheme), NAME=query:PARAMETER, NAME=cookie:COOKIE, NAME=jwt:CLAIM, NAME=form:FIELD or NAME=json:POINTER from the request, or NAME=VALUE for all requests. With client_ip=header:FIELD, trusted proxies name the client in that field. Repeatable."`
 	ReadBody       []string         `sep:"none" placeholder:"ROUTE" help:"Read attributes of form: and json: from the bodies of this route, such as 'POST /login'. Repeatable."`
 	TrustedProxies httpattr.Proxies `placeholder:"CIDR,…" help:"Proxies that are trusted to name the client in X-Forwarded-For, and whose forwarding fields reach the service; default: none."`
-	NoAnswer       string           `enum:"open,closed,local" default:"open" placeholder:"MODE" help:"While no node answers, serve requests (open), refuse them (closed), or go on limiting by the last verdicts and count them later (local) (default ${default}; local with --policies)."`
+	NoAnswer       string           `enum:"open,closed,local" default:"open" placeholder:"MODE" help:"While no node responds, serve requests (open), refuse them (closed), or go on limiting by the last verdicts and count them later (local) (default ${default}; local with --policies)."`
 	Async          bool             `help:"Let a request wait for a node only near its limit, and count the others afterwards. With several proxies, a client can slightly exceed its limit."`
 	DenyBody       string           `placeholder:"FILE" help:"File with the body of denials; its extension, such as .html, sets the content type. Default: an RFC 9457 problem document."`
 	MaxConnections int              `default:"20000" placeholder:"N" help:"Maximum number of concurrent client connections; further ones are closed (default ${default})."`
@@ -47,7 +47,7 @@ type proxyCmd struct {
 	AccessLog      string           `placeholder:"FILE" help:"Append a line of JSON for each request to this file, or with - to standard output; default: none."`
 	LogFormat      string           `word:"" default:"text" placeholder:"FORMAT" help:"text or json (default ${default})."`
 
-	BeforeFirstVerdict string `enum:"open,closed" default:"open" placeholder:"MODE" help:"With --no-answer local, serve requests (open) or refuse them (closed) if no node has answered since the start (default ${default})."`
+	BeforeFirstVerdict string `enum:"open,closed" default:"open" placeholder:"MODE" help:"With --no-answer local, serve requests (open) or refuse them (closed) if no node has responded since the start (default ${default})."`
 
 	Node proxyNode `embed:"" group:"Its own node"`
 
@@ -66,7 +66,7 @@ type proxyCmd struct {
 
 // Help is shown by --help.
 func (proxyCmd) Help() string {
-	return `Runs as a reverse proxy in front of an HTTP service, and forwards the requests that the policies allow; the service is not changed. Denied requests are answered 429 with Retry-After, and clients see their quota in the fields RateLimit and RateLimit-Policy.
+	return `Runs as a reverse proxy in front of an HTTP service, and forwards the requests that the policies allow; the service is not changed. Denied requests get 429 with Retry-After, and clients see their quota in the fields RateLimit and RateLimit-Policy.
 
 With --policies, the proxy runs its own node, so nothing else has to run. Without that flag, it sends its checks to the nodes of --addr.
 

@@ -15,7 +15,7 @@ import (
 
 // proxyCounting has the flags that make requests count by their response.
 type proxyCounting struct {
-	CountStatus []string `placeholder:"STATUS" help:"Count only requests that are answered with these statuses, such as 401,403 or 2xx,3xx,4xx, and refund the others; default: all count."`
+	CountStatus []string `placeholder:"STATUS" help:"Count only requests that get these statuses, such as 401,403 or 2xx,3xx,4xx, and refund the others; default: all count."`
 	CostField   []string `sep:"none" placeholder:"[NAME=]FIELD" help:"Header or trailer in which the service reports a request's hits, or with NAME the value of that cost attribute. Repeatable."`
 }
 

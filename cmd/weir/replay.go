@@ -14,9 +14,9 @@ type replayCmd struct {
 	logfiles.Flags
 	Addr     []string      `env:"WEIR_ADDR" default:"127.0.0.1:7070" placeholder:"HOST:PORT" help:"gRPC addresses of nodes; one is enough, it names the others (default ${default}, ${env})."`
 	Domain   string        `placeholder:"NAME" help:"Domain of the checks; default: the only one the cluster has."`
-	Speed    float64       `default:"0" placeholder:"FACTOR" help:"Speed: 1 is the log's own pace, 60 is sixty times as fast, 0 is as fast as the cluster answers."`
-	InFlight int           `default:"64" placeholder:"N" help:"How many checks may wait for an answer at a time (default ${default})."`
-	Timeout  time.Duration `default:"5s" placeholder:"TIME" help:"How long to wait for one answer."`
+	Speed    float64       `default:"0" placeholder:"FACTOR" help:"Speed: 1 is the log's own pace, 60 is sixty times as fast, 0 is as fast as the cluster responds."`
+	InFlight int           `default:"64" placeholder:"N" help:"How many checks may wait for a response at a time (default ${default})."`
+	Timeout  time.Duration `default:"5s" placeholder:"TIME" help:"How long to wait for one response."`
 
 	nodes.Security `group:"TLS and key"`
 }
@@ -25,7 +25,7 @@ type replayCmd struct {
 func (replayCmd) Help() string {
 	return `Sends every request of the log as a check, in timestamp order and round-robin across all nodes. The cluster uses its own clock, not the log's timestamps. Without --speed, a day of traffic may arrive in a second, so many requests are denied. weir simulate uses the log's timestamps instead. Malformed lines are counted and left out.
 
-Exits 1 when a check got no answer.
+Exits 1 when a check got no response.
 
 Examples:
 

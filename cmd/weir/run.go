@@ -56,7 +56,7 @@ type cli struct {
 	Cluster     clustercmd.Cluster   `cmd:"" group:"Operate" help:"Show, change and recover the members."`
 	Regions     regioncmd.Regions    `cmd:"" group:"Operate" help:"Join the clusters of other regions, and show their lag."`
 	Snapshot    snapshotcmd.Snapshot `cmd:"" group:"Operate" help:"Inspect, copy and restore snapshots of counts and policies."`
-	Cert        certcmd.Cert         `cmd:"" group:"Operate" help:"Make a certificate authority, and certificates of nodes and clients."`
+	Cert        certcmd.Cert         `cmd:"" group:"Operate" help:"Make a certificate authority (CA), and certificates of nodes and clients."`
 	Auth        authcmd.Auth         `cmd:"" group:"Operate" help:"Manage access: the first admin, API keys and principals."`
 	Audit       auditcmd.Audit       `cmd:"" group:"Operate" help:"List the records of all changes, and verify their files."`
 	Healthcheck healthcheckCmd       `cmd:"" group:"Operate" help:"Ask a node whether it is ready."`

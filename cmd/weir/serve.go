@@ -85,9 +85,9 @@ type serveCmd struct {
 	InlineLimits   bool             `group:"checks" env:"WEIR_INLINE_LIMITS" default:"true" help:"Let requests carry their own limit instead of using policies; =false refuses them (${env})."`
 
 	BucketMemory   settings.Size `group:"resources" env:"WEIR_BUCKET_MEMORY" default:"1GiB" placeholder:"SIZE" help:"Memory limit for counts; 1GiB holds about 10 million buckets (default ${default}, ${env})."`
-	RequestMemory  settings.Size `group:"resources" env:"WEIR_REQUEST_MEMORY" default:"256MiB" placeholder:"SIZE" help:"Memory limit for requests and answers in flight; beyond it batches are refused (default ${default}, ${env})."`
+	RequestMemory  settings.Size `group:"resources" env:"WEIR_REQUEST_MEMORY" default:"256MiB" placeholder:"SIZE" help:"Memory limit for requests and responses in flight; beyond it batches are refused (default ${default}, ${env})."`
 	CheckTimeout   time.Duration `group:"resources" env:"WEIR_CHECK_TIMEOUT" default:"500ms" placeholder:"TIME" help:"Deadline of a check whose caller set none (default ${default}, ${env})."`
-	ForwardTimeout time.Duration `group:"resources" env:"WEIR_FORWARD_TIMEOUT" default:"250ms" placeholder:"TIME" help:"Longest wait for another node to answer a check (default ${default}, ${env})."`
+	ForwardTimeout time.Duration `group:"resources" env:"WEIR_FORWARD_TIMEOUT" default:"250ms" placeholder:"TIME" help:"Longest wait for another node to respond to a check (default ${default}, ${env})."`
 
 	LogLevel  string `group:"logs" env:"WEIR_LOG_LEVEL" default:"info" placeholder:"LEVEL" help:"debug, info, warn or error (default ${default}, ${env})."`
 	LogFormat string `group:"logs" env:"WEIR_LOG_FORMAT" word:"" default:"text" placeholder:"FORMAT" help:"text or json (default ${default}, ${env})."`

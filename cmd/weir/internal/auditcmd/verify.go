@@ -22,7 +22,7 @@ type verifyCmd struct {
 	Files   []string      `arg:"" name:"file" help:"The audit files of one node, in any order."`
 	Partial bool          `help:"Accept files that begin in the middle of the chain."`
 	Addr    []string      `env:"WEIR_ADDR" placeholder:"HOST:PORT" help:"gRPC address of a node; the files must include its newest audit record. Without it, no node is contacted (${env})."`
-	Timeout time.Duration `default:"${timeout}" placeholder:"TIME" help:"How long to wait for the answer (default ${default})."`
+	Timeout time.Duration `default:"${timeout}" placeholder:"TIME" help:"How long to wait for the response (default ${default})."`
 	nodes.Security
 }
 

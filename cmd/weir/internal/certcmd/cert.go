@@ -17,7 +17,7 @@ import (
 
 // Cert is the command weir cert.
 type Cert struct {
-	CA     caCmd     `cmd:"" name:"ca" help:"Make a certificate authority and gossip keys."`
+	CA     caCmd     `cmd:"" name:"ca" help:"Make a certificate authority (CA) and gossip keys."`
 	Node   nodeCmd   `cmd:"" help:"Issue or renew the certificate of a node."`
 	Client clientCmd `cmd:"" help:"Issue or renew the certificate of a client."`
 	Key    keyCmd    `cmd:"" help:"Make a file with a random key, for example for --data-key."`
@@ -26,7 +26,7 @@ type Cert struct {
 
 // Help returns the text of --help.
 func (*Cert) Help() string {
-	return `A small certificate authority in a directory. Nodes need ca.crt, gossip.keys and their own two files; keep ca.key away from them.
+	return `A small certificate authority (CA) in a directory. Nodes need ca.crt, gossip.keys and their own two files; keep ca.key away from them.
 
 Examples:
 
@@ -47,13 +47,13 @@ func validity(expires time.Duration) (certs.Validity, error) {
 
 type caCmd struct {
 	Dir     string        `required:"" placeholder:"DIR" help:"Directory for ca.crt, ca.key and gossip.keys."`
-	Expires time.Duration `default:"3650d" placeholder:"TIME" help:"How long the authority is valid (default ${default})."`
-	Keep    bool          `help:"Succeed if the directory has an authority already, for scripts that run at every start."`
+	Expires time.Duration `default:"3650d" placeholder:"TIME" help:"How long the CA is valid (default ${default})."`
+	Keep    bool          `help:"Succeed if the directory has a CA already, for scripts that run at every start."`
 }
 
 // Help returns the text of --help.
 func (*caCmd) Help() string {
-	return `Writes ca.crt, ca.key and gossip.keys. It never replaces an authority, and keeps existing gossip keys.
+	return `Writes ca.crt, ca.key and gossip.keys. It never replaces a CA, and keeps existing gossip keys.
 
 Examples:
 

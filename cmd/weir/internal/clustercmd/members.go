@@ -104,7 +104,7 @@ type removeCmd struct {
 
 // Help is shown by --help.
 func (removeCmd) Help() string {
-	return `Forgets a node that will never come back: it has no share of any limit and no vote any more. A node that still answers cannot be removed. If a removed node does come back, it joins as a new one.
+	return `Forgets a node that will never come back: it has no share of any limit and no vote any more. A node that still responds cannot be removed. If a removed node does come back, it joins as a new one.
 
 Example:
 

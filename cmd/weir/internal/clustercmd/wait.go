@@ -20,9 +20,9 @@ type waitCmd struct {
 
 // Help is shown by --help.
 func (waitCmd) Help() string {
-	return `Returns when the cluster has a leader, no partition moves, and every one has a complete replica. A cluster with one live member needs no replicas. With three or more members up, it also waits until the voters would survive one more failure. Meanwhile it says on standard error what it waits for. It also waits for a node that does not answer yet.
+	return `Returns when the cluster has a leader, no partition moves, and every one has a complete replica. A cluster with one live member needs no replicas. With three or more members up, it also waits until the voters would survive one more failure. Meanwhile it says on standard error what it waits for. It also waits for a node that does not respond yet.
 
-After --timeout it exits 3, or 1 if no node answers. After a restart, ask the restarted node or give --members: others do not know that it is coming.
+After --timeout it exits 3, or 1 if no node responds. After a restart, ask the restarted node or give --members: others do not know that it is coming.
 
 Example:
 

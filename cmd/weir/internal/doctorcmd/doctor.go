@@ -32,7 +32,7 @@ type Doctor struct {
 
 // Help is shown by --help.
 func (Doctor) Help() string {
-	return `Asks all members, and prints only what is wrong, the worst first: its cause, who sees it, its effect on users, and what to do next. It needs no leader. It exits 0 if all is well, and 3 if there is a problem or a node without a successor does not answer. A note is about a state that harms no check now, and does not change the exit code. Give the addresses of all nodes, since each may see something else.
+	return `Asks all members, and prints only what is wrong, the worst first: its cause, who sees it, its effect on users, and what to do next. It needs no leader. It exits 0 if all is well, and 3 if there is a problem or a node without a successor does not respond. A note is about a state that harms no check now, and does not change the exit code. Give the addresses of all nodes, since each may see something else.
 
 The bundle has versions, settings, members, alerts, metrics and goroutines. It has no secrets or keys, and numbers stand for the names of domains, policies, lists and callers. It does have the ids and addresses of the nodes.
 

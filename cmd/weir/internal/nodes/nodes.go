@@ -30,8 +30,8 @@ import (
 
 // Flags tell commands which nodes to talk to.
 type Flags struct {
-	Addr    []string      `env:"WEIR_ADDR,WEIR_GRPC_ADDR" default:"127.0.0.1:7070" placeholder:"HOST:PORT" help:"gRPC addresses of nodes; any of them answers for the cluster (default ${default}, ${env})."`
-	Timeout time.Duration `default:"${timeout}" placeholder:"TIME" help:"How long to wait for the answer (default ${default})."`
+	Addr    []string      `env:"WEIR_ADDR,WEIR_GRPC_ADDR" default:"127.0.0.1:7070" placeholder:"HOST:PORT" help:"gRPC addresses of nodes; any of them responds for the cluster (default ${default}, ${env})."`
+	Timeout time.Duration `default:"${timeout}" placeholder:"TIME" help:"How long to wait for the response (default ${default})."`
 
 	Security `group:"TLS and key"`
 }

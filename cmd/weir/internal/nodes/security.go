@@ -26,10 +26,10 @@ import (
 // Security has the flags by which a command trusts nodes and says who calls. The zero value is plaintext, with
 // the key in WEIR_KEY if there is one.
 type Security struct {
-	TLSCA         string `name:"tls-ca" env:"WEIR_TLS_CA" placeholder:"FILE" help:"Authorities of the nodes' certificates; turns TLS on (${env})."`
+	TLSCA         string `name:"tls-ca" env:"WEIR_TLS_CA" placeholder:"FILE" help:"CA certificates of the nodes' certificates; turns TLS on (${env})."`
 	TLSCert       string `name:"tls-cert" env:"WEIR_TLS_CERT" placeholder:"FILE" help:"A client's certificate, as credential; turns TLS on (${env})."`
 	TLSKey        string `name:"tls-key" env:"WEIR_TLS_KEY" placeholder:"FILE" help:"Key of that certificate (${env})."`
-	TLS           bool   `name:"tls" env:"WEIR_TLS" help:"Use TLS, and trust the system's authorities too (${env})."`
+	TLS           bool   `name:"tls" env:"WEIR_TLS" help:"Use TLS, and trust the system's CAs too (${env})."`
 	TLSServerName string `name:"tls-server-name" env:"WEIR_TLS_SERVER_NAME" placeholder:"HOST" help:"Host name to expect in the nodes' certificates; default: the host of --addr (${env})."`
 	KeyFile       string `env:"WEIR_KEY_FILE" placeholder:"FILE" help:"File with an API key or an OIDC token; default: the key in WEIR_KEY (${env})."`
 	PlaintextKey  bool   `env:"WEIR_PLAINTEXT_KEY" help:"Send the key beyond loopback even without TLS (${env})."`

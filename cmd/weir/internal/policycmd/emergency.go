@@ -13,7 +13,7 @@ import (
 )
 
 type emergencyCmd struct {
-	Start  emergencyStartCmd  `cmd:"" set:"timeout=60s" help:"Temporarily add policies on top of those in force."`
+	Start  emergencyStartCmd  `cmd:"" set:"timeout=60s" help:"Temporarily add policies on top of the active ones."`
 	Bypass emergencyBypassCmd `cmd:"" set:"timeout=60s" help:"Switch policies off, for a time."`
 	List   emergencyListCmd   `cmd:"" help:"List the emergencies that have not ended."`
 	End    emergencyEndCmd    `cmd:"" set:"timeout=60s" help:"End an emergency early."`
@@ -49,7 +49,7 @@ type emergencyStartCmd struct {
 
 // Help is shown by --help.
 func (emergencyStartCmd) Help() string {
-	return `The policies are in groups of their own: they can only tighten what is in force. Every node ends them by its own clock.
+	return `The policies are in groups of their own: they can only tighten what is active. Every node ends them by its own clock.
 
 Example:
 

@@ -21,8 +21,8 @@ import (
 type Policy struct {
 	Validate  validateCmd  `cmd:"" help:"Check documents, offline."`
 	Apply     applyCmd     `cmd:"" set:"timeout=60s" help:"Apply documents, replacing the policies of their domains."`
-	Get       getCmd       `cmd:"" help:"Print the documents in force."`
-	List      listCmd      `cmd:"" help:"List the policies in force."`
+	Get       getCmd       `cmd:"" help:"Print the active documents."`
+	List      listCmd      `cmd:"" help:"List the active policies."`
 	Delete    deleteCmd    `cmd:"" set:"timeout=60s" help:"Remove all policies of a domain."`
 	Diff      diffCmd      `cmd:"" set:"timeout=60s" help:"Show what applying documents would change, or what changed between versions."`
 	History   historyCmd   `cmd:"" help:"List the changes that were made."`
@@ -120,7 +120,7 @@ type applyCmd struct {
 func (applyCmd) Help() string {
 	return `Prints the plan and asks for confirmation. A document replaces all policies of its domain, so policies that it omits are removed. Other domains are not changed. Nothing is applied if one of the domains changed between the plan and your confirmation; both changes are shown then.
 
-Exits 0 when the documents are in force, or were before, 1 when they are refused, 3 when you decline.
+Exits 0 when the documents are active, or were before, 1 when they are refused, 3 when you decline.
 
 Examples:
 

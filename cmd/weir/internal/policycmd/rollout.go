@@ -16,7 +16,7 @@ import (
 )
 
 type rolloutCmd struct {
-	Start   rolloutStartCmd   `cmd:"" set:"timeout=60s" help:"Run documents beside those in force, for a growing part of the keys."`
+	Start   rolloutStartCmd   `cmd:"" set:"timeout=60s" help:"Run documents beside the active ones, for a growing part of the keys."`
 	Status  rolloutStatusCmd  `cmd:"" help:"Show the stage of each rollout, and how its two versions compare."`
 	Step    rolloutStepCmd    `cmd:"" set:"timeout=60s" help:"Take a rollout to its next stage."`
 	Promote rolloutPromoteCmd `cmd:"" set:"timeout=60s" help:"Make the candidate the domain's document."`
@@ -39,7 +39,7 @@ type rolloutStartCmd struct {
 
 // Help is shown by --help.
 func (rolloutStartCmd) Help() string {
-	return `Each document that changes something becomes the candidate of its domain. In the canary stage one node compares it with the document in force, but the candidate decides no requests. In later stages it decides for a percentage of the keys. The leader aborts the rollout if a threshold is exceeded or a node cannot compile the candidate.
+	return `Each document that changes something becomes the candidate of its domain. In the canary stage one node compares it with the active document, but the candidate decides no requests. In later stages it decides for a percentage of the keys. The leader aborts the rollout if a threshold is exceeded or a node cannot compile the candidate.
 
 Example:
 
@@ -184,7 +184,7 @@ type rolloutAbortCmd struct{ moveArgs }
 
 // Help is shown by --help.
 func (rolloutAbortCmd) Help() string {
-	return `The document in force decides for all keys again. Counts stay.
+	return `The active document decides for all keys again. Counts stay.
 
 Example:
 

@@ -67,7 +67,7 @@ type joinCmd struct {
 
 // Help is shown by --help.
 func (joinCmd) Help() string {
-	return `Joins this region with the region that made the token. Each must be able to reach all addresses of the other. If the answer
+	return `Joins this region with the region that made the token. Each must be able to reach all addresses of the other. If the response
 is lost, repeat the command. After a change of addresses, join again with a new token.
 
 Example:

@@ -79,7 +79,7 @@ type forgetCmd struct {
 
 // Help is shown by --help.
 func (forgetCmd) Help() string {
-	return `Erases the top keys, usage and violations with one value of an attribute, on all nodes. Give a secret itself, not its hash. Limits and their counts stay, and so do the files of the decision log. Later exports have the bills of the value without a payer, so the command prints the amounts that may not be billed yet. Exits 1 if a member did not answer.
+	return `Erases the top keys, usage and violations with one value of an attribute, on all nodes. Give a secret itself, not its hash. Limits and their counts stay, and so do the files of the decision log. Later exports have the bills of the value without a payer, so the command prints the amounts that may not be billed yet. Exits 1 if a member did not respond.
 
 Examples:
 

@@ -22,7 +22,7 @@ type purgeCmd struct {
 
 // Help is shown by --help.
 func (purgeCmd) Help() string {
-	return `Deletes all rows of some keys from the ledger, in all periods, and frees their memory. Use it after a flood of invented keys. It cannot be undone, and leaves what the keys have used of their limits. Exits 1 if a member did not answer.
+	return `Deletes all rows of some keys from the ledger, in all periods, and frees their memory. Use it after a flood of invented keys. It cannot be undone, and leaves what the keys have used of their limits. Exits 1 if a member did not respond.
 
 Examples:
 
