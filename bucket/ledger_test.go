@@ -232,7 +232,7 @@ func TestMonthOf(t *testing.T) {
 // A full store fails open for a key that has rows. Another owner then denies the request.
 func TestFullStoreUndoesTheBookingOfHitsThatFailOpen(t *testing.T) {
 	b := newBooks(t)
-	other := *b.rule
+	other := b.rule.With(b.rule.Limit)
 	other.Terms.Known, other.Meter, other.Hash = true, Meter{}, Hash{Hi: 1}
 	b.rule = b.rule.With(Limit{Algorithm: TokenBucket, Count: 100, Period: time.Second, Burst: 100})
 	b.rule.FailMode, b.rule.Terms.Known = FailOpen, true
@@ -240,7 +240,7 @@ func TestFullStoreUndoesTheBookingOfHitsThatFailOpen(t *testing.T) {
 	b.now += int64(time.Hour)
 	b.Sweep(b.now, 1<<30)
 	for key, status := int64(1), make([]Status, 1); status[0].Degraded == 0; key++ {
-		b.Take(b.now, []Charge{{Hash: Hash{Hi: scattered(key).Hi}, Rule: &other, Hits: 1}}, status)
+		b.Take(b.now, []Charge{{Hash: Hash{Hi: scattered(key).Hi}, Rule: other, Hits: 1}}, status)
 	}
 	taken := b.do(Ask, 40, nil)
 	if billed, _ := b.billed(); billed != 50 || !taken.Allowed || taken.Degraded != Memory {

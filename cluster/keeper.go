@@ -129,6 +129,7 @@ func (k *keeper) view() (*lead.View, error) {
 	for _, n := range k.cfg.Alive() {
 		switch {
 		case n.ID == self.ID:
+			self.Stateless = n.Stateless
 			v.Nodes = append(v.Nodes, self)
 			alone = false
 		case cluster != "" && n.ClusterID == cluster:

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/subsystem"
 )
@@ -19,6 +20,9 @@ const (
 func (n *instance) serveInProcess(ctx context.Context) {
 	if n.cfg.InProcess == nil {
 		return
+	}
+	if n.cfg.hasGossipKeys() && n.cfg.PeerAddr == netstack.Unbound {
+		n.log.Warn("this node has a secret for a cluster but no seeds, so it counts alone: give it addresses to join", trouble.UntilRestart)
 	}
 	listener := n.cfg.InProcess.Link.Attach(n.grpc.CheckInProcess)
 	n.wg.Go(func() { n.served(n.grpc.Serve(listener)) })

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/storage/statefile"
 	"github.com/weir-io/weir/internal/subsystem/member"
 	"github.com/weir-io/weir/internal/subsystem/regions"
@@ -107,6 +108,10 @@ func (n *instance) serve() error {
 		if s.listener != nil {
 			n.wg.Go(func() { n.served(s.Serve(n.security.Secured(s.listener, s.protocol))) })
 		}
+	}
+	if n.cfg.Stateless && n.cfg.unguarded() && n.cfg.Auth == "" && n.security.Certs.ServesClients() {
+		n.log.Warn("this node has a certificate, but other machines can call it without credentials: give --oidc-issuer, "+
+			"or --auth off if that is meant", trouble.UntilRestart)
 	}
 	n.log.Info("node started", "node", n.ID(), "boot", n.member.Self.Boot,
 		"grpc", n.addr.GRPC, "http", n.addr.HTTP, "peers", n.addr.Peer, "gossip", n.addr.Gossip)

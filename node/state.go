@@ -2,6 +2,7 @@ package node
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"runtime/debug"
 	"slices"
@@ -35,6 +36,9 @@ func (n *instance) Ready() error {
 	}
 	if err := n.sources.InForce(); err != nil {
 		return err
+	}
+	if own := n.cfg.InProcess; own != nil && own.Domain != "" && !n.member.HasDocument(own.Domain) {
+		return fmt.Errorf("the cluster has no policies for domain %s: most of its nodes must have them in their files", own.Domain)
 	}
 	if lacking := n.member.Store.Policies().Lacking; lacking != nil {
 		return lacking[slices.Min(slices.Collect(maps.Keys(lacking)))]

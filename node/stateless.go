@@ -53,7 +53,7 @@ func openStateless(cfg *Config) (kept *statelessState, err error) {
 	if !cfg.Stateless {
 		return nil, nil
 	}
-	kept = &statelessState{began: time.Now()} //nolint:forbidigo // it is compared with the times of log records
+	kept = &statelessState{began: time.Now()}
 	kept.startOvers = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "weir_start_overs_total", Help: "Times that this stateless node has dropped its counts and started over.",
 	}, []string{"reason"})
@@ -133,7 +133,7 @@ func logStartOver(cfg *Config, why stateless.Restart) {
 	if why.Reason == stateless.Merge {
 		cause = "its cluster has met a better one at " + why.Join
 	}
-	at := time.Now() //nolint:forbidigo // only the time since then is used
+	at := time.Now()
 	cfg.Logger.Warn("this stateless node has started over, and has dropped its counts, permits, reservations and manual changes",
 		"reason", why.Reason, "cause", cause, "old_cluster", why.Cluster,
 		trouble.While(func() bool { return time.Since(at) < startOverNoteTime }), trouble.Note)
@@ -198,6 +198,6 @@ func (c *Config) validateStateless(bad func(flag, format string, args ...any)) {
 		bad("auth", "a stateless cluster cannot keep principals or API keys: authenticate callers with --oidc-issuer")
 	}
 	if c.PublicCert != "" && c.TLSCert == "" && !c.hasGossipKeys() {
-		bad("gossip-keys", "it is missing, and --public-cert needs it: give gossip.keys of weir cert ca")
+		bad("gossip-keys", "it is missing, and --public-cert needs it: give a file of weir cert key")
 	}
 }

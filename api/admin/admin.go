@@ -280,7 +280,7 @@ func (a *Admin) statelessWarnings() []string {
 	if !a.cfg.Stateless {
 		return nil
 	}
-	return []string{"this cluster is stateless, and forgets manual changes if it starts over: to keep one, put it in the policy files"}
+	return []string{"this cluster is stateless, and forgets manual changes if it starts over: only the policy files outlast that"}
 }
 
 // domainsOf returns the domains that a plan changes.

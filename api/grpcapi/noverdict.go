@@ -41,11 +41,15 @@ func recordingErrors(service *grpc.ServiceDesc) *grpc.ServiceDesc {
 	return &out
 }
 
-// recordError records the error of a call, unless its caller has cancelled it.
+// recordError records the error of a call, unless its caller has cancelled it or expects it.
 func recordError(ctx context.Context, err error) {
 	if err != nil && status.Code(err) != codes.Canceled && !errors.Is(err, context.Canceled) {
 		method, _ := grpc.Method(ctx)
-		admission.Of(ctx).NoVerdict(method, status.Convert(err).Message())
+		message := status.Convert(err).Message()
+		isProbe := strings.HasSuffix(method, "/ReportSignal") && strings.Contains(message, `signal: "" `) // of weir proxy
+		if !isProbe {
+			admission.Of(ctx).NoVerdict(method, message)
+		}
 	}
 }
 

@@ -66,11 +66,21 @@ func (s *Servers) Next(now time.Duration, v *View) (Change, bool) {
 		return c, true
 	}
 	for _, server := range v.Servers {
-		if !server.Voter && v.Table.Find(server.ID) < 0 && s.gone.givenUp(now, server.ID) {
+		if !server.Voter && v.Table.Find(server.ID) < 0 && s.isGoneForGood(now, v, server.ID) {
 			return Change{Server: server, Remove: true, Why: "gone for long"}, true
 		}
 	}
 	return Change{}, false
+}
+
+// isGoneForGood reports whether raft can forget a server that the table does not list. A stateless node does not return
+// under its id, so it is forgotten soon, unless it may be one of the nodes that are still joining.
+func (s *Servers) isGoneForGood(now time.Duration, v *View, id string) bool {
+	self := v.find(v.Self)
+	if since, isGone := s.gone[id]; isGone && self != nil && self.Stateless && v.Others == 0 {
+		return now-since >= forgetStatelessAfter
+	}
+	return s.gone.givenUp(now, id)
 }
 
 // isUp reports whether the table lists this very process as up.

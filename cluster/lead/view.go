@@ -12,6 +12,9 @@ import (
 // forgetAfter is how long a member or a voter may be gone before it is given up.
 const forgetAfter = 10 * time.Minute
 
+// forgetStatelessAfter replaces forgetAfter for a stateless node that has left the table.
+const forgetStatelessAfter = 3 * time.Second
+
 // replaceAfter is how long a voter may fail to answer before it loses its vote to a healthy member. It loses the vote sooner if
 // it has lost its partitions.
 const replaceAfter = 5 * time.Second

@@ -46,6 +46,20 @@ func TestFleetStatelessKeepsCountsInARollingUpdate(t *testing.T) {
 	})
 }
 
+// A new process has another id, so a leader that still dialled the old one would fail at each handshake.
+func TestFleetStatelessForgetsNodesThatHaveLeft(t *testing.T) {
+	inStatelessFleet(t, 3, func(f *statelessFleet) {
+		old := f.running[2]
+		f.remove(old)
+		next := f.launch(old.place)
+		f.within(newGap, next.NodeID+" to be ready", next.node.Ready)
+		time.Sleep(time.Minute)
+		if problems := f.problems(); problems != "[] []" {
+			t.Errorf("the doctor finds %s", problems)
+		}
+	})
+}
+
 func TestFleetStatelessKeepsCountsWhileScaling(t *testing.T) {
 	most := 30
 	if testing.Short() {

@@ -25,6 +25,9 @@ type proxyNode struct {
 	Policies   string   `placeholder:"PATH" help:"File or folder of policies. The proxy then runs its own node, and follows the files. The node's other settings come from --config."`
 	Join       []string `placeholder:"HOST:PORT" help:"With --policies, gossip addresses of the proxies that share their limits with this one, as for weir serve."`
 	GossipKeys string   `placeholder:"FILE" help:"With --join, the file of keys that all those proxies have."`
+
+	// hasDomain is set if the files have a document for the proxy's domain, and not only one for all domains.
+	hasDomain bool
 }
 
 // flagsForOtherNodes have no meaning for a proxy's own node.
@@ -55,12 +58,13 @@ func (c *proxyCmd) checkOwnNode(parsed *kong.Context) (err error) {
 	if !settings.IsOnCommandLine(parsed, "no-answer") {
 		c.NoAnswer = "local"
 	}
-	c.Domain, err = chooseDomain(c.Node.Policies, c.Domain)
+	c.Domain, err = c.Node.chooseDomain(c.Domain)
 	return err
 }
 
 // chooseDomain returns the given domain, or else the only one of the files. It refuses a domain that would have no policies.
-func chooseDomain(path, given string) (string, error) {
+func (n *proxyNode) chooseDomain(given string) (string, error) {
+	path := n.Policies
 	texts, err := files.ReadReporting([]string{path}, nil, func(string) {})
 	var docs []*document.Document
 	if err == nil {
@@ -76,6 +80,7 @@ func chooseDomain(path, given string) (string, error) {
 		}
 	}
 	isOnlyGlobal := len(domains) == 0 && len(docs) > 0
+	n.hasDomain = len(domains) > 0
 	switch {
 	case given == "" && len(domains) == 1:
 		return domains[0], nil
@@ -125,8 +130,14 @@ func (c *proxyCmd) nodeConfig(parsed *kong.Context, file *settings.File, log *sl
 		cfg.PeerAddr, cfg.GossipAddr = netstack.Unbound, netstack.Unbound
 	}
 	cfg.Logger, cfg.Version, cfg.InProcess = log, version(), &inprocess.Options{Link: new(inprocess.Link)}
+	if c.Node.hasDomain {
+		cfg.InProcess.Domain = c.Domain
+	}
 	if !settings.IsGiven(given, "log-level") || !slices.Contains([]string{"debug", "info"}, serve.LogLevel) {
 		cfg.Logger = inprocess.Warnings(log)
+	}
+	if len(cfg.Join) > 0 && cfg.Stateless && cfg.GossipKeys == "" && !cfg.Insecure && !settings.IsGiven(given, "peer-addr") {
+		return cfg, console.Usage("--join needs --gossip-keys: give all proxies the same file, which weir cert key makes")
 	}
 	if err := errors.Join(serve.validateListeners(), cfg.Validate()); err != nil {
 		return cfg, console.Usage("%w\n%s", err, inConfigFile)

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/security/keyring"
@@ -43,7 +44,10 @@ func TestStatelessRefusesWhatItCannotKeep(t *testing.T) {
 		at("auth", "bootstrap").want(t, exitUsage, "a stateless cluster cannot keep principals")
 		weir(t, "serve", "--stateless", "--data-dir", t.TempDir()).want(t, exitUsage, "--data-dir: a stateless cluster")
 
-		const warning = "forgets manual changes"
+		const warning, missingList = "forgets manual changes", "blog/bad"
+		poll.Eventually(t, "the doctor to name the missing list", poll.True(func() bool { return strings.Contains(at("doctor").out, missingList) }))
+		at("lists", "put", "blog", "bad", "bob", "--of", "user").want(t, exitOK, warning)
+		poll.Eventually(t, "the doctor to forget it", poll.True(func() bool { return !strings.Contains(at("doctor").out, missingList) }))
 		at("policy", "apply", "--yes", file(t, "shop.yaml", shopWith(twoPerDay))).want(t, exitOK, warning)
 		at("clients", "put", "shop", "ann", "--access", "block").want(t, exitOK, warning)
 		at("policy", "emergency", "bypass", "now", "shop/all", "--for", "1m", "--reason", "a test").want(t, exitOK, warning)
@@ -84,10 +88,11 @@ func TestProxyWithItsOwnNode(t *testing.T) {
 	t.Setenv("WEIR_ADDR", "127.0.0.1:1")
 	t.Setenv("WEIR_CONFIG", file(t, "other.yaml", "http_addr: 127.0.0.1:1\n"))
 	bubble.Run(t, func(t *testing.T) {
-		get := runProxy(t, "127.0.0.1:8000", "--policies", file(t, "shop.yaml", shopWith(twoPerDay)))
+		get := runProxy(t, "127.0.0.1:8000", "--policies", file(t, "shop.yaml", shopWith(twoPerDay)), "--status-listen", "127.0.0.1:8001")
 		if got := fmt.Sprint(get(), get(), get()); got != "200 200 429" {
 			t.Errorf("statuses %s, want 200 200 429", got)
 		}
+		time.Sleep(time.Minute) // the probes of --status-listen are no problem
 		weir(t, "doctor", "--addr", "127.0.0.1:7070").want(t, exitOK)
 		poll.Eventually(t, "the policy among the top keys", poll.True(func() bool {
 			return strings.Contains(weir(t, "keys", "top", "--addr", "127.0.0.1:7070").out, "all")
@@ -109,6 +114,14 @@ func TestProxiesShareTheirLimits(t *testing.T) {
 		}
 		if got := fmt.Sprint(gets[0](), gets[1](), gets[0](), gets[1]()); got != "200 200 429 429" {
 			t.Errorf("statuses %s, want 200 200 429 429", got)
+		}
+		ctx, stop := context.WithTimeout(t.Context(), 10*time.Second)
+		defer stop()
+		blog := file(t, "blog.yaml", strings.Replace(shopWith(twoPerDay), "shop", "blog", 1))
+		other := weirIn(ctx, "", "proxy", "--upstream", "http://127.0.0.1:1", "--policies", blog, "--join", "127.0.1.1:7946",
+			"--gossip-keys", keys, "--config", file(t, "weir.yaml", "peer_addr: 127.0.1.3:7071\ngossip_addr: 127.0.1.3:7946\n"))
+		if other.want(t, exitOK, "no policies for domain blog"); strings.Contains(other.out+other.err, "proxy started") {
+			t.Errorf("a proxy has listened although its cluster lacks its domain:\n%s", other.out)
 		}
 	})
 }

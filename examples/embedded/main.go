@@ -13,7 +13,7 @@ import (
 	"github.com/weir-io/weir/node/embedded"
 )
 
-const policies = `{domain: shop, policies: [{name: per-user, key: [user], limits: [{algorithm: sliding_log, rate: 100/h}]}]}`
+const policies = `{domain: shop, policies: [{name: per-user, key: [user], limits: [{algorithm: fixed_window, rate: 100/d}]}]}`
 
 func main() {
 	ctx, _ := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

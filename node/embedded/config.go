@@ -54,7 +54,7 @@ type Config struct {
 	// Logger gets all of the node's log. By default, warnings and errors go to [slog.Default].
 	Logger *slog.Logger
 	// Configure, unless it is nil, may change any other setting of the node, such as its Registry or BucketMemory. By
-	// default, buckets take up to 32 MiB, which holds about 300,000 keys.
+	// default, buckets take up to 32 MiB, which holds about 250,000 keys, or fewer of a sliding_log.
 	Configure func(*node.Config)
 }
 

@@ -49,7 +49,12 @@ func Rotate(ctx context.Context, gather Gather) (members []string, err error) {
 		if o.Step == drop {
 			_ = await.Sleep(ctx, inFlight)
 		}
-		if members, err = o.send(ctx, gather); err != nil {
+		members, err = o.send(ctx, gather)
+		if err != nil && o.Step == drop { // stateless nodes close the connections whose certificates came from the old key
+			_ = await.Sleep(ctx, inFlight)
+			members, err = o.send(ctx, gather)
+		}
+		if err != nil {
 			return nil, err
 		}
 	}

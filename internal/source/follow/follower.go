@@ -65,6 +65,7 @@ type view struct {
 	refused error    // why the cluster does not take good
 	waiting string   // why good is not proposed
 	inForce bool     // the log is equal to good
+	missing string   // the lists that good names and a stateless cluster lacks
 	errors  int      // invalid or refused states of the files so far
 }
 
@@ -141,6 +142,7 @@ func (f *Follower) Awaited() error {
 // follow is one round of a node that follows its files.
 func (f *Follower) follow(ctx context.Context) {
 	defer f.publish()
+	defer f.warnOfMissingLists()
 	settled, fresh := f.read()
 	if fresh && f.now.invalid != nil {
 		f.reportInvalid()

@@ -22,8 +22,12 @@ type set struct {
 	docs     map[string]state.Document // by domain; as in the log, one without policies has no text
 	digest   string                    // of the domains and texts; names of files do not count
 	warnings []string
-	skipped  []string // the names of files that are no policy documents
+	skipped  []string    // the names of files that are no policy documents
+	lists    []namedList // those that the policies name
 }
+
+// A namedList is a list as the policies of a domain name it.
+type namedList struct{ domain, name string }
 
 // Validate returns why the files of a path cannot be followed, nil if they can.
 func Validate(path string) error {
@@ -61,6 +65,9 @@ func (r *reader) load() (*set, error) {
 			doc.Text = string(d.Text)
 		}
 		s.docs[d.Domain] = doc
+		for _, name := range d.Lists() {
+			s.lists = append(s.lists, namedList{d.Domain, name})
+		}
 	}
 	h := sha256.New()
 	for _, domain := range slices.Sorted(maps.Keys(s.docs)) {

@@ -3,16 +3,21 @@ package follow
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/weir-io/weir/internal/base/await"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policystore"
 )
 
 // seedPoll is how often a stateless node looks whether its new cluster can take the first policies.
 const seedPoll = 20 * time.Millisecond
+
+// maxNamedLists is how many missing lists a warning names.
+const maxNamedLists = 10
 
 // Stateless holds the last valid policies of a stateless node. It lasts as long as the process, so a node that starts over
 // has policies even if its files are invalid by then. It is safe for concurrent use.
@@ -74,5 +79,27 @@ func (f *Follower) seed(ctx context.Context) {
 			pause = roundTime
 		}
 		_ = await.Sleep(ctx, pause) // the loop checks ctx
+	}
+}
+
+// warnOfMissingLists logs the lists that the policies of a stateless node name, and that its cluster lacks. A cluster with
+// disks refuses such policies.
+func (f *Follower) warnOfMissingLists() {
+	if f.cfg.Stateless == nil {
+		return
+	}
+	var missing []string
+	records := f.cfg.Store.State().Records
+	for _, list := range f.now.good.lists {
+		if !records.HasList(list.domain, list.name) {
+			missing = append(missing, list.domain+"/"+list.name)
+		}
+	}
+	before := f.now.missing
+	f.now.missing = strings.Join(missing[:min(len(missing), maxNamedLists)], ", ")
+	if f.now.missing != "" && f.now.missing != before {
+		f.publish()
+		f.log.Warn("policies name lists that do not exist, and so count as empty: create them with weir lists put, or correct their names",
+			"lists", f.now.missing, trouble.While(func() bool { return f.view.Load().missing != "" }))
 	}
 }

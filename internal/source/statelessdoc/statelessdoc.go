@@ -20,7 +20,7 @@ func Check(docs ...*document.Document) error {
 			if why := needsDisk(p); why != "" {
 				problems = append(problems, document.Problem{
 					File: doc.File, Line: p.Line, Column: p.Column, Path: "policies[" + p.Name + "]",
-					Message: "a stateless cluster " + why + ": remove that, or run nodes with --data-dir",
+					Message: "a stateless cluster " + why + ": remove that, or run nodes with a data directory",
 				})
 			}
 		}

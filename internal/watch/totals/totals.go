@@ -4,6 +4,7 @@
 package totals
 
 import (
+	"maps"
 	"strings"
 	"sync"
 
@@ -38,9 +39,7 @@ func (t *Totals) Record(c prometheus.Collector) {
 	if t.final == nil {
 		t.final = map[string]*dto.Metric{}
 	}
-	for series, value := range final {
-		t.final[series] = value
-	}
+	maps.Copy(t.final, final)
 }
 
 // each calls f with every metric of a collector.

@@ -137,6 +137,9 @@ func (c *listPutCmd) replace(
 	if err != nil {
 		return err
 	}
+	for _, warning := range r.GetWarnings() {
+		s.Warn("%s", warning)
+	}
 	if dropped > 0 {
 		s.Warn("%s dropped: exceptions stay only with -f and the same --of", console.Counted(dropped, "exception"))
 	}
