@@ -72,6 +72,8 @@ func modelServer(w http.ResponseWriter, r *http.Request) {
 		panic(http.ErrAbortHandler)
 	case "fail":
 		w.WriteHeader(http.StatusServiceUnavailable)
+	case "wordy":
+		_, _ = io.WriteString(w, `{"text":"`+strings.Repeat("a", 150)+`"}`)
 	case "silent":
 		_, _ = io.WriteString(w, r.Header.Get("Accept-Encoding")+"{}")
 	default:
@@ -183,6 +185,8 @@ func TestReserveOutput(t *testing.T) {
 			{"silent", `{"max_tokens":32000,"n":3}`, 6},
 			{"silent", `{"max_tokens":1}`, 1},
 			{"silent", `{}`, 2},
+			{"wordy", `{"max_tokens":32000}`, 40},
+			{"silent", `{"max_tokens":50,"background":true}`, 50},
 			{"long", `{"max_tokens":50,"stream":true}`, 25},
 		} {
 			key := fmt.Sprint("sk-", i)

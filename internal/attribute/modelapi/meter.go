@@ -70,9 +70,11 @@ type Meter struct {
 	reported usage
 	// textEvents and textBytes measure the generated text since the last report of output.
 	textEvents, textBytes int64
-	ended, failed         bool
-	// relayedBody is set once a response that is no stream has had more than white space.
-	relayedBody bool
+	// itemBytes measures the text of finished items, which most servers have sent before in deltas.
+	itemBytes     int64
+	ended, failed bool
+	// bodyBytes is the length of a response that is no stream, without the white space before it.
+	bodyBytes int64
 
 	// column counts the bytes of the present line, up to the length of dataPrefix. notData is set if they differ from it.
 	column  int
@@ -101,7 +103,11 @@ func (m *Meter) Feed(p []byte, atEnd bool) (relay []byte) {
 		m.feedLines(p)
 	} else {
 		m.value.feed(p)
-		m.relayedBody = m.relayedBody || len(bytes.TrimSpace(p)) > 0
+		body := p
+		if m.bodyBytes == 0 {
+			body = bytes.TrimLeft(p, " \t\r\n")
+		}
+		m.bodyBytes += int64(len(body))
 	}
 	if atEnd {
 		m.endEvent()
@@ -172,10 +178,13 @@ func (m *Meter) endEvent() {
 	if m.isStream && v.textBytes > 0 {
 		m.textEvents, m.textBytes = m.textEvents+1, m.textBytes+int64(v.textBytes)
 	}
+	if m.isStream && v.endsItem {
+		m.itemBytes += int64(v.itemBytes)
+	}
 	if v.usage != nil {
 		_ = json.Unmarshal(v.usage, &m.reported) // a count that cannot be read stays as it was
 		if m.reported.tokens().Output > 0 {
-			m.textEvents, m.textBytes = 0, 0
+			m.textEvents, m.textBytes, m.itemBytes = 0, 0, 0
 		}
 	}
 	m.ended, m.failed = m.ended || v.isDone, m.failed || v.hasError
@@ -193,21 +202,26 @@ func (m *Meter) Ended() bool { return m.ended && !m.failed }
 func (m *Meter) Reported() Tokens { return m.reported.tokens() }
 
 // Used returns what the call costs, once no more is fed. Without reported usage, that is its input and the relayed text.
-// Only the text of a stream is measured, so any other relayed body gives the call's estimate and false.
+// Only the text of a stream is measured, so any other relayed body gives the call's estimate and false. If the body is
+// longer than a capped estimate, its length counts.
 func (m *Meter) Used() (t Tokens, known bool) {
 	m.endEvent()
 	t = m.Reported()
-	hasUsage := t != (Tokens{})
+	hasUsage, most := t != (Tokens{}), cmp.Or(m.call.maxOutput, maxTokens)
 	switch {
-	case !hasUsage && m.failed && m.textEvents == 0:
+	case !hasUsage && m.failed && m.textEvents+m.itemBytes == 0:
 		return Tokens{}, true
-	case !hasUsage && m.relayedBody:
-		return m.call.Estimate, false
+	case !hasUsage && m.bodyBytes > 0:
+		t = m.call.Estimate
+		if m.call.capped {
+			t.Output = max(t.Output, min(m.bodyBytes/bytesPerToken, most))
+		}
+		return t, t != m.call.Estimate
 	case t.Input+t.Cached == 0 && (!hasUsage || !m.Ended()):
 		t.Input = m.call.Estimate.Input
 	}
 	// Some servers ignore the maximum, so it bounds only the guess from bytes. Each event has a token at least.
-	byBytes := min(t.Output+m.textBytes/bytesPerToken, cmp.Or(m.call.maxOutput, maxTokens))
+	byBytes := min(t.Output+max(m.textBytes, m.itemBytes)/bytesPerToken, most)
 	t.Output = min(max(t.Output+m.textEvents, byBytes), maxTokens)
 	return t, true
 }

@@ -81,6 +81,10 @@ func TestUsed(t *testing.T) {
 	const start = `{"message":{"usage":{"input_tokens":3,"cache_creation_input_tokens":4,"cache_read_input_tokens":5}}}`
 	text := func(size int) string { return `{"delta":{"text":"` + strings.Repeat("a", size) + `"}}` }
 	output := func(n string) string { return `{"usage":{"input_tokens":null,"output_tokens":` + n + `}}` }
+	item := func(stage string) string {
+		return `{"item":{"content":[{"text":"` + strings.Repeat("a", 40) + `"}]},"type":"response.output_item.` + stage + `"}`
+	}
+	audio := `{"choices":[{"delta":{"audio":{"data":"` + strings.Repeat("A", 4000) + `"}}}]}`
 	for name, row := range map[string]struct {
 		events []string
 		ends   bool
@@ -105,6 +109,12 @@ func TestUsed(t *testing.T) {
 		"stopped, at maximum":    {[]string{text(4000)}, false, Tokens{50, 0, 100}},
 		"an ignored maximum":     {slices.Repeat([]string{word}, 900), false, Tokens{50, 0, 900}},
 		"an event of type error": {[]string{`{"type":"error","code":"server_error","message":"x"}`}, true, Tokens{}},
+		"audio":                  {[]string{audio, audio}, true, Tokens{50, 0, 2}},
+		"a transcript":           {[]string{`{"choices":[{"delta":{"audio":{"transcript":"12345678"}}}]}`}, true, Tokens{50, 0, 2}},
+		"only whole items":       {[]string{item("added"), item("done"), item("done")}, true, Tokens{50, 0, 20}},
+		"an item after its text": {[]string{text(40), item("done")}, true, Tokens{50, 0, 10}},
+		"usage after an item":    {[]string{item("done"), output("6"), "[DONE]"}, true, Tokens{0, 0, 6}},
+		"an error after an item": {[]string{item("done"), failure}, true, Tokens{50, 0, 10}},
 		"an error":               {[]string{failure}, true, Tokens{}},
 		"an error after a word":  {[]string{word, failure}, true, Tokens{50, 0, 1}},
 	} {
@@ -136,6 +146,40 @@ func TestUsedByAWholeResponse(t *testing.T) {
 	} {
 		if got := relay(hiding, false, false, body); got.used != want || got.known != (want != hiding.Estimate) {
 			t.Errorf("%q: got %v, %v, want %v", body, got.used, got.known, want)
+		}
+	}
+}
+
+func TestAWholeResponseWithoutUsageUnderACap(t *testing.T) {
+	for _, row := range []struct {
+		route           Route
+		request         string
+		limit           int64
+		size            int
+		reserved, costs int64
+	}{
+		{Chat, `{"max_tokens":32000}`, 1024, 100_000, 1024, 25_000},
+		{Chat, `{"max_tokens":32000}`, 1024, 100, 1024, 1024},
+		{Chat, `{"max_tokens":2000}`, 1024, 100_000, 1024, 2000},
+		{Chat, `{}`, 1024, 100_000, 1024, 25_000},
+		{Chat, `{}`, 0, 100_000, 1024, 1024},
+		{Chat, `{"max_tokens":32000}`, 0, 100, 32_000, 32_000},
+		{Embeddings, `{}`, 1024, 100_000, 0, 0},
+		{Responses, `{"max_output_tokens":32000,"background":true}`, 1024, 100, 32_000, 32_000},
+		{Responses, `{"max_output_tokens":32000,"background":"true"}`, 1024, 100, 32_000, 32_000},
+		{Responses, `{"max_output_tokens":32000,"background":false,"Background":true}`, 1024, 100, 32_000, 32_000},
+		{Responses, `{"max_output_tokens":32000,"background":false}`, 1024, 100, 1024, 1024},
+	} {
+		c, _, err := ReadCall(row.route, []byte(row.request))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if row.limit > 0 {
+			c.CapOutput(row.limit)
+		}
+		got := relay(c, false, true, `{"text":"`, strings.Repeat("a", row.size-11), `"}`)
+		if c.Estimate.Output != row.reserved || got.used != (Tokens{c.Estimate.Input, 0, row.costs}) {
+			t.Errorf("%+v: reserved %d, and used %v", row, c.Estimate.Output, got.used)
 		}
 	}
 }

@@ -95,6 +95,10 @@ type Call struct {
 
 	// maxOutput is the request's maximum for all its outputs together, or 0 if it has none.
 	maxOutput int64
+	// capped is set if the estimate has a cap, and so may be far below the output.
+	capped bool
+	// background is set if the server may keep the output for a later request, which costs nothing.
+	background bool
 	// addedUsage is set if the server is asked for an event with usage that the client does not expect.
 	addedUsage bool
 }
@@ -118,14 +122,29 @@ func ReadCall(route Route, body []byte) (c Call, send []byte, err error) {
 	if bounded {
 		c.maxOutput = c.Estimate.Output
 	}
+	c.background = mayRunInBackground(body)
 	if c.Stream && (route == Chat || route == Completions) {
 		body, c.addedUsage, err = askForUsage(body, f)
 	}
 	return c, body, err
 }
 
-// CapOutput lowers the estimate to at most the given tokens for each output.
+// mayRunInBackground is also true if servers could read the member in different ways.
+func mayRunInBackground(body []byte) bool {
+	f, err := readObject("the body", bytes.TrimSpace(body), "background")
+	if err != nil {
+		return true
+	}
+	set, err := f.flag("background")
+	return set || err != nil
+}
+
+// CapOutput lowers the estimate to at most the given tokens for each output, unless the call runs in the background.
 func (c *Call) CapOutput(tokens int64) {
+	if c.background || c.Estimate.Output == 0 {
+		return
+	}
+	c.capped = true
 	c.Estimate.Output = min(c.Estimate.Output, min(tokens, maxTokens)*c.Choices)
 }
 

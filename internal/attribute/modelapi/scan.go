@@ -13,6 +13,8 @@ const (
 	choicesMember
 	deltaMember
 	textMember
+	audioMember
+	itemMember
 	errorMember
 	typeMember
 )
@@ -27,8 +29,13 @@ func memberOf(name []byte) member {
 		return choicesMember
 	case "delta":
 		return deltaMember
-	case "content", "text", "refusal", "reasoning", "reasoning_content", "thinking", "arguments", "partial_json":
+	case "content", "text", "refusal", "reasoning", "reasoning_content", "thinking", "arguments", "partial_json",
+		"transcript":
 		return textMember
+	case "data":
+		return audioMember
+	case "item":
+		return itemMember
 	case "error":
 		return errorMember
 	case "type":
@@ -53,6 +60,9 @@ type scanner struct {
 	usage []byte
 	// textBytes is the length of the generated text in an event.
 	textBytes int
+	// itemBytes is the length of the text in /item. endsItem is set if that item is complete.
+	itemBytes int
+	endsItem  bool
 	// hasChoice is set by an object in /choices, and hasError by one at /error or by the type error. isDone is set by a
 	// final event, such as [DONE].
 	hasChoice, hasError, isDone bool
@@ -64,7 +74,7 @@ type scanner struct {
 	top, next         member
 	inString, escaped bool
 	// start has the first bytes of the last string. length counts its bytes until start is full.
-	start  [24]byte
+	start  [32]byte
 	length int
 }
 
@@ -133,9 +143,15 @@ func (s *scanner) readString(p []byte) (end int) {
 	if hasType := !s.inString && s.depth == 1 && s.next == typeMember; hasType {
 		eventType := s.start[:min(s.length, len(s.start))]
 		s.isDone, s.hasError = endsStream(eventType), s.hasError || string(eventType) == "error"
+		s.endsItem = string(eventType) == "response.output_item.done"
 	}
-	if (s.next == textMember || s.next == deltaMember) && (s.top == choicesMember || s.top == deltaMember) {
+	switch inDelta := s.top == choicesMember || s.top == deltaMember; {
+	case inDelta && (s.next == textMember || s.next == deltaMember):
 		s.textBytes += end
+	case inDelta && s.next == audioMember && !s.inString: // its length says little of its tokens
+		s.textBytes++
+	case s.top == itemMember && s.next == textMember:
+		s.itemBytes += end
 	}
 	return end
 }
