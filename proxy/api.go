@@ -125,7 +125,7 @@ func (a *apiRequest) attributes(api string) []client.Attribute {
 // Config.ToolErrors sends 200. A 401 stays, because it starts OAuth.
 func (p *Proxy) refuseMessage(m modelapi.Message, a ownAnswer) ownAnswer {
 	switch {
-	case !p.cfg.ToolErrors || !m.HasID() || a.status == http.StatusUnauthorized:
+	case !p.cfg.ToolErrors || !m.HasID() || m.Method == "" || a.status == http.StatusUnauthorized:
 		return ownAnswer{a.status, m.Refusal(a.status, a.reason())}
 	case m.Tool == "":
 		return ownAnswer{http.StatusOK, m.Refusal(a.status, a.reason())}

@@ -67,7 +67,7 @@ type Config struct {
 	ReserveOutput int
 	// LogUsage adds the attribute client, the model and the tokens of "llm" to the lines of AccessLog.
 	LogUsage bool
-	// ToolErrors makes "mcp" refuse a message that has an id with status 200, and a tool's call with an error result.
+	// ToolErrors makes "mcp" refuse a request that has an id with status 200, and a tool's call with an error result.
 	ToolErrors bool
 	// MaxBody is the size in bytes of the largest body that ReadBody or API reads. The default is 32 MiB for "llm" and
 	// "mcp", and otherwise 64 KiB.

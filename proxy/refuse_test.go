@@ -118,6 +118,7 @@ policies:
 			`{"id":2,"method":"tools/call","params":{}}`:                 refusal(200, 400, "2", "the call names no tool: set params.name"),
 			`{"id":3,"method":"tools/call","params":{"name":"private"}}`: refusal(401, 401, "3", "log in"),
 			`{"id":null,"method":"tools/call","params":{"name":"a"}}`:    refusal(429, 429, "null", "spent"),
+			`{"id":3,"result":{}}`:                                       refusal(429, 429, "3", "spent"),
 			`{"method":"notifications/initialized"}`:                     refusal(429, 429, "null", "spent"),
 		} {
 			if got := s.call(t, "POST /mcp", "k", strings.NewReader(message)); got != want+"\n" {

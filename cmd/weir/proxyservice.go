@@ -16,7 +16,7 @@ type proxyService struct {
 
 	ReserveOutput int  `placeholder:"TOKENS" help:"With --api llm, reserve at most this many tokens for each output of a call. All reported tokens are still billed. Default: the call's maximum."`
 	LogUsage      bool `help:"With --api llm, add the attribute client, the model and the tokens of each call to the access log."`
-	ToolErrors    bool `help:"With --api mcp, refuse a tool's call with an error result, and any message with an id with status 200, so that clients keep their sessions. A 401 stays."`
+	ToolErrors    bool `help:"With --api mcp, refuse a tool's call with an error result, and any request with an id with status 200, so that clients keep their sessions. A 401 stays."`
 }
 
 // apply checks the flags and writes them to cfg.
