@@ -83,6 +83,21 @@ def test_a_strategy_counts_tests_and_clears(node: str, connect: Connect, strateg
 
 
 @pytest.mark.parametrize("strategy", STRATEGIES)
+def test_a_count_above_the_largest_cost(node: str, connect: Connect, strategy: str) -> None:
+    (limiter, _), item = connect(node, strategy), parse("10000000000/day")
+    assert limiter.hit(item)
+    reset, remaining = limiter.get_window_stats(item)
+    assert remaining == item.amount - 1 and reset - time.time() == pytest.approx(item.get_expiry(), rel=0.2)
+
+
+def test_the_longest_period(node: str, connect: Connect) -> None:
+    limiter, _ = connect(node)
+    assert limiter.hit(parse("1/366 days"))
+    with pytest.raises(BadRequest):
+        limiter.hit(parse("1/367 days"))
+
+
+@pytest.mark.parametrize("strategy", STRATEGIES)
 @pytest.mark.parametrize("options, passed", [({}, 2), ({"no_answer": "open"}, 5), ({"fail_open": False}, 0)])
 def test_without_a_node(node: str, connect: Connect, strategy: str, options: dict[str, Any], passed: int) -> None:
     cable = Cable(node.removeprefix("http://"))

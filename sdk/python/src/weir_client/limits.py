@@ -15,7 +15,7 @@ from limits.limits import GRANULARITIES
 from ._client import AsyncClient, BaseClient, Client
 from ._errors import BadRequest, WeirError
 from ._io import run
-from ._request import Limit, parse_rate
+from ._request import MAX_HITS, Limit, parse_rate
 from ._verdict import Verdict
 
 __all__ = ["AsyncWeirStorage", "WeirStorage"]
@@ -99,6 +99,8 @@ class _Counts:
         used = _used(limit, verdict)
         if not used:
             return time.time(), 0
+        if verdict.remaining >= MAX_HITS:  # no check is large enough to be denied, so the newest hit stands in
+            return time.time() + verdict.reset - expiry, used
         if verdict:  # only a denial tells when the oldest hit ends
             verdict = await self.core.check(limit, verdict.remaining + 1, peek=True)
         return time.time() + max(verdict.retry_after, 0) - expiry, used
