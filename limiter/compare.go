@@ -112,7 +112,7 @@ func (b *Batch) noteTrials(i int) {
 	r := &b.Requests[i]
 	b.Verdicts[i].version, b.split = b.choice.Trials[0].Deciding(), true
 	for j := range b.choice.Trials {
-		if t := &b.choice.Trials[j]; t.Candidate != nil && !r.Peek {
+		if t := &b.choice.Trials[j]; t.Candidate != nil && !t.Incomparable && !r.Peek {
 			b.compared.add(t, r, i)
 		}
 	}

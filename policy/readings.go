@@ -41,7 +41,8 @@ type readingChoice struct {
 	accessBy string
 	exempt   bool
 	// bill holds the winners that bill the request, the best-ranked first.
-	bill []Winner
+	bill   []Winner
+	trials []Trial
 }
 
 // readingChoice returns a copy of what c has just chosen.
@@ -49,14 +50,20 @@ func (c *Choice) readingChoice(reading uint8) readingChoice {
 	r := readingChoice{winners: slices.Clone(c.Winners), access: c.Access, by: c.By, accessBy: c.scratch.accessBy}
 	r.exempt = c.Exempt || c.Access == Allow
 	for i := range r.winners {
-		w := &r.winners[i]
-		w.reading = reading
-		if w.bills() {
-			r.bill = append(r.bill, *w)
-		}
+		r.winners[i].reading = reading
 	}
-	slices.SortFunc(r.bill, compareRanks)
+	r.bill, r.trials = billOf(r.winners), slices.Clone(c.Trials)
+	for i := range r.trials {
+		r.trials[i].Winners = slices.Clone(r.trials[i].Winners)
+	}
 	return r
+}
+
+// billOf returns the winners that bill a request, the best-ranked first.
+func billOf(winners []Winner) []Winner {
+	bill := slices.DeleteFunc(slices.Clone(winners), func(w Winner) bool { return !w.bills() })
+	slices.SortFunc(bill, compareRanks)
+	return bill
 }
 
 // bills reports whether a winner is metered and no mere shadow. A policy that an emergency has bypassed still bills.
@@ -81,25 +88,66 @@ func (s *Snapshot) chooseForReadings(domain string, attributes []Attribute, c *C
 		s.chooseForPath(domain, withPath(attributes, reading), c)
 		all[i+1] = c.readingChoice(uint8(i + 1))
 	}
-	s.chooseForPath(domain, attributes, c) // last, so that the trials and warnings in c are those of the attribute path
+	s.chooseForPath(domain, attributes, c) // last, so that the warnings in c are those of the attribute path
 	all[0], c.PathReadings = c.readingChoice(0), ok
 	c.combineAccess(all)
-	c.Winners = c.Winners[:0]
+	c.Winners, c.Trials = c.Winners[:0], c.Trials[:0]
 	if c.Access != NoAccess {
 		return
 	}
+	otherBill := c.combineWinners(all)
+	c.AmbiguousBill = otherBill && strings.HasPrefix(valueOf(attributes, urlpath.RawAttribute), "//")
+	slices.SortStableFunc(c.Winners, func(a, b Winner) int { return s.compareOrder(a.Policy, b.Policy) })
+	c.combineTrials(all)
+}
+
+// combineWinners adds the winners of all readings to c, and of the metered ones those of the billed reading. It reports
+// whether another reading would bill another bucket.
+func (c *Choice) combineWinners(all []readingChoice) (otherBill bool) {
 	billed := slices.MinFunc(all, compareBills)
-	hasHost := strings.HasPrefix(valueOf(attributes, urlpath.RawAttribute), "//")
 	for _, r := range all {
 		for _, w := range r.winners {
 			if w.Policy.spec.Meter == nil || chargesBuckets(billed.winners, w) {
 				c.addOnce(0, w)
-			} else if hasHost && w.bills() {
-				c.AmbiguousBill = true
+			} else if w.bills() {
+				otherBill = true
 			}
 		}
 	}
-	slices.SortStableFunc(c.Winners, func(a, b Winner) int { return s.compareOrder(a.Policy, b.Policy) })
+	return otherBill
+}
+
+// combineTrials gives c one trial for each rollout, with the winners that each arm has for all readings together.
+// c has its combined winners.
+func (c *Choice) combineTrials(all []readingChoice) {
+	all = slices.DeleteFunc(slices.Clone(all), func(r readingChoice) bool { return r.access != NoAccess }) // they met no rollout
+	for i := range all[0].trials {
+		t := Trial{Rollout: all[0].trials[i].Rollout}
+		for _, arm := range [...]Arm{Current, Candidate} {
+			ofArm := make([]readingChoice, len(all))
+			for j, r := range all {
+				one := &r.trials[i]
+				winners := slices.DeleteFunc(slices.Clone(one.Winners), func(w Winner) bool { return w.Policy.Arm != arm })
+				ofArm[j] = readingChoice{winners: winners, bill: billOf(winners)}
+				t.Failed[arm] += one.Failed[arm]
+				t.Took[arm] += one.Took[arm]
+				t.candidate = t.candidate || one.candidate
+			}
+			var combined Choice
+			combined.combineWinners(ofArm)
+			t.Winners = append(t.Winners, combined.Winners...)
+		}
+		t.Incomparable = !t.agreesWith(c.Winners)
+		c.Trials = append(c.Trials, t)
+	}
+}
+
+// agreesWith reports whether the deciding arms of a trial have exactly those of the winners that are of its domain.
+func (t *Trial) agreesWith(winners []Winner) bool {
+	decided := slices.DeleteFunc(slices.Clone(t.Winners), func(w Winner) bool { return !t.Decides(w.Policy) })
+	isMissing := func(w Winner) bool { return !chargesBuckets(winners, w) }
+	isExtra := func(w Winner) bool { return w.Policy.Domain == t.Domain && !chargesBuckets(decided, w) }
+	return !slices.ContainsFunc(decided, isMissing) && !slices.ContainsFunc(winners, isExtra)
 }
 
 // combineAccess blocks a request if any reading is blocked, and allows or exempts it only if all readings are. c has the

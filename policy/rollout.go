@@ -154,6 +154,9 @@ type Trial struct {
 	Winners []Winner // of the current arm, then of the candidate
 	Failed  [2]int   // by arm: conditions that could not be evaluated
 	Took    [2]int64 // by arm: nanoseconds by Choice.Stopwatch
+	// Incomparable is set if the verdict is not that of one arm in each group. The readings of a path can have keys of
+	// different arms.
+	Incomparable bool
 
 	candidate bool // the candidate decides a group that has a winner
 }
