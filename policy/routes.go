@@ -135,8 +135,9 @@ type looseMatch struct {
 func (d *domainPolicies) decideLoosely(c *Choice) {
 	sc := &c.scratch
 	d.findWinners(sc)
+	winners := sc.order
 	for _, m := range sc.loose {
-		if !d.outranks(m, sc) {
+		if !d.outranks(m, sc) && !d.billsInstead(winners, m) {
 			sc.order = append(sc.order, d.entries[m.at].winner(m.at))
 		}
 	}
@@ -167,5 +168,19 @@ func (d *domainPolicies) outranks(m looseMatch, sc *choiceScratch) bool {
 	return slices.ContainsFunc(sc.matched, func(at int32) bool {
 		e := &d.entries[at]
 		return at < m.at && m.at < e.groupEnd && !e.shadow && (!m.stripped || !d.dependsOnParameters(e, sc))
+	})
+}
+
+// billsInstead reports whether a loose match and a winner of its group are both metered, and rank equally apart from the
+// spelling of their routes. The winner is then billed. Otherwise no request would reach "/items/" beside "/items".
+func (d *domainPolicies) billsInstead(winners []uint64, m looseMatch) bool {
+	loose := &d.entries[m.at]
+	return loose.rank.policy.Meter != nil && slices.ContainsFunc(winners, func(packed uint64) bool {
+		e := &d.entries[uint32(packed)]
+		rank := e.rank
+		if e.route != nil && e.route.Folded.Values[0] == loose.route.Folded.Values[0] {
+			rank.literal = loose.rank.literal // a final slash of a glob counts as a character
+		}
+		return e.group == loose.group && rank.policy.Meter != nil && rank.ties(loose.rank)
 	})
 }

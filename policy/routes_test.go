@@ -240,3 +240,27 @@ func TestRoutesAreDescribed(t *testing.T) {
 		}
 	}
 }
+
+func TestRoutesThatDifferInSpellingAreBilledAsWritten(t *testing.T) {
+	wantChoices(t, []string{
+		"name: a, group: api, routes: ['/items']" + metered,
+		"name: b, group: api, routes: ['/items/']" + metered,
+		"name: c, group: api, routes: ['/Items']" + metered,
+		"name: d, group: api, routes: ['/users/*']" + metered,
+		"name: e, group: api, routes: ['/users/*/']" + metered,
+		"name: f, group: api, routes: ['/orders']" + metered,
+		"name: g, group: api, routes: ['/orders/'], limits: unlimited",
+		"name: h, group: api, routes: ['/files'], priority: 1" + metered,
+		"name: i, group: api, routes: ['/files/']" + metered,
+	}, map[string]string{
+		"GET /items":    "a",
+		"GET /items/":   "b",
+		"GET /items;x/": "b",
+		"GET /Items":    "c",
+		"GET /ITEMS/":   "a",
+		"GET /users/7":  "d",
+		"GET /users/7/": "e",
+		"GET /orders/":  "f exempt",
+		"GET /files/":   "h",
+	})
+}
