@@ -101,7 +101,7 @@ func (s *Snapshot) chooseForReadings(domain string, attributes []Attribute, c *C
 	c.combineTrials(all)
 }
 
-// combineWinners adds the winners of all readings to c, and of the metered ones those of the billed reading. It reports
+// combineWinners adds the winners of all readings to c, but of those that bill only the billed reading's. It reports
 // whether another reading would bill another bucket.
 func (c *Choice) combineWinners(all []readingChoice) (otherBill bool) {
 	billed := slices.MinFunc(all, compareBills)
@@ -111,6 +111,8 @@ func (c *Choice) combineWinners(all []readingChoice) (otherBill bool) {
 				c.addOnce(0, w)
 			} else if w.bills() {
 				otherBill = true
+			} else if !hasPolicy(billed.winners, w.Policy) && !hasPolicy(c.Winners, w.Policy) { // a shadow is metered once
+				c.addOnce(0, w)
 			}
 		}
 	}
@@ -163,6 +165,10 @@ func (c *Choice) combineAccess(all []readingChoice) {
 	if !c.Exempt {
 		c.Unlimited = c.Unlimited[:0]
 	}
+}
+
+func hasPolicy(winners []Winner, p *CompiledPolicy) bool {
+	return slices.ContainsFunc(winners, func(w Winner) bool { return w.Policy == p })
 }
 
 // chargesBuckets reports whether one of the winners is w's policy with w's key.

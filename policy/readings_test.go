@@ -100,3 +100,10 @@ func TestOnlyOneReadingIsBilled(t *testing.T) {
 		}
 	}
 }
+
+func TestAMeteredShadowNeedsOneReading(t *testing.T) {
+	wantChoices(t, []string{
+		"name: trial, mode: shadow, routes: ['/s/*']" + metered,
+		"name: each, mode: shadow, routes: ['/t/**'], key: [path]" + metered,
+	}, map[string]string{"GET /s/a%2Fb": "trial:shadow", "GET /t/a%5Cb": "each:shadow"})
+}
