@@ -208,9 +208,10 @@ func TestBadRoutes(t *testing.T) {
 			t.Errorf("%s: got %v, want %q", routes, err, want)
 		}
 	}
-	for _, routes := range []string{"['/a/{id}']", "['/a/:id']", "['/a//b']", "['PSOT /a']"} {
-		if d := parseAll(t, doc("shop", "name: a, routes: "+routes))[0]; len(d.Warnings) != 1 {
-			t.Errorf("%s: the warnings are %v, want one", routes, d.Warnings)
+	for _, routes := range []string{"['/a/{id}']", "['/a/:id']", "['/a/.*']", "['/a//b']", "['PSOT /a']"} {
+		if d := parseAll(t, doc("shop", "name: a, routes: "+routes))[0]; len(d.Warnings) != 1 ||
+			strings.Contains(fmt.Sprint(d.Warnings), "but match") {
+			t.Errorf("%s: the warnings are %v, want one that is not about match", routes, d.Warnings)
 		}
 	}
 }

@@ -94,7 +94,7 @@ func (r *simReport) printRemarks(s *console.Streams) {
 			s.Printf("\n  %s did not apply to %s without %s, which its key names\n", p.Policy, console.Counted(l.Requests, "request"), l.Attribute)
 		}
 		if p.Requests == 0 && len(p.Lacking) == 0 {
-			s.Printf("\n  %s applied to no request: see its match\n", p.Policy)
+			s.Printf("\n  %s applied to no request: see its routes or its match\n", p.Policy)
 		}
 	}
 }

@@ -28,13 +28,13 @@ func otherNotation(text string) string {
 	}
 	glob := parameter.ReplaceAllString(rest.ReplaceAllString(text, "/**"), "/*")
 	if glob != text && strings.HasPrefix(text, "/") {
-		return fmt.Sprintf("%s looks like a route template, but match takes its parameters as plain text: write %s",
+		return fmt.Sprintf("%s looks like a route template, but its parameters count as plain text: write %s",
 			strictyaml.Clip(text), strictyaml.Clip(glob))
 	}
 	if !regular.MatchString(text) {
 		return ""
 	}
-	why := strictyaml.Clip(text) + " looks like a regular expression, but match takes globs: write "
+	why := strictyaml.Clip(text) + " looks like a regular expression, but paths are globs: write "
 	glob, begins := strings.CutPrefix(text, "^")
 	glob, ends := strings.CutSuffix(glob, "$")
 	glob = anything.ReplaceAllString(inSegment.ReplaceAllString(glob, "*"), "**")
