@@ -142,7 +142,9 @@ func (p *partition) applies(now int64, c *Charge) bool {
 	}
 	k, x := c.booking(), c.Extra
 	if c.Kind() == chargekind.Cancels {
-		p.cancel(now, &k, x.Reservation)
+		if !p.books.Refused(now, &k, x.Reservation, c.Hits) {
+			p.cancel(now, &k, x.Reservation)
+		}
 		return false
 	}
 	if x.Name != "" && c.Day != 0 {

@@ -15,9 +15,14 @@ func (s *Store) askKnown(status *Status, p *partition, at int64, c *Charge, take
 	k, id := c.booking(), c.opens()
 	r := record.ReservationOf(&p.Table, k.Bucket, id)
 	e, open := r.Estimate(at)
+	open = open && c.CheckDigest != 0 // otherwise a call with other attributes may have opened it
 	differs := open && e.Hits != c.Hits
 	if p.books.Cancelled(at, &k, id) || (differs && !c.Shadow) { // the limit has not denied it, so nothing is booked
-		*status = Status{Limit: c.Rule.Limit.Most(), Repeated: true}
+		s.askAll(status, p, k.Bucket, at, c.Rule, 0, false)
+		status.Allowed, status.Paused, status.Wait, status.RetryAfter, status.Repeated = false, false, 0, limit.Never, true
+		if differs {
+			p.books.Refuse(at, &k, id, c.Hits)
+		}
 		return true
 	}
 	if !open || differs { // a shadow cannot deny the request, so it counts both estimates

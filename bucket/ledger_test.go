@@ -34,7 +34,11 @@ func newBooks(t *testing.T) *testBooks {
 }
 
 func (b *testBooks) chargeOf(intent Intent, hits int64, extra *Extra) *Charge {
-	return &Charge{Hash: Hash{Hi: 7}, Rule: b.rule, Hits: hits, Intent: intent, Day: DayOf(time.Unix(0, b.now).UTC()), Extra: extra}
+	c := &Charge{Hash: Hash{Hi: 7}, Rule: b.rule, Hits: hits, Intent: intent, Day: DayOf(time.Unix(0, b.now).UTC()), Extra: extra}
+	if c.opens() != 0 {
+		c.CheckDigest = 1
+	}
+	return c
 }
 
 func (b *testBooks) do(intent Intent, hits int64, extra *Extra) Status {

@@ -20,6 +20,9 @@ func (s *Store) Refund(now int64, c *Charge, receipt Receipt) (back bool, in Par
 		return false, p.State()
 	}
 	now = limit.Clamp(now)
+	if c.once() && c.Extra.Reservation != 0 && p.books.LeaveToOthers(p.Time(now), new(c.booking()), c.Extra.claim(), c.Hits) {
+		return false, Serving
+	}
 	owed := receipt != 0 && p.lacksEstimate(p.Time(now), c) // before applies closes the reservation
 	if !p.applies(p.Time(now), c) {
 		return false, Serving

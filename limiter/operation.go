@@ -235,7 +235,8 @@ func (b *Batch) extra(l *Limiter, op operation, by *issuer) *bucket.Extra {
 			return l.open(by, b.At, b.meetsMeteredLimit())
 		}
 	case opCancel:
-		id := by.reservationID()
+		b.namedCalls = true
+		id := l.reservationID(by, b.At)
 		return &bucket.Extra{Once: id, Reservation: id}
 	case opReport, opRefund:
 		if by.request.IdempotencyKey != "" {

@@ -66,10 +66,14 @@ func (b *Books) Reserve(status *limit.Status, now int64, k *Booking, id uint64, 
 	bytes, memory := b.table.Share(domain)
 	r := record.ReservationOf(b.table, k.Bucket, id)
 	earlier, reused := r.Estimate(now)
+	untracked := !reused && b.applied(now, k, id+repeated) // a token of the earlier calls would close the new record
+	if untracked {
+		b.apply(now, k, id+reopened)
+	}
 	if reused && earlier.Day == e.Day {
 		e.Hits, e.Repeats = e.Hits+earlier.Hits, earlier.Repeats
 	}
-	status.Tracked = bytes < memory/share && r.Open(domain, e)
+	status.Tracked = !untracked && bytes < memory/share && r.Open(domain, e)
 	if (reused || !status.Tracked) && k.Day != 0 {
 		b.Doubt(now, k) // the row cannot say what is unsettled
 	}
@@ -81,6 +85,34 @@ func (b *Books) Repeat(now int64, k *Booking, id uint64) {
 	e, _ := r.Estimate(now)
 	r.SetRepeats(min(e.Repeats+1, record.MaxRepeats))
 	b.apply(now, k, id+repeated)
+}
+
+// refusal returns the number under which the store remembers that a call with an open id and other hits was denied.
+func refusal(id uint64, hits int64) uint64 { return id + refused + uint64(hits) }
+
+// Refuse records that a call was denied because its id is open with other hits.
+func (b *Books) Refuse(now int64, k *Booking, id uint64, hits int64) {
+	b.apply(now, k, refusal(id, hits))
+}
+
+// Refused reports whether a cancel with some hits is that of such a call, and not of the open reservation.
+func (b *Books) Refused(now int64, k *Booking, id uint64, hits int64) bool {
+	r := record.ReservationOf(b.table, k.Bucket, id)
+	e, open := r.Estimate(now)
+	return open && e.Hits != hits && b.applied(now, k, refusal(id, hits))
+}
+
+// LeaveToOthers reports whether a settlement gives back all of an estimate that other calls share. It then removes only
+// its own call from the reservation, and counts as applied.
+func (b *Books) LeaveToOthers(now int64, k *Booking, c Claim, hits int64) (left bool) {
+	r := record.ReservationOf(b.table, k.Bucket, c.Reservation)
+	e, open := r.Estimate(now)
+	if !open || e.Repeats == 0 || hits != e.Hits || b.Repeats(now, k, c) {
+		return false
+	}
+	r.SetRepeats(e.Repeats - 1)
+	b.apply(now, k, c.Number)
+	return true
 }
 
 // ReserveDeferred is Reserve for an estimate that another node has admitted without the owner. counted says whether the
@@ -150,7 +182,7 @@ func (b *Books) Withdraw(now int64, k *Booking, id uint64, hits int64) bool {
 			r.SetRepeats(e.Repeats - 1)
 		}
 		return false
-	case !open && b.applied(now, k, id+repeated): // the other call was settled
+	case !open && b.applied(now, k, id+repeated) && !b.applied(now, k, id+reopened): // the other call was settled
 		return false
 	default:
 		r.Close()
@@ -349,6 +381,9 @@ func (b *Books) settle(now int64, k *Booking, c Claim) (first, sure bool) {
 	if e, open := r.Estimate(now); open {
 		b.close(&r, now)
 		b.settledLate(now, k, &r, &e)
+		if e.Repeats > 0 { // the record of the repeat may have expired
+			b.apply(now, k, c.Reservation+repeated)
+		}
 		return true, true
 	}
 	if b.applied(now, k, c.Reservation+repeated) { // each of its calls has a token, with a number of its own

@@ -11,6 +11,8 @@ const (
 	retakeDropped                     // one of two takes was given back
 	retakeAbsorbed                    // a withdrawal of one of them has arrived
 	repeated                          // a further call was allowed with its estimate
+	reopened                          // the id was used again after that, without a record
+	refused                           // a call with other hits was denied; see refusal
 )
 
 // DropRetake reports whether a deferred take repeats one that the store has, and books its hits as given back if so. It does

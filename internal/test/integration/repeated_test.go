@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"testing"
+	"time"
 
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/internal/test/bubble"
@@ -69,4 +70,71 @@ func testAVerdictSaysThatItsCallWasRepeated(t *testing.T) {
 	if v, err := s.cluster.Nodes[1].Limiter.Check(t.Context(), in); !v.GetRepeated() {
 		t.Errorf("gRPC: got %v, %v; want repeated", v, err)
 	}
+}
+
+const planAndCap = `domain: api
+policies:
+  - {name: plan, key: [api_key], meter: true, limits: [{algorithm: fixed_window, rate: 1000/month}]}
+  - {name: cap, key: [], limits: [{algorithm: fixed_window, rate: 100000/month}]}
+`
+
+func TestCallsThatShareAReservationIDAreBilled(t *testing.T) {
+	bubble.Run(t, testCallsThatShareAReservationIDAreBilled)
+}
+
+func testCallsThatShareAReservationIDAreBilled(t *testing.T) {
+	s := newSeller(t, "2031-01-16")
+	s.cluster.Apply(s.cluster.Nodes[0], planAndCap)
+	call := func(client, fields string, want ...string) string {
+		t.Helper()
+		time.Sleep(2 * time.Millisecond) // tokens of the same millisecond are equal
+		const body = `{"domain":"api","attributes":{"api_key":%q},"reserve":true,"reservation_id":"job-1",%s}`
+		var v struct{ Reservation string }
+		if err := json.Unmarshal([]byte(s.visit("/v1/check", fmt.Sprintf(body, client, fields), http.StatusOK, want...)), &v); err != nil {
+			t.Fatal(err)
+		}
+		return v.Reservation
+	}
+	settle := func(token string, hits int) {
+		t.Helper()
+		s.visit("/v1/settle", fmt.Sprintf(`{"reservation":%q,"hits":%d}`, token, hits), http.StatusOK)
+	}
+	bills := func(client string, want int) {
+		t.Helper()
+		if got := s.billed(client); got != want {
+			t.Errorf("%s is billed %d, want %d", client, got, want)
+		}
+	}
+	const hundred, allowed = `"hits":100`, `"allowed":true`
+
+	a, b := call("late", hundred), call("late", hundred)
+	settle(a, 40)
+	c := call("late", hundred, allowed)
+	settle(b, 40)
+	settle(c, 500)
+	settle(c, 500)
+	bills("late", 540)
+
+	a = call("denied", hundred)
+	call("denied", `"hits":200`, `"allowed":false`, `"retry_after":-1`, `"remaining":900`)
+	call("denied", `"hits":200,"refund":true`)
+	bills("denied", 100)
+	settle(a, 90)
+	bills("denied", 90)
+
+	for client, hits := range map[string]int{"used": 90, "unused": 0} {
+		a, b = call(client, hundred), call(client, hundred)
+		settle(a, 0)
+		settle(a, 0)
+		settle(b, hits)
+		bills(client, hits)
+	}
+
+	a, b = call("a", hundred, allowed, "!repeated"), call("b", hundred, allowed, "!repeated")
+	call("c", `"hits":50`, allowed, "!repeated")
+	call("c", `"hits":50,"refund":true`)
+	time.Sleep(2 * time.Minute)
+	settle(a, 70)
+	settle(b, 80)
+	call("d", hundred, allowed, fmt.Sprintf(`"remaining":%d`, 100000-540-90-90-70-80-100))
 }

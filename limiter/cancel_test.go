@@ -1,0 +1,39 @@
+package limiter_test
+
+import (
+	"testing"
+
+	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/format"
+	"github.com/weir-io/weir/limiter"
+)
+
+// Two calls with one id and different attributes each count, and a cancel finds them before and after an upgrade.
+func TestCancelByIDAcrossAnUpgrade(t *testing.T) {
+	const older, newer = format.RequestIDs - 1, format.RequestIDs
+	for _, row := range []struct {
+		reserves, cancels uint32
+		left              int64
+	}{{older, older, 100}, {older, newer, 100}, {newer, older, 70}, {newer, newer, 70}} {
+		w := newWorld(t, costs)
+		call := func(protocol uint32, intent bucket.Intent, path string) {
+			w.Limiter = limiter.New(limiter.Config{
+				Policies: w.snapshot.Load, Decider: w.local, Clock: w.local, GreetedProtocol: func() uint32 { return protocol },
+			})
+			r := request("costs", "user", "a", "job", path)
+			r.Hits, r.Reserve, r.ReservationID, r.Intent = 30, true, "x", intent
+			if v := w.check(t, r); !v.Allowed || v.Repeated {
+				t.Errorf("%+v: got %+v, want it allowed and not repeated", row, v)
+			}
+		}
+		call(row.reserves, bucket.Ask, "first")
+		call(row.reserves, bucket.Ask, "second")
+		if got := left(t, w, "a"); got != 40 {
+			t.Errorf("%+v: %d are left after two calls, want 40", row, got)
+		}
+		call(row.cancels, bucket.Return, "first")
+		if got := left(t, w, "a"); got != row.left {
+			t.Errorf("%+v: %d are left after the cancel", row, got)
+		}
+	}
+}
