@@ -142,7 +142,7 @@ func (p *partition) applies(now int64, c *Charge) bool {
 	}
 	k, x := c.booking(), c.Extra
 	if c.Kind() == chargekind.Cancels {
-		if !p.books.Refused(now, &k, x.Reservation, c.Hits) {
+		if !p.books.Refused(now, &k, x.Reservation, c.CheckDigest) {
 			p.cancel(now, &k, x.Reservation)
 		}
 		return false

@@ -21,7 +21,7 @@ func (s *Store) askKnown(status *Status, p *partition, at int64, c *Charge, take
 		s.askAll(status, p, k.Bucket, at, c.Rule, 0, false)
 		status.Allowed, status.Paused, status.Wait, status.RetryAfter, status.Repeated = false, false, 0, limit.Never, true
 		if differs {
-			p.books.Refuse(at, &k, id, c.Hits)
+			p.books.Refuse(at, &k, id, e.Hits, c.CheckDigest)
 		}
 		return true
 	}

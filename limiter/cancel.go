@@ -13,7 +13,6 @@ import (
 	"github.com/weir-io/weir/charge"
 	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/policy"
-	"github.com/weir-io/weir/policy/document"
 )
 
 // reservationID returns the id by which the owners know the reservation of the request. While a member would not find
@@ -42,6 +41,14 @@ func (i *issuer) namedIDs() (plain, full uint64) {
 		full += xxh3.HashStringSeed(a.Value, xxh3.HashStringSeed(a.Key, seed))
 	}
 	return plain, max(full, 1)
+}
+
+// cancelledDigest returns the digest of the call that a normalized cancel names. By it, an owner tells the cancel of a
+// denied call from that of the open reservation.
+func (r *Request) cancelledDigest() uint32 {
+	call := *r
+	call.NoHits = false
+	return call.digest()
 }
 
 var errNoCancel = upgradePending("reservation_id", "v0.4.0", "cannot cancel by it")
@@ -81,15 +88,12 @@ func (b *Batch) appendEarlierCancels(cancels []earlierCancel, snapshot *policy.S
 		for _, w := range earlier.Winners {
 			for j := range w.Limits {
 				l := &w.Limits[j]
-				c := bucket.Charge{Hash: w.Hash, Rule: l.Rule, Intent: bucket.Return}
+				c := bucket.Charge{Hash: w.Hash, Rule: l.Rule, Intent: bucket.Return, CheckDigest: r.cancelledDigest()}
 				if reached[c.Bucket()] || countsPermits(l) {
 					continue
 				}
 				if l.Rule.Meter.Days != 0 {
 					c.Day = b.dayIn(l.Zone)
-				}
-				if l.Cost == (document.Cost{}) { // the owner tells the cancel of a denied call by its hits
-					c.Hits = r.hits()
 				}
 				reached[c.Bucket()] = true
 				add(c, 0)

@@ -37,3 +37,17 @@ func TestCancelByIDAcrossAnUpgrade(t *testing.T) {
 		}
 	}
 }
+
+func TestCancelOfADeniedCallLeavesTheReservation(t *testing.T) {
+	w := newWorld(t, costs)
+	for i, step := range []struct {
+		intent     bucket.Intent
+		hits, left int64
+	}{{bucket.Ask, 30, 70}, {bucket.Ask, 50, 70}, {bucket.Return, 50, 70}, {bucket.Return, 30, 100}} {
+		r := request("costs", "user", "a")
+		r.Hits, r.Reserve, r.ReservationID, r.Intent = step.hits, true, "x", step.intent
+		if v := w.check(t, r); v.Err != nil || left(t, w, "a") != step.left {
+			t.Errorf("step %d: %d are left, want %d; the error is %v", i, left(t, w, "a"), step.left, v.Err)
+		}
+	}
+}

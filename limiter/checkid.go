@@ -27,6 +27,9 @@ type checkID struct {
 // identify returns the id that the charges of a request carry. They all have it or none has, because a repeat that one
 // limit denied for its first attempt would be denied and billed.
 func (b *Batch) identify(l *Limiter, snapshot *policy.Snapshot, r *Request) checkID {
+	if r.operation() == opCancel {
+		return checkID{digest: r.cancelledDigest()}
+	}
 	if r.Reserve && l.greetedMembers.speak(format.RequestIDs, b.At) {
 		return checkID{digest: r.digest()}
 	}

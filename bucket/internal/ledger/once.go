@@ -87,19 +87,21 @@ func (b *Books) Repeat(now int64, k *Booking, id uint64) {
 	b.apply(now, k, id+repeated)
 }
 
-// refusal returns the number under which the store remembers that a call with an open id and other hits was denied.
-func refusal(id uint64, hits int64) uint64 { return id + refused + uint64(hits) }
-
-// Refuse records that a call was denied because its id is open with other hits.
-func (b *Books) Refuse(now int64, k *Booking, id uint64, hits int64) {
-	b.apply(now, k, refusal(id, hits))
+// refusal returns the number under which the store remembers that a call was denied while its id was open with other hits.
+func refusal(id uint64, open int64, digest uint32) uint64 {
+	return (id + refused + uint64(open)) ^ uint64(digest)<<32
 }
 
-// Refused reports whether a cancel with some hits is that of such a call, and not of the open reservation.
-func (b *Books) Refused(now int64, k *Booking, id uint64, hits int64) bool {
+// Refuse records that the call with a digest was denied because its id is open with other hits.
+func (b *Books) Refuse(now int64, k *Booking, id uint64, open int64, digest uint32) {
+	b.apply(now, k, refusal(id, open, digest))
+}
+
+// Refused reports whether a cancel with a digest is that of such a call, and not of the open reservation.
+func (b *Books) Refused(now int64, k *Booking, id uint64, digest uint32) bool {
 	r := record.ReservationOf(b.table, k.Bucket, id)
 	e, open := r.Estimate(now)
-	return open && e.Hits != hits && b.applied(now, k, refusal(id, hits))
+	return open && b.applied(now, k, refusal(id, e.Hits, digest))
 }
 
 // LeaveToOthers reports whether a settlement gives back all of an estimate that other calls share. It then removes only
