@@ -188,7 +188,7 @@ func testProxyWithoutTheKeysOfTokens(t *testing.T) {
 func TestRecipeLoginBehindTheProxy(t *testing.T) { bubble.Run(t, testRecipeLoginBehindTheProxy) }
 
 func testRecipeLoginBehindTheProxy(t *testing.T) {
-	p := runRecipe(t, "login.md", "Protecting a login")
+	p := runRecipe(t, "login.md", "Brute-force protection for a login")
 	const form, json = "application/x-www-form-urlencoded", "application/json"
 	for i := range 20 {
 		status, kind, body := 200, form, fmt.Sprintf("username=%%41nn&password=%d", i)
@@ -236,7 +236,7 @@ func TestRecipeLoginHoldsForEverySpelling(t *testing.T) {
 }
 
 func testRecipeLoginHoldsForEverySpelling(t *testing.T) {
-	p := runRecipe(t, "login.md", "Protecting a login")
+	p := runRecipe(t, "login.md", "Brute-force protection for a login")
 	const form = "application/x-www-form-urlencoded"
 	for i, line := range []string{
 		"POST /login", "POST /login/", "POST /LOGIN", "POST /login;v=1", "POST /%6cogin", "POST /Login/", "POST /login.json",
