@@ -212,6 +212,7 @@ func (f *statelessFleet) chargesExactly(m *machine) bool {
 func TestFleetStatelessSplits(t *testing.T) {
 	skipIfShort(t)
 	inStatelessFleet(t, 5, func(f *statelessFleet) {
+		f.mayBeCold = true // the side without the quorum has had both copies of some partitions
 		time.Sleep(time.Hour)
 		defer f.watchVerdicts(readyGap, f.running...)()
 		voters, _ := f.voters()

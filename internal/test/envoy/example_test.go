@@ -24,7 +24,7 @@ import (
 
 // threeADay returns the policies of the page, with rates that do not refill during a test.
 func threeADay() string {
-	return regexp.MustCompile(`rate: \d+/s`).ReplaceAllString(blocks("Limits in Envoy")[0], "rate: 3/day")
+	return regexp.MustCompile(`rate: \d+/s`).ReplaceAllString(blocks("Global rate limiting for Envoy")[0], "rate: 3/day")
 }
 
 // tryKeys checks the limits of threeADay.
