@@ -24,8 +24,8 @@ def start_proxy(stack, folder, address, node):
     others = "".join(f"{name}_addr: {free_address()}\n" for name in ("grpc", "peer", "gossip"))
     config.write_text(f"data_dir: {folder}/data\nhttp_addr: {node}\n{others}")
     stack.enter_context(serving(["goapp", upstream], {"NODES": ""}))
-    command = (f"weir proxy --listen {address} --upstream http://{upstream} --policies ../policies.yaml --config {config} "
-               "--domain site --timeout 10s --no-answer closed --trusted-proxies loopback "
+    command = (f"weir proxy --listen {address} --upstream http://{upstream} --config {config} "
+               "--policies ../policies.yaml --domain site --timeout 10s --no-answer closed --trusted-proxies loopback "
                "--attribute user=header:X-User --attribute tokens=header:X-Estimate "
                "--count-status 200,4xx --cost-field X-Cost --cost-field tokens=X-Tokens")
     stack.enter_context(serving(command.split(), {}))
