@@ -15,7 +15,7 @@ import (
 const additionsFile = "testdata/additions.txt"
 
 // offered are the packages that ARCHITECTURE.md offers to users. They may grow without an entry.
-var offered = []string{"client", "node", "node/nodetest", "proto/weir/v1"}
+var offered = []string{"client", "node", "node/embedded", "node/nodetest", "proto/weir/v1"}
 
 // Every exported name is promised for good, so each new one in a package that is not meant for users needs a reason.
 func TestNewExportedNames(t *testing.T) {
