@@ -74,7 +74,7 @@ func TestCommandsAreConsistent(t *testing.T) {
 				t.Errorf("weir %s takes a domain as an argument and not with --domain", words)
 			}
 		}
-		if flags["policies"] != nil && words != "serve" {
+		if flags["policies"] != nil && words != "serve" && words != "proxy" { // those two run a node
 			t.Errorf("weir %s: documents are -f and --file, not --policies", words)
 		}
 		// Commands that talk to a node take several addresses and a time limit.
