@@ -103,7 +103,7 @@ func (p *partition) bookAsked(status *Status, now int64, c *Charge) {
 		p.books.Denied(status, now, &k)
 	}
 	if id := c.opens(); id != 0 && served && status.Degraded == 0 {
-		p.books.Reserve(status, now, &k, id, c.Hits)
+		p.books.Reserve(status, now, &k, id, c.Hits, chargekind.AttributesOf(c.CheckDigest))
 	}
 }
 

@@ -25,7 +25,7 @@ type Charge struct {
 	// CheckAge is how long ago the first attempt of that check was sent. It is 0 in the first attempt.
 	CheckAge time.Duration
 	// CheckDigest is a hash of that check's request, or 0 if it is not known. Another digest makes another check.
-	// A reservation has one if its id depends on its attributes. Only such a reservation can be a repeat.
+	// A reservation has that of [chargekind.ReservationDigest]. Without one, it is never a repeat.
 	CheckDigest uint32
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/weir-io/weir/bucket/internal/record"
 	"github.com/weir-io/weir/bucket/limit"
+	"github.com/weir-io/weir/internal/base/chargekind"
 )
 
 // askKnown decides a charge that opens a reservation, if the bucket knows its id. It reports false if the charge is to be
@@ -15,7 +16,7 @@ func (s *Store) askKnown(status *Status, p *partition, at int64, c *Charge, take
 	k, id := c.booking(), c.opens()
 	r := record.ReservationOf(&p.Table, k.Bucket, id)
 	e, open := r.Estimate(at)
-	open = open && c.CheckDigest != 0 // otherwise a call with other attributes may have opened it
+	open = open && c.CheckDigest != 0 && e.Attributes == chargekind.AttributesOf(c.CheckDigest) // else another request opened it
 	differs := open && e.Hits != c.Hits
 	if p.books.Cancelled(at, &k, id) || (differs && !c.Shadow) { // the limit has not denied it, so nothing is booked
 		s.askAll(status, p, k.Bucket, at, c.Rule, 0, false)

@@ -36,7 +36,7 @@ func newBooks(t *testing.T) *testBooks {
 func (b *testBooks) chargeOf(intent Intent, hits int64, extra *Extra) *Charge {
 	c := &Charge{Hash: Hash{Hi: 7}, Rule: b.rule, Hits: hits, Intent: intent, Day: DayOf(time.Unix(0, b.now).UTC()), Extra: extra}
 	if c.opens() != 0 {
-		c.CheckDigest = 1
+		c.CheckDigest = 1 << 31
 	}
 	return c
 }

@@ -8,13 +8,10 @@ import (
 	"github.com/weir-io/weir/limiter"
 )
 
-// Two calls with one id and different attributes each count, and a cancel finds them before and after an upgrade.
+// Two calls with one id and different attributes each count, and a cancel finds both before and after an upgrade.
 func TestCancelByIDAcrossAnUpgrade(t *testing.T) {
-	const older, newer = format.RequestIDs - 1, format.RequestIDs
-	for _, row := range []struct {
-		reserves, cancels uint32
-		left              int64
-	}{{older, older, 100}, {older, newer, 100}, {newer, older, 70}, {newer, newer, 70}} {
+	const older, newer = format.Repeats - 1, format.Repeats
+	for _, row := range []struct{ reserves, cancels uint32 }{{older, older}, {older, newer}, {newer, older}, {newer, newer}} {
 		w := newWorld(t, costs)
 		call := func(protocol uint32, intent bucket.Intent, path string) {
 			w.Limiter = limiter.New(limiter.Config{
@@ -32,7 +29,7 @@ func TestCancelByIDAcrossAnUpgrade(t *testing.T) {
 			t.Errorf("%+v: %d are left after two calls, want 40", row, got)
 		}
 		call(row.cancels, bucket.Return, "first")
-		if got := left(t, w, "a"); got != row.left {
+		if got := left(t, w, "a"); got != 100 {
 			t.Errorf("%+v: %d are left after the cancel", row, got)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/chargekind"
 	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/policy"
 )
@@ -28,10 +29,12 @@ type checkID struct {
 // limit denied for its first attempt would be denied and billed.
 func (b *Batch) identify(l *Limiter, snapshot *policy.Snapshot, r *Request) checkID {
 	if r.operation() == opCancel {
-		return checkID{digest: r.cancelledDigest()}
+		call := *r // as it was before it became a cancel
+		call.NoHits = false
+		return checkID{digest: call.reservationDigest()}
 	}
-	if r.Reserve && l.greetedMembers.speak(format.RequestIDs, b.At) {
-		return checkID{digest: r.digest()}
+	if r.Reserve && l.greetedMembers.speak(format.Repeats, b.At) {
+		return checkID{digest: r.reservationDigest()}
 	}
 	if r.CheckID == 0 || r.Peek || (r.MaxWait == 0 && !b.meetsLastingLimit()) {
 		return checkID{}
@@ -74,6 +77,14 @@ func (r *Request) digest() uint32 {
 		sum += xxh3.HashStringSeed(a.Value, xxh3.HashStringSeed(a.Key, seed))
 	}
 	return max(uint32(sum>>32), 1)
+}
+
+// reservationDigest is the digest of a reservation, whose high bits depend only on its attributes. The id alone does not
+// identify a request, because an older node must find the reservation by that id.
+func (r *Request) reservationDigest() uint32 {
+	anyHits := *r
+	anyHits.Hits, anyHits.NoHits = 1, false
+	return chargekind.ReservationDigest(anyHits.digest(), r.digest())
 }
 
 // meetsLastingLimit reports whether a second count does lasting harm under one of the limits of b.choice.

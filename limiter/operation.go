@@ -235,8 +235,7 @@ func (b *Batch) extra(l *Limiter, op operation, by *issuer) *bucket.Extra {
 			return l.open(by, b.At, b.meetsMeteredLimit())
 		}
 	case opCancel:
-		b.namedCalls = true
-		id := l.reservationID(by, b.At)
+		id := by.reservationID()
 		return &bucket.Extra{Once: id, Reservation: id}
 	case opReport, opRefund:
 		if by.request.IdempotencyKey != "" {

@@ -40,10 +40,7 @@ func TestEveryCombinationOfFieldsKeepsItsResult(t *testing.T) {
 	w := newWorld(t, oneLimit("{algorithm: token_bucket, rate: 100/1h}"))
 	var asked string
 	l := limiter.New(limiter.Config{Policies: w.snapshot.Load, Clock: w.local, Decider: scripted{
-		answer: func(_ context.Context, b *charge.Batch) {
-			asked = describeCharge(&b.Charges[0], b.Items[0].Peek)
-			b.Items[0].Allowed = true // a cancel goes to the owner under two ids, and fails unless both are confirmed
-		},
+		answer: func(_ context.Context, b *charge.Batch) { asked = describeCharge(&b.Charges[0], b.Items[0].Peek) },
 	}})
 	byResult := map[string][]string{}
 	for combination := range 1 << len(operationFields) {

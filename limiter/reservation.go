@@ -103,7 +103,7 @@ func (l *Limiter) open(by *issuer, now int64, metered bool) *bucket.Extra {
 	if !l.greetedMembers.speak(format.Reservations, now) {
 		return nil
 	}
-	by.opens.Reservation = l.reservationID(by, now)
+	by.opens.Reservation = by.reservationID()
 	// A record at a node that decides without the owner pays off if the reservation can be cancelled, or could be billed twice.
 	by.opens.Deferred = (by.request.ReservationID != "" || metered) && l.greetedMembers.speak(format.Bills, now)
 	return &by.opens

@@ -48,7 +48,7 @@ func (b *Batch) chooseServed(snapshot *policy.Snapshot, r *Request) {
 	if r.Imported {
 		b.choice.KeepForImport(b.At)
 	}
-	b.namedCalls = b.namedCalls || r.IdempotencyKey != ""
+	b.namedCalls = b.namedCalls || r.IdempotencyKey != "" || r.ReservationID != ""
 }
 
 // chooseUnblocked sets b.choice as if no block applied. A blocked client's request may have been served without a verdict,
@@ -66,7 +66,7 @@ func (b *Batch) finishNamedCalls(ctx context.Context, l *Limiter, snapshot *poli
 	var cancels []earlierCancel
 	for i := range b.Verdicts {
 		r, v := &b.Requests[i], &b.Verdicts[i]
-		if v.Err == nil && r.operation() == opCancel {
+		if v.Err == nil && r.Inline == nil && r.operation() == opCancel {
 			cancels = b.appendEarlierCancels(cancels, snapshot, r, v)
 		}
 		if r.IdempotencyKey == "" || v.Err != nil || v.first == v.end {

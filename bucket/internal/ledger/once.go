@@ -50,8 +50,8 @@ func (b *Books) appliedTime(now int64) int64 {
 //
 // A node that decides without the owner does not know the open reservations, so one can be taken twice. Its record then
 // has both takes: Withdraw removes one, and Cancel gives back all that are left.
-func (b *Books) Reserve(status *limit.Status, now int64, k *Booking, id uint64, hits int64) {
-	e, domain, share := record.Estimate{Day: k.Day, Hits: hits, At: now}, otherReservations, int64(64)
+func (b *Books) Reserve(status *limit.Status, now int64, k *Booking, id uint64, hits int64, attributes uint32) {
+	e, domain, share := record.Estimate{Day: k.Day, Hits: hits, At: now, Attributes: attributes}, otherReservations, int64(64)
 	if k.Day != 0 {
 		e.Account, domain, share = b.accountOf(now, k), meteredReservations, 16
 	} else if l := &k.Rule.Limit; l.Count == 0 || l.Forgets(now)-now <= shortestApplied {
@@ -71,7 +71,7 @@ func (b *Books) Reserve(status *limit.Status, now int64, k *Booking, id uint64, 
 		b.apply(now, k, id+reopened)
 	}
 	if reused && earlier.Day == e.Day {
-		e.Hits, e.Repeats = e.Hits+earlier.Hits, earlier.Repeats
+		e.Hits, e.Repeats, e.Attributes = e.Hits+earlier.Hits, earlier.Repeats, 0
 	}
 	status.Tracked = !untracked && bytes < memory/share && r.Open(domain, e)
 	if (reused || !status.Tracked) && k.Day != 0 {
@@ -132,7 +132,7 @@ func (b *Books) ReserveDeferred(now int64, k *Booking, id uint64, hits int64, co
 	if counted {
 		status.Receipt = 1
 	}
-	b.Reserve(&status, now, k, id, hits)
+	b.Reserve(&status, now, k, id, hits, 0)
 }
 
 // OpenEstimates returns the hits of the open reservations of each bucket, except those that a reset has removed from it.

@@ -4,6 +4,7 @@ import (
 	"github.com/weir-io/weir/bucket/internal/rules"
 	"github.com/weir-io/weir/bucket/internal/slots"
 	"github.com/weir-io/weir/bucket/limit"
+	"github.com/weir-io/weir/internal/base/chargekind"
 )
 
 // A Reservation exists from the take of an estimate until its settlement. It has its id in A and the estimate in B. C
@@ -23,6 +24,8 @@ const (
 	dayBits      = 20
 	repeatsShift = 1 + dayBits + 32
 	repaidBit    = 1 << 62
+	// attributesMask selects the bits of the expiry that hold Estimate.Attributes. They move it by 1 ms at most.
+	attributesMask = 1<<chargekind.AttributeBits - 1
 )
 
 // ReservationOf returns the reservation of a bucket that has an id.
@@ -69,6 +72,8 @@ type Estimate struct {
 	Generation uint32
 	// Repeats counts the further calls that were allowed with these hits, and were not withdrawn.
 	Repeats int64
+	// Attributes is [chargekind.AttributesOf] the request. If it is stored as 0, it reads as a number that matches no request.
+	Attributes uint32
 }
 
 // Estimate returns what the reservation has taken, and reports whether it is open at now.
@@ -76,7 +81,8 @@ func (r *Reservation) Estimate(now int64) (Estimate, bool) {
 	s := r.read()
 	account := Account{r.of.Xor(rules.Hash{Lo: r.id}), uint32(s.State.C >> (1 + dayBits))}
 	day := int32(s.State.C >> 1 % (1 << dayBits))
-	return Estimate{account, day, s.State.B, s.Last, s.Resets(), s.State.C >> repeatsShift}, s.Until > now && s.State.C != 0
+	attributes := uint32(s.Until & attributesMask)
+	return Estimate{account, day, s.State.B, s.Last, s.Resets(), s.State.C >> repeatsShift, attributes}, s.Until > now && s.State.C != 0
 }
 
 // Open records an estimate in a domain's account, and reports whether memory has room.
@@ -85,6 +91,9 @@ func (r *Reservation) Open(domain uint64, e Estimate) bool {
 		booked := e.Repeats<<repeatsShift | (int64(e.Account.Series)<<dayBits|int64(e.Day))<<1 | 1
 		s.State, s.Last, s.Until = limit.State{A: int64(r.id), B: e.Hits, C: booked}, e.At, r.expiry(e.At)
 		s.Gen = e.Generation
+		if e.Attributes != 0 {
+			s.Until = s.Until&^attributesMask | int64(e.Attributes)
+		}
 	})
 }
 

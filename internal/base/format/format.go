@@ -76,7 +76,7 @@ const (
 
 	LateRefunds = 10 // they free nothing in a later window for a refund with an age
 	Routes      = 11 // they know the field routes
-	RequestIDs  = 11 // they derive the id of a reservation from its attributes too
+	Repeats     = 11 // they know a repeated reservation by its id and its attributes
 )
 
 // A NewerError is returned for data that a newer release wrote. The data must be left as it is.

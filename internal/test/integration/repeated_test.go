@@ -132,9 +132,10 @@ func testCallsThatShareAReservationIDAreBilled(t *testing.T) {
 
 	a, b = call("a", hundred, allowed, "!repeated"), call("b", hundred, allowed, "!repeated")
 	call("c", `"hits":50`, allowed, "!repeated")
-	call("c", `"hits":50,"refund":true`)
 	time.Sleep(2 * time.Minute)
 	settle(a, 70)
 	settle(b, 80)
-	call("d", hundred, allowed, fmt.Sprintf(`"remaining":%d`, 100000-540-90-90-70-80-100))
+	bills("a", 70)
+	bills("b", 80)
+	call("d", hundred, allowed, fmt.Sprintf(`"remaining":%d`, 100000-540-90-90-70-80-50-100))
 }
