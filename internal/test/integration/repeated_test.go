@@ -88,9 +88,13 @@ func testCallsThatShareAReservationIDAreBilled(t *testing.T) {
 	call := func(client, fields string, want ...string) string {
 		t.Helper()
 		time.Sleep(2 * time.Millisecond) // tokens of the same millisecond are equal
-		const body = `{"domain":"api","attributes":{"api_key":%q},"reserve":true,"reservation_id":"job-1",%s}`
+		const body = `{"domain":"api","attributes":{"api_key":%q},"reserve":true,"reservation_id":%q,%s}`
+		id := "job-of-" + client
+		if len(client) == 1 { // these clients share an id, and so a reservation in the bucket of the cap
+			id = "job-1"
+		}
 		var v struct{ Reservation string }
-		if err := json.Unmarshal([]byte(s.visit("/v1/check", fmt.Sprintf(body, client, fields), http.StatusOK, want...)), &v); err != nil {
+		if err := json.Unmarshal([]byte(s.visit("/v1/check", fmt.Sprintf(body, client, id, fields), http.StatusOK, want...)), &v); err != nil {
 			t.Fatal(err)
 		}
 		return v.Reservation
