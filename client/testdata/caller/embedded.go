@@ -15,7 +15,10 @@ func init() {
 	flag.StringVar(&cfg.PeerAddr, "peer-addr", "", "of the embedded node")
 	flag.Func("embed", "run a node with these policies in this process", func(path string) error {
 		connect = func() (*client.Client, error) {
-			cfg.PoliciesPath, cfg.Join, cfg.Secret = path, flag.Args(), "the secret of a benchmark"
+			cfg.PoliciesPath, cfg.Join = path, flag.Args()
+			if len(cfg.Join) > 0 {
+				cfg.Secret = "the secret of a benchmark"
+			}
 			n, err := embedded.Start(context.Background(), cfg)
 			if err != nil {
 				log.Fatal(err)
