@@ -98,41 +98,9 @@ func (c *proxyCmd) Run(ctx context.Context, s *console.Streams, parsed *kong.Con
 	}
 	defer closeLog(log, s)
 	logger := log.Logger
-	cfg := proxy.Config{Domain: c.Domain, Proxies: c.TrustedProxies, Logger: logger, AccessLog: c.AccessLog}
-	if cfg.Upstream, err = url.Parse(c.Upstream); err != nil || cfg.Upstream.Host == "" ||
-		!slices.Contains([]string{"http", "https", "h2c"}, cfg.Upstream.Scheme) {
-		return console.Usage("--upstream: %q is not a URL: write one as http://127.0.0.1:8080", c.Upstream)
-	}
-	if !bounds.IsName(c.Domain) {
-		return console.Usage("--domain: %q is not a name: use %s", c.Domain, bounds.NameRule)
-	}
-	if cfg.Attributes, err = proxyAttributes(c.Attribute, logger); err != nil {
+	cfg, err := c.config(logger)
+	if err != nil {
 		return err
-	}
-	if c.MaxConnections < 1 {
-		return console.Usage("--max-connections: %d is not positive", c.MaxConnections)
-	}
-	if err := cmp.Or(c.Edge.check(), c.Restart.check(c.Listen, c.StatusListen)); err != nil {
-		return err
-	}
-	if err := c.Counting.apply(&cfg, c.Async); err != nil {
-		return err
-	}
-	if err := c.Service.apply(&cfg, c.Async); err != nil {
-		return err
-	}
-	if err := c.checkCombinations(&cfg); err != nil {
-		return err
-	}
-	if err := c.Tokens.apply(&cfg); err != nil {
-		return err
-	}
-	cfg.ReadBody = c.ReadBody
-	cfg.StallTimeout = c.Edge.stallTimeout()
-	modes := map[string]client.FailMode{"open": client.FailOpen, "closed": client.FailClosed, "local": client.FailLocal}
-	cfg.NoAnswer = modes[c.NoAnswer]
-	if c.BeforeFirstVerdict == "closed" && c.NoAnswer == "open" {
-		return console.Usage("--before-first-verdict closed has no effect with --no-answer open: add --no-answer local")
 	}
 	denial := &denyPage{path: c.DenyBody}
 	if c.DenyBody != "" {
@@ -159,7 +127,7 @@ func (c *proxyCmd) Run(ctx context.Context, s *console.Streams, parsed *kong.Con
 	stopReloading := signals.serve(logger, reload)
 	defer stopReloading()
 	repeated := slog.New(collapse.New(logger.Handler()))
-	weir, err := c.newClient(own, repeated, client.WithTimeout(c.Timeout), client.WithBeforeFirstVerdict(modes[c.BeforeFirstVerdict]))
+	weir, err := c.newClient(own, repeated, client.WithTimeout(c.Timeout), client.WithBeforeFirstVerdict(failModes[c.BeforeFirstVerdict]))
 	if err != nil {
 		return err
 	}
@@ -174,6 +142,49 @@ func (c *proxyCmd) Run(ctx context.Context, s *console.Streams, parsed *kong.Con
 	status := newProxyStatus(weir.Conn(), c.Domain, c.NoAnswer)
 	status.metrics.MustRegister(log.Dropped)
 	return c.serve(ctx, cfg, status)
+}
+
+// failModes are the values of --no-answer and --before-first-verdict.
+var failModes = map[string]client.FailMode{"open": client.FailOpen, "closed": client.FailClosed, "local": client.FailLocal}
+
+// config checks the flags, and returns the settings that they give the proxy.
+func (c *proxyCmd) config(logger *slog.Logger) (cfg proxy.Config, err error) {
+	cfg = proxy.Config{Domain: c.Domain, Proxies: c.TrustedProxies, Logger: logger, AccessLog: c.AccessLog}
+	if cfg.Upstream, err = url.Parse(c.Upstream); err != nil || cfg.Upstream.Host == "" ||
+		!slices.Contains([]string{"http", "https", "h2c"}, cfg.Upstream.Scheme) {
+		return cfg, console.Usage("--upstream: %q is not a URL: write one as http://127.0.0.1:8080", c.Upstream)
+	}
+	if !bounds.IsName(c.Domain) {
+		return cfg, console.Usage("--domain: %q is not a name: use %s", c.Domain, bounds.NameRule)
+	}
+	if cfg.Attributes, err = proxyAttributes(c.Attribute, logger); err != nil {
+		return cfg, err
+	}
+	if c.MaxConnections < 1 {
+		return cfg, console.Usage("--max-connections: %d is not positive", c.MaxConnections)
+	}
+	if err := cmp.Or(c.Edge.check(), c.Restart.check(c.Listen, c.StatusListen)); err != nil {
+		return cfg, err
+	}
+	if err := c.Counting.apply(&cfg, c.Async); err != nil {
+		return cfg, err
+	}
+	if err := c.Service.apply(&cfg, c.Async); err != nil {
+		return cfg, err
+	}
+	if err := c.checkCombinations(&cfg); err != nil {
+		return cfg, err
+	}
+	if err := c.Tokens.apply(&cfg); err != nil {
+		return cfg, err
+	}
+	cfg.ReadBody = c.ReadBody
+	cfg.StallTimeout = c.Edge.stallTimeout()
+	cfg.NoAnswer = failModes[c.NoAnswer]
+	if c.BeforeFirstVerdict == "closed" && c.NoAnswer == "open" {
+		return cfg, console.Usage("--before-first-verdict closed has no effect with --no-answer open: add --no-answer local")
+	}
+	return cfg, nil
 }
 
 // newClient returns a client of the proxy's own node, or of the nodes of --addr if own is nil.
