@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/attribute/modelapi"
 	"github.com/weir-io/weir/internal/file/jsonlog"
 )
 
@@ -55,9 +56,9 @@ func (p *Proxy) logVisit(v *visit, took time.Duration) {
 	if p.cfg.LogUsage {
 		w.Text("client", v.attribute("client"))
 		w.Text("model", v.attribute("model"))
-		w.Number(costInput, v.used.Input)
-		w.Number(costCached, v.used.Cached)
-		w.Number(costOutput, v.used.Output)
+		w.Number(modelapi.CostInput, v.used.Input)
+		w.Number(modelapi.CostCached, v.used.Cached)
+		w.Number(modelapi.CostOutput, v.used.Output)
 		w.Truth("estimated", v.estimated)
 	}
 	if !v.complete {

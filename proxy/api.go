@@ -5,10 +5,8 @@ import (
 	"net/http"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
-	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/internal/attribute/httpsource"
 	"github.com/weir-io/weir/internal/attribute/modelapi"
 )
@@ -20,9 +18,7 @@ const (
 	apiGRPC = "grpc"
 )
 
-// keyAttribute comes from keyFields for models and MCP, unless Config.Attributes has a source for it.
-const keyAttribute = "api_key"
-
+// keyFields give the key for models and MCP, unless Config.Attributes has a source for it.
 var keyFields = []string{"Authorization", "X-Api-Key", "Api-Key"}
 
 // An apiRequest is what the proxy has read of a request for a model or an MCP server.
@@ -44,10 +40,10 @@ func (p *Proxy) addAPISources() error {
 	if !p.readsAPI() && p.cfg.API != apiGRPC && p.cfg.API != "" {
 		return fmt.Errorf("%.40q is not an API: give llm, mcp or grpc", p.cfg.API)
 	}
-	hasKey := slices.ContainsFunc(p.proxied, func(s httpsource.Source) bool { return s.Name == keyAttribute })
+	hasKey := slices.ContainsFunc(p.proxied, func(s httpsource.Source) bool { return s.Name == modelapi.KeyAttribute })
 	if p.readsAPI() && !hasKey {
 		for _, field := range keyFields {
-			p.proxied = append(p.proxied, httpsource.Source{Name: keyAttribute, Header: field, Bearer: true})
+			p.proxied = append(p.proxied, httpsource.Source{Name: modelapi.KeyAttribute, Header: field, Bearer: true})
 		}
 	}
 	all := slices.Clone(p.proxied)
@@ -107,16 +103,12 @@ func (a *apiRequest) read(header http.Header, body []byte) ([]byte, *httpsource.
 }
 
 // attributes returns all attributes that an API gives. Those that the request lacks are empty.
-func (a *apiRequest) attributes(api string) []client.Attribute {
-	number := func(name string, n int64) client.Attribute { return client.Attr(name, strconv.FormatInt(n, 10)) }
-	switch c := &a.call; api {
+func (a *apiRequest) attributes(api string) []modelapi.Attribute {
+	switch api {
 	case apiLLM:
-		return []client.Attribute{
-			client.Attr("model", c.Model), number("choices", c.Choices),
-			number(costInput, c.Estimate.Input), number(costCached, c.Estimate.Cached), number(costOutput, c.Estimate.Output),
-		}
+		return a.call.Attributes()
 	case apiMCP:
-		return []client.Attribute{client.Attr("rpc_method", a.message.Method), client.Attr("tool", a.message.Tool)}
+		return a.message.Attributes()
 	}
 	return nil
 }

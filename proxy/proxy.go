@@ -253,7 +253,7 @@ func (p *Proxy) answer(x *exchange, r *http.Request) {
 	attributes, cause := p.describe(r, parsed)
 	for _, a := range x.api.attributes(p.cfg.API) {
 		if a.Value != "" {
-			attributes = append(attributes, a)
+			attributes = append(attributes, client.Attr(a.Key, a.Value))
 		}
 	}
 	x.request, x.attributes = r, attributes

@@ -12,13 +12,6 @@ import (
 	"github.com/weir-io/weir/internal/attribute/modelapi"
 )
 
-// The cost attributes of a model's calls.
-const (
-	costInput  = "input"
-	costCached = "cached"
-	costOutput = "output"
-)
-
 // meterAnswer makes the body of a model's successful response pass through a meter.
 func (x *exchange) meterAnswer(answer *http.Response) {
 	isStream := strings.HasPrefix(strings.ToLower(answer.Header.Get("Content-Type")), "text/event-stream")
@@ -77,7 +70,9 @@ func (p *Proxy) usedTokens(r *http.Request) map[string]float64 {
 	if v, decided := client.FromContext(r.Context()); !known && decided && !v.Degraded {
 		return nil // the ledger then shows the estimate as unsettled
 	}
-	return map[string]float64{costInput: float64(used.Input), costCached: float64(used.Cached), costOutput: float64(used.Output)}
+	return map[string]float64{
+		modelapi.CostInput: float64(used.Input), modelapi.CostCached: float64(used.Cached), modelapi.CostOutput: float64(used.Output),
+	}
 }
 
 // recordCostFields warns while the successful responses of the service have none of Config.CostFields.

@@ -13,6 +13,7 @@ import (
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/settings"
 	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/attribute/modelapi"
 	"github.com/weir-io/weir/internal/base/inprocess"
 	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/node"
@@ -150,11 +151,12 @@ func (c *proxyCmd) nodeConfig(parsed *kong.Context, file *settings.File, log *sl
 // attributeNames returns all attributes that the proxy's checks can have.
 func (c *proxyCmd) attributeNames() []string {
 	names := []string{httpattr.NameClientIP, httpattr.NameMethod, httpattr.NamePath, httpattr.NameHost}
-	switch c.Service.API {
-	case "llm":
-		names = append(names, "model", "choices", "input", "cached", "output")
-	case "mcp":
-		names = append(names, "rpc_method", "tool")
+	ofAPI := map[string][]modelapi.Attribute{"llm": new(modelapi.Call).Attributes(), "mcp": new(modelapi.Message).Attributes()}
+	if ofBody, ok := ofAPI[c.Service.API]; ok {
+		names = append(names, modelapi.KeyAttribute)
+		for _, a := range ofBody {
+			names = append(names, a.Key)
+		}
 	}
 	for _, arg := range c.Attribute {
 		if name, _, _ := strings.Cut(arg, "="); !slices.Contains(names, name) {

@@ -132,21 +132,27 @@ func TestProxyKeepsItsPoliciesIfTheFilesLoseItsDomain(t *testing.T) {
 }
 
 func TestProxyWarnsOfAttributesThatItNeverSends(t *testing.T) {
-	for fields, unsent := range map[string]string{
-		"key: [clientip]":                         "clientip",
-		"key: [], match: {usr: ann}":              "usr",
-		`key: [], when: 'attr.pth == "/"'`:        "pth",
-		"key: [client_ip, user], routes: [GET /]": "",
-		"key: [client.tier], match: {host: a}":    "",
+	const user = "--attribute user=header:X-User"
+	for _, c := range []struct{ flags, fields, unsent string }{
+		{user, "key: [clientip]", "clientip"},
+		{user, "key: [], match: {usr: ann}", "usr"},
+		{user, `key: [], when: 'attr.pth == "/"'`, "pth"},
+		{user, "key: [client_ip, user], routes: [GET /]", ""},
+		{user, "key: [client.tier], match: {host: a}", ""},
+		{user, "key: [api_key]", "api_key"},
+		{"--api llm", "key: [api_key, model]", ""},
+		{"--api llm", "key: [tool]", "tool"},
+		{"--api mcp", "key: [api_key, tool]", ""},
 	} {
-		bubble.Subtest(t, fields, func(t *testing.T) {
+		bubble.Subtest(t, c.fields, func(t *testing.T) {
 			ctx, stop := context.WithTimeout(t.Context(), usualStatelessStart)
 			defer stop()
-			policies := file(t, "shop.yaml", strings.Replace(shopWith(twoPerDay), "key: []", fields, 1))
-			got := weirIn(ctx, "", "proxy", "--upstream", "http://127.0.0.1:1", "--policies", policies, "--attribute", "user=header:X-User")
+			policies := file(t, "shop.yaml", strings.Replace(shopWith(twoPerDay), "key: []", c.fields, 1))
+			args := append([]string{"proxy", "--upstream", "http://127.0.0.1:1", "--policies", policies}, splitArgs(c.flags)...)
+			got := weirIn(ctx, "", args...)
 			got.want(t, exitOK, "proxy started")
-			if log := got.out + got.err; strings.Contains(log, "names the attribute "+unsent) != (unsent != "") {
-				t.Errorf("want a warning of the attribute %q, and of no other:\n%s", unsent, log)
+			if log := got.out + got.err; strings.Contains(log, "names the attribute "+c.unsent) != (c.unsent != "") {
+				t.Errorf("want a warning of the attribute %q, and of no other:\n%s", c.unsent, log)
 			}
 		})
 	}
