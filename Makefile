@@ -151,7 +151,7 @@ root-test: ## Tests: the tests of go test ./... that skip or do less without roo
 .PHONY: long
 long: export RAPID_SEED ?= 0
 long: ## Tests: the long runs of which CI has only a short one; run it after a change of the cluster, the ledger or a format
-	$(MAKE) -j1 race stalled stalled-slow fuzz sim mistakes lives crashes swarm-tours swarm fleets compat spellings
+	$(MAKE) -j1 race stalled stalled-slow fuzz sim mistakes lives crashes swarm-tours swarm fleets compat spellings spellings-upgrade
 	$(MAKE) swarm SWARM=21-25 HINTS=1
 
 # ahead-STEP downloads and compiles what a step of .ci/run needs, which runs these targets in idle processor time. The
@@ -201,6 +201,12 @@ SPELLINGS ?= 10000
 spellings: ## Integrations: send SPELLINGS (10000) spellings of requests to real routers, behind each proxy and middleware; SEED=7 for others
 	deploy/examples/testdata/routers/build.sh
 	$(GO) test -tags slow -count=1 -timeout=2h ./deploy/examples -run=TestServedSpellings -args -spellings=$(SPELLINGS) -seed=$(SEED)
+
+.PHONY: spellings-upgrade
+spellings-upgrade: dist/weir-released ## Integrations: send those spellings through nodes and proxies of the last release beside this tree's
+	deploy/examples/testdata/routers/build.sh
+	$(GO) test -tags slow -count=1 -timeout=2h ./deploy/examples -run=TestSpellingsDuringAnUpgrade \
+		-args -spellings=$(SPELLINGS) -seed=$(SEED) -released='$(CURDIR)/dist/weir-released'
 
 .PHONY: envoy-test
 envoy-test: ## Integrations: run the examples and recipes for Envoy in a real Envoy, also while nodes fail

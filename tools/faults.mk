@@ -35,10 +35,14 @@ swarm: ## Faults: random events against the books of the clients; SWARM=1-20 for
 		-swarm=$(or $(SWARM),1-20) -events='$(EVENTS)' -old='$(abspath $(OLD))' $(if $(HINTS),-hints)
 
 # A clone without the last release's commit gets no binary, and then plays no upgrade.
+# The file is missing afterwards if this clone lacks the commit of the last release.
+.PHONY: dist/weir-released
+dist/weir-released:
+	rm -f $@
+	$(GO) test -tags slow ./internal/test/compat -count=1 -run=TestSaveLastRelease -args -slow-builds -save='$(CURDIR)/$@'
+
 .PHONY: swarm-tours
-swarm-tours: ## Faults: the swarm with fixed sequences: every kind of event, the upgrade, and those that have found faults; FLAGS=-short plays four
-	rm -f dist/weir-released
-	$(GO) test -tags slow ./internal/test/compat -count=1 -run=TestSaveLastRelease -args -slow-builds -save='$(CURDIR)/dist/weir-released'
+swarm-tours: dist/weir-released ## Faults: the swarm with fixed sequences: every kind of event, the upgrade, and those that have found faults; FLAGS=-short plays four
 	$(MAKE) swarm SWARM=tours OLD="$$(ls dist/weir-released 2>/dev/null)"
 
 .PHONY: crashes

@@ -40,10 +40,13 @@ func weirProxyWithTokens(t testing.TB, s *site, _ bool) string {
 }
 
 func weirProxyWith(t testing.TB, s *site, flags ...string) string {
+	return startWeirProxy(t, binaries.Of(t, "../.."), s.cluster.Nodes[0].Addresses().GRPC, s.service.URL, flags...)
+}
+
+func startWeirProxy(t testing.TB, binary, node, upstream string, flags ...string) string {
 	addr := process.Addr(t)
-	cmd := exec.Command(binaries.Of(t, "../.."), append([]string{
-		"proxy", "--listen", addr, "--upstream", s.service.URL, "--addr", s.cluster.Nodes[0].Addresses().GRPC,
-		"--domain", "site", "--timeout", "1m",
+	cmd := exec.Command(binary, append([]string{
+		"proxy", "--listen", addr, "--upstream", upstream, "--addr", node, "--domain", "site", "--timeout", "1m",
 	}, flags...)...)
 	process.Launch(t, cmd).AwaitListener(t, addr)
 	return addr

@@ -38,16 +38,22 @@ type judge struct {
 	sent map[string]spelling
 }
 
+// newJudge returns a judge that asks the node at a gRPC address.
+func newJudge(t *testing.T, s *site, node string) *judge {
+	s.withoutTimeouts()
+	weir := must(client.New([]string{node}, client.WithTimeout(time.Minute)))
+	t.Cleanup(func() { _ = weir.Close() })
+	return &judge{site: s, weir: weir, spellings: generate(*spellingSeed, *spellingCount), sent: map[string]spelling{}}
+}
+
 // If a router serves a handler with a key, every policy for the handler's usual request must have counted that key.
 // And no proxy refuses a request for its path, unless that is in the list of [mayBeRefused].
 func TestServedSpellingsAreCounted(t *testing.T) {
 	if *spellingCount == 0 {
 		t.Skip("make spellings runs this test")
 	}
-	j := &judge{site: newSite(t, 1, guidesPolicies(t)), spellings: generate(*spellingSeed, *spellingCount), sent: map[string]spelling{}}
-	j.withoutTimeouts()
-	j.weir = must(client.New([]string{j.cluster.Nodes[0].Addresses().GRPC}, client.WithTimeout(time.Minute)))
-	t.Cleanup(func() { _ = j.weir.Close() })
+	s := newSite(t, 1, guidesPolicies(t))
+	j := newJudge(t, s, s.cluster.Nodes[0].Addresses().GRPC)
 	for name := range handlers {
 		if len(j.uncounted(name, "never-sent")) < 2 {
 			t.Fatalf("the manual has no policies for the handler %s", name)
@@ -173,8 +179,19 @@ var servedField, longRun = regexp.MustCompile(`(?i)\nX-Served: (\w+)=(\w+)`), re
 
 // wantCounted checks the heads of a router's responses. With servesUsual, it must have served the usual spellings.
 func (j *judge) wantCounted(t *testing.T, responses []string, servesUsual bool) {
+	reportUncounted(t, j.servedUncounted(t, responses, servesUsual))
+}
+
+func reportUncounted(t *testing.T, faults []string) {
+	if len(faults) > 0 {
+		slices.SortFunc(faults, func(a, b string) int { return len(a) - len(b) })
+		t.Errorf("%d were not counted, such as:\n%s", len(faults), strings.Join(faults[:min(len(faults), 30)], "\n"))
+	}
+}
+
+// servedUncounted describes each request that a router has served, and that a policy for its handler has not counted.
+func (j *judge) servedUncounted(t *testing.T, responses []string, servesUsual bool) (faults []string) {
 	served := map[spelling]bool{}
-	var faults []string
 	for _, response := range responses {
 		field := servedField.FindStringSubmatch(response)
 		if field == nil {
@@ -191,15 +208,12 @@ func (j *judge) wantCounted(t *testing.T, responses []string, servesUsual bool) 
 		}
 	}
 	t.Logf("%d of %d requests were served with a key", len(served), len(responses))
-	if faults != nil {
-		slices.SortFunc(faults, func(a, b string) int { return len(a) - len(b) })
-		t.Errorf("%d were not counted, such as:\n%s", len(faults), strings.Join(faults[:min(len(faults), 30)], "\n"))
-	}
 	for _, usual := range handlers {
 		if servesUsual && !served[usual] {
 			t.Errorf("%q was not served", usual)
 		}
 	}
+	return faults
 }
 
 // uncounted returns the policies that apply to the usual request for a handler, and have not counted a key.
