@@ -26,7 +26,7 @@ type knownPolicy struct {
 	// id tells it from all others, and begins the ids of its keys.
 	id      string
 	match   map[string]*regexp.Regexp
-	routes  map[string]*regexp.Regexp
+	paths   []*regexp.Regexp // of its routes
 	limits  []knownLimit
 	version uint64
 	seenAt  float64
@@ -68,7 +68,13 @@ func newKnownPolicy(id string, described *weirv1.AppliedPolicy, v *Verdict, earl
 	p.response, p.optional = earlier.response, earlier.optional
 	p.steps = parseSteps(described.GetSteps())
 	p.match = compileAll(described.GetMatch(), earlier.GetMatch(), earlier.match)
-	p.routes = compileAll(described.GetRoutes(), earlier.GetRoutes(), earlier.routes)
+	if slices.EqualFunc(described.GetRoutes(), earlier.GetRoutes(), sameRoute) {
+		p.paths = earlier.paths
+	} else {
+		for _, route := range described.GetRoutes() {
+			p.paths = append(p.paths, compileWhole(route.GetPath()))
+		}
+	}
 	for _, l := range described.GetLimits() {
 		s := v.statusAt(l.GetPlace())
 		p.limits = append(p.limits, knownLimit{l, s.LimitName, s.Algorithm, 0})
@@ -83,10 +89,20 @@ func compileAll(exprs, earlier map[string]string, compiled map[string]*regexp.Re
 		if earlier[name] == expr {
 			all[name] = compiled[name]
 		} else {
-			all[name], _ = regexp.Compile(`(?s)^(?:` + expr + `)$`) // nil matches nothing
+			all[name] = compileWhole(expr)
 		}
 	}
 	return all
+}
+
+// compileWhole compiles an expression for whole values. It returns nil for an invalid one, which matches nothing.
+func compileWhole(expr string) *regexp.Regexp {
+	compiled, _ := regexp.Compile(`(?s)^(?:` + expr + `)$`)
+	return compiled
+}
+
+func sameRoute(a, b *weirv1.AppliedRoute) bool {
+	return a.GetMethod() == b.GetMethod() && a.GetPath() == b.GetPath() && a.GetRank() == b.GetRank()
 }
 
 // isPartial reports whether the policy has conditions that this client cannot evaluate.
@@ -101,7 +117,7 @@ func (p *knownPolicy) isCurrent(d *weirv1.AppliedPolicy, v *Verdict) bool {
 	return p.version == v.PolicyVersion && p.GetRank() == d.GetRank() &&
 		slices.Equal(p.GetKey(), d.GetKey()) && p.GetNormalized() == d.GetNormalized() && maps.Equal(p.GetSteps(), d.GetSteps()) &&
 		maps.Equal(p.GetMatch(), d.GetMatch()) && p.GetPartial() == d.GetPartial() && slices.Equal(p.GetDependsOn(), d.GetDependsOn()) &&
-		maps.Equal(p.GetRoutes(), d.GetRoutes()) && p.GetExact() == d.GetExact() &&
+		slices.EqualFunc(p.GetRoutes(), d.GetRoutes(), sameRoute) && p.GetExact() == d.GetExact() &&
 		slices.EqualFunc(p.limits, d.GetLimits(), sameLimit)
 }
 
@@ -170,19 +186,28 @@ func (p *knownPolicy) fits(r *Request) bool {
 			return false
 		}
 	}
-	return p.hasRoute(r) && !slices.ContainsFunc(p.GetKey(), func(name string) bool { return r.value(name) == "" })
+	hasRoute := len(p.paths) == 0 || p.routeOf(r) != nil
+	return hasRoute && !slices.ContainsFunc(p.GetKey(), func(name string) bool { return r.value(name) == "" })
 }
 
-// hasRoute reports whether a request's path is among those of its method, or those of every method.
-func (p *knownPolicy) hasRoute(r *Request) bool {
-	if len(p.routes) == 0 {
-		return true
+// routeOf returns the first of the described routes that a request matches, or nil.
+func (p *knownPolicy) routeOf(r *Request) *weirv1.AppliedRoute {
+	for i, route := range p.GetRoutes() {
+		method := r.value(httpattr.NameMethod)
+		hasMethod := route.GetMethod() == "" || route.GetMethod() == method || (method == "" && len(p.limits) > 0)
+		if hasMethod && p.paths[i] != nil && p.matches(p.paths[i], httpattr.NamePath, r.value(httpattr.NamePath)) {
+			return route
+		}
 	}
-	method := r.value(httpattr.NameMethod)
-	matches := func(expr *regexp.Regexp) bool {
-		return expr != nil && p.matches(expr, httpattr.NamePath, r.value(httpattr.NamePath))
+	return nil
+}
+
+// rankFor returns the policy's rank in its group for a request.
+func (p *knownPolicy) rankFor(r *Request) uint32 {
+	if route := p.routeOf(r); route != nil {
+		return route.GetRank()
 	}
-	return method == "" || matches(p.routes[method]) || matches(p.routes["*"])
+	return p.GetRank()
 }
 
 // matches reports whether the value of an attribute meets a condition. As on a node, a path may do so as sent or without

@@ -1,11 +1,14 @@
 package client_test
 
 import (
+	"fmt"
+	"math/rand/v2"
 	"strings"
 	"testing"
 
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/internal/test/bubble"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
 func TestRoutesWithoutAnAnswer(t *testing.T) { bubble.Run(t, testRoutesWithoutAnAnswer) }
@@ -87,4 +90,64 @@ func testRoutesWithSeveralMethodsWithoutAnAnswer(t *testing.T) {
 			}
 		}
 	}
+}
+
+// The routes of a policy have different ranks, so another policy of the group may rank between them.
+func TestDrawnRoutesRankAsAtANode(t *testing.T) { bubble.Run(t, testDrawnRoutesRankAsAtANode) }
+
+func testDrawnRoutesRankAsAtANode(t *testing.T) {
+	o, random := newOutage(t), rand.New(rand.NewPCG(1, 0))
+	type ask struct{ domain, method, path string }
+	policyOf := func(a ask) string {
+		v, err := o.local.Check(t.Context(), client.Request{Domain: a.domain, Attributes: []client.Attribute{
+			{Key: "client", Value: "ann"}, {Key: "method", Value: a.method}, {Key: "path", Value: a.path},
+		}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return v.Policy
+	}
+	documents, atNode := map[string]string{}, map[ask]string{}
+	for len(documents) < 30 {
+		domain := fmt.Sprint("drawn", len(documents))
+		text := drawRoutes(random, domain)
+		_, err := o.node.Admin.ApplyPolicies(t.Context(), &weirv1.ApplyPoliciesRequest{Documents: []*weirv1.Document{{Text: text}}})
+		if err != nil && strings.Contains(err.Error(), "ties with policy") {
+			continue
+		} else if err != nil {
+			t.Fatal(err)
+		}
+		documents[domain] = text
+		for _, method := range []string{"GET", "HEAD", "POST", "PUT"} {
+			for _, path := range []string{"/", "/graphql", "/v1/a", "/v1/orders/7", "/v1/orders/new", "/v1/static/a/b"} {
+				a := ask{domain, method, path}
+				atNode[a] = policyOf(a)
+			}
+		}
+	}
+	o.cut(true)
+	for a, want := range atNode {
+		if got := policyOf(a); got != want {
+			t.Fatalf("%s %s: the policy is %q, and %q at the node, with\n%s", a.method, a.path, got, want, documents[a.domain])
+		}
+	}
+}
+
+// drawRoutes returns a document with one group of four policies, of which one is unlimited.
+func drawRoutes(random *rand.Rand, domain string) string {
+	methods := []string{"", "", "GET ", "POST "}
+	paths := []string{"/**", "/graphql", "/v1/**", "/v1/*", "/v1/orders/*", "/v1/orders/new", "/v1/static/**"}
+	document := "domain: " + domain + "\npolicies:\n"
+	for _, name := range []string{"a", "b", "c", "free"} {
+		var routes []string
+		for _, at := range random.Perm(len(paths))[:1+random.IntN(3)] {
+			routes = append(routes, "'"+methods[random.IntN(len(methods))]+paths[at]+"'")
+		}
+		limits := "[{algorithm: sliding_log, rate: 100/h}]"
+		if name == "free" {
+			limits = "unlimited"
+		}
+		document += fmt.Sprintf("- {name: %s, group: g, routes: [%s], key: [client], limits: %s}\n", name, strings.Join(routes, ", "), limits)
+	}
+	return document
 }

@@ -204,7 +204,7 @@ func (m *memory) learnAbsent(r *Request, applied []*knownPolicy, now float64) {
 	byAccess := len(applied) == 1 && applied[0].GetAccess() != ""
 	var removed []*knownPolicy
 	for _, p := range m.policies[r.Domain] {
-		outranks := func(a *knownPolicy) bool { return a.GetGroup() == p.GetGroup() && a.GetRank() < p.GetRank() }
+		outranks := func(a *knownPolicy) bool { return a.GetGroup() == p.GetGroup() && a.rankFor(r) < p.rankFor(r) }
 		switch {
 		case slices.Contains(applied, p):
 		case p.GetAccess() != "":
@@ -227,9 +227,16 @@ func (m *memory) choose(r *Request) (chosen []*knownPolicy) {
 	if r.Limit != nil {
 		return []*knownPolicy{policyOfLimit(r)}
 	}
-	var uncertain []*knownPolicy
+	fitting := make([]*knownPolicy, 0, 8) // on the stack
 	for _, p := range m.policies[r.Domain] {
-		if (p.GetAccess() == "" && placeOfGroup(chosen, p) >= 0) || !p.fits(r) {
+		if p.fits(r) {
+			fitting = append(fitting, p)
+		}
+	}
+	slices.SortStableFunc(fitting, func(a, b *knownPolicy) int { return cmp.Compare(a.rankFor(r), b.rankFor(r)) })
+	var uncertain []*knownPolicy
+	for _, p := range fitting {
+		if p.GetAccess() == "" && placeOfGroup(chosen, p) >= 0 {
 			continue
 		}
 		applies, certain := m.appliesTo(p, r)

@@ -12,16 +12,19 @@ import (
 
 // A described is the part of a policy's description that is the same for all requests. It is made at its first use.
 type described struct {
-	rank   uint32
-	once   sync.Once
-	policy applied.Policy
+	rank uint32
+	// entries has those of the policy's group, from its own best-ranked one on.
+	entries []entry
+	once    sync.Once
+	policy  applied.Policy
 }
 
 // prepareDescriptions gives each policy its rank, and room for its description.
 func (d *domainPolicies) prepareDescriptions() {
 	all := make([]described, len(d.policies))
 	for i := range d.policies {
-		all[i].rank = uint32(d.place[i])
+		best := d.place[i]
+		all[i].rank, all[i].entries = uint32(best), d.entries[best:d.entries[best].groupEnd]
 		d.policies[i].described = &all[i]
 	}
 }
@@ -60,6 +63,9 @@ func (p *CompiledPolicy) describe(client string, attributes []Attribute) applied
 	d.once.Do(func() {
 		d.policy = describeSpec(p.spec)
 		d.policy.Group, d.policy.Rank = p.Domain+"/"+p.spec.Group, d.rank
+		if p.spec.Routes != nil {
+			describeRoutes(&d.policy, d.entries)
+		}
 	})
 	out := d.policy
 	out.Key, out.DependsOn = nil, withSources(out.DependsOn, client)
@@ -120,9 +126,6 @@ func describeSpec(spec *document.Policy) applied.Policy {
 		p.DependsOn = append(p.DependsOn, spec.When.Names()...)
 	}
 	p.Partial = len(p.DependsOn) > 0 || spec.When != nil || len(spec.Schedules) > 0
-	if spec.Routes != nil {
-		describeRoutes(&p, spec)
-	}
 	return p
 }
 

@@ -10,45 +10,34 @@ import (
 	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/attribute/route"
 	"github.com/weir-io/weir/internal/base/applied"
-	"github.com/weir-io/weir/policy/document"
 )
 
-// Bounds in bytes of the expression for all paths of a policy's routes, and of those for each method together.
+// Bounds in bytes of the expression for all paths of a policy's routes, and of those in a description's Routes together.
 const (
-	maxRoutesRegexp   = 4096
-	maxRoutesByMethod = 4 * maxRoutesRegexp
+	maxRoutesRegexp = 4096
+	maxRoutesListed = 4 * maxRoutesRegexp
 )
 
-// everyMethod is the key in a description's Routes for the routes that name no method.
-const everyMethod = "*"
-
-// describeRoutes adds a policy's routes to its description. A client keeps one description of each policy, so Match
-// covers all routes. If it covers more than them, Routes has the paths of each method. The description is then also
-// partial, for the clients of v0.8.0, which ignore Routes.
-func describeRoutes(p *applied.Policy, spec *document.Policy) {
+// describeRoutes adds a policy's routes to its description. entries are those of its group, from its best-ranked route on.
+//
+// A client keeps one description of each policy, so Match covers all routes, and Rank is that of the best. If that is not
+// exact, Routes lists them. The description is then also partial, for the clients of v0.8.0, which ignore Routes.
+func describeRoutes(p *applied.Policy, entries []entry) {
+	routes, described := listRoutes(entries, p.Rank)
 	var paths []string
-	byMethod, described := map[string][]string{}, true
-	for i := range spec.Routes {
-		expr, ok := pathRegexp(&spec.Routes[i], spec.Unlimited)
-		paths, described = append(paths, expr), described && ok
-		methods := spec.Routes[i].Methods()
-		if methods == nil {
-			methods = []string{everyMethod}
-		}
-		for _, method := range methods {
-			byMethod[method] = append(byMethod[method], expr)
-		}
+	byMethod, size := map[string][]string{}, 0
+	for _, r := range routes {
+		paths, byMethod[r.method] = append(paths, r.paths...), append(byMethod[r.method], r.paths...)
+		size += len(anyOf(r.paths))
 	}
-	all, routes := anyOf(paths), map[string]string{}
-	size, coversMore := 0, false
-	for method, own := range byMethod {
-		routes[method] = anyOf(own)
-		size, coversMore = size+len(routes[method]), coversMore || routes[method] != all
-	}
-	if byMethod[everyMethod] == nil {
-		p.Match[httpattr.NameMethod] = anyOf(slices.Collect(maps.Keys(byMethod)))
+	all, coversMore := anyOf(paths), false
+	if everyMethod, ok := byMethod[""]; ok {
+		coversMore = anyOf(everyMethod) != all
 	} else {
-		coversMore = routes[everyMethod] != all
+		p.Match[httpattr.NameMethod] = anyOf(slices.Collect(maps.Keys(byMethod)))
+		for _, own := range byMethod {
+			coversMore = coversMore || anyOf(own) != all
+		}
 	}
 	described = described && len(all) <= maxRoutesRegexp
 	if described {
@@ -56,13 +45,53 @@ func describeRoutes(p *applied.Policy, spec *document.Policy) {
 	} else {
 		p.Partial, p.DependsOn = true, append(p.DependsOn, httpattr.NamePath)
 	}
-	if !coversMore {
+	if !coversMore && routes[len(routes)-1].rank == p.Rank {
 		return
 	}
-	if described && size <= maxRoutesByMethod {
-		p.Routes, p.Exact = routes, !p.Partial
+	if described && size <= maxRoutesListed {
+		for _, r := range routes {
+			p.Routes = append(p.Routes, applied.Route{Method: r.method, Path: anyOf(r.paths), Rank: r.rank})
+		}
+		p.Exact = !p.Partial
+		if p.Partial && !coversMore { // a client would otherwise have to learn a caller's plan for each path
+			return
+		}
 	}
 	p.Partial, p.DependsOn = true, append(p.DependsOn, httpattr.NameMethod, httpattr.NamePath)
+}
+
+// A routeSet has the expressions for the paths of those routes that share a method and a rank.
+type routeSet struct {
+	method string // is empty for every method
+	rank   uint32
+	paths  []string
+}
+
+// listRoutes returns the routes of the first entry's policy in the order of their ranks, and whether all have an
+// expression. first is the rank of that entry. Routes share a rank unless another policy ranks between them.
+func listRoutes(entries []entry, first uint32) (routes []routeSet, described bool) {
+	rank, described := first, true
+	for i := range entries {
+		e := &entries[i]
+		if e.doc != entries[0].doc {
+			rank = first + uint32(i) + 1
+			continue
+		}
+		expr, ok := pathRegexp(e.route.Route, e.rank.policy.Unlimited)
+		described = described && ok
+		methods := e.route.Methods()
+		if methods == nil {
+			methods = []string{""}
+		}
+		for _, method := range methods {
+			at := slices.IndexFunc(routes, func(r routeSet) bool { return r.method == method && r.rank == rank })
+			if at < 0 {
+				at, routes = len(routes), append(routes, routeSet{method: method, rank: rank})
+			}
+			routes[at].paths = append(routes[at].paths, expr)
+		}
+	}
+	return routes, described
 }
 
 // anyOf joins expressions as alternatives. The result does not depend on their order or on repetitions.
@@ -87,12 +116,11 @@ func inBothCases(letter string) string {
 }
 
 // withoutMethod returns the description for a request that has no method. Its condition on the method moves to Routes,
-// which apply only to requests that have one.
+// which a request without one matches too.
 func withoutMethod(p applied.Policy) applied.Policy {
 	if methods, ok := p.Match[httpattr.NameMethod]; ok && p.Routes == nil {
-		p.Routes = map[string]string{}
 		for method := range strings.SplitSeq(methods, "|") {
-			p.Routes[method] = ".*"
+			p.Routes = append(p.Routes, applied.Route{Method: method, Path: ".*", Rank: p.Rank})
 		}
 	}
 	p.Match = maps.Clone(p.Match)

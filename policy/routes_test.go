@@ -253,16 +253,19 @@ func TestRoutesAreDescribedByMethod(t *testing.T) {
 		{"routes: ['PUT /1', '/1', '/2']", "PUT /1", nil, false},
 		{"routes: ['PUT /1', 'POST /1']", "/1", map[string]string{"PUT": ".*", "POST": ".*"}, false},
 		{"routes: ['PUT /1', 'GET /2']", "PUT /1", map[string]string{"PUT": one, "GET": two, "HEAD": two}, true},
-		{"routes: ['PUT /1', '/2']", "PUT /1", map[string]string{"PUT": one, "*": two}, true},
+		{"routes: ['PUT /1', '/2']", "PUT /1", map[string]string{"PUT": one, "": two}, true},
 		{"routes: ['PUT /1', 'PUT /1/', 'PUT /2', 'POST /2']", "PUT /1", map[string]string{"PUT": one + "|" + two, "POST": two}, true},
-		{`routes: ['PUT /1', '/2'], when: 'attr["path"] != "/"'`, "PUT /1", map[string]string{"PUT": one, "*": two}, false},
+		{`routes: ['PUT /1', '/2'], when: 'attr["path"] != "/"'`, "PUT /1", map[string]string{"PUT": one, "": two}, false},
 	} {
 		s, request := compile(t, doc("shop", "name: a, "+c.policy)), requestOf(c.request)
 		var choice policy.Choice
 		s.Choose(policy.Facts{}, "shop", request, &choice)
-		got := s.Describe("shop", request, &choice).Policies[0]
-		if !maps.Equal(got.Routes, c.want) || got.Exact != c.exact {
-			t.Errorf("%s: got %q, exact %t; want %q, %t", c.policy, got.Routes, got.Exact, c.want, c.exact)
+		got, paths := s.Describe("shop", request, &choice).Policies[0], map[string]string{}
+		for _, r := range got.Routes {
+			paths[r.Method] = r.Path
+		}
+		if len(got.Routes) != len(c.want) || !maps.Equal(paths, c.want) || got.Exact != c.exact {
+			t.Errorf("%s: got %v, exact %t; want %q, %t", c.policy, got.Routes, got.Exact, c.want, c.exact)
 		}
 	}
 }

@@ -1022,10 +1022,18 @@ components:
         limits: {type: array, items: {$ref: "#/components/schemas/AppliedLimit"}}
         steps: {type: object, additionalProperties: {type: string}, description: The steps that normalise attributes of the key.}
         routes:
-          type: object
-          additionalProperties: {type: string}
-          description: "Regular expressions for path by method. A request with a method must also match that of its method, or of *."
+          type: array
+          items: {$ref: "#/components/schemas/AppliedRoute"}
+          description: A request must also match one of them. The first that it matches gives the policy its rank.
         exact: {type: boolean, description: A client that evaluates routes ignores partial.}
+    AppliedRoute:
+      description: The routes of a described policy that share a method and a rank.
+      type: object
+      required: [path]
+      properties:
+        method: {type: string, description: It is absent for every method.}
+        path: {type: string, description: A regular expression for the whole path.}
+        rank: {type: integer, format: int64, minimum: 0, description: It replaces the rank of the policy.}
     AppliedLimit:
       description: "A limit of a described policy, with the numbers of a client without overrides or grants."
       type: object

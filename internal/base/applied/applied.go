@@ -20,8 +20,15 @@ type Policy struct {
 	Access     string            `json:"access,omitempty"`
 	Limits     []Limit           `json:"limits,omitempty"`
 	Steps      map[string]string `json:"steps,omitempty"`
-	Routes     map[string]string `json:"routes,omitempty"`
+	Routes     []Route           `json:"routes,omitempty"`
 	Exact      bool              `json:"exact,omitempty"`
+}
+
+// A Route stands for the routes of a policy that share a method and a rank.
+type Route struct {
+	Method string `json:"method,omitempty"`
+	Path   string `json:"path"`
+	Rank   uint32 `json:"rank,omitempty"`
 }
 
 // A Limit is one limit of a policy.

@@ -1033,9 +1033,9 @@ type AppliedPolicy struct {
 	Limits []*AppliedLimit `protobuf:"bytes,10,rep,name=limits,proto3" json:"limits,omitempty"`
 	// The steps that normalise attributes of the key, as "trim, lower" or "ipv6/64".
 	Steps map[string]string `protobuf:"bytes,11,rep,name=steps,proto3" json:"steps,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	// Regular expressions for path by method, if match covers more than the policy's routes. A request that has a method
-	// must also match the expression of that method, or that of the key "*".
-	Routes map[string]string `protobuf:"bytes,12,rep,name=routes,proto3" json:"routes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The policy's routes in the order of their ranks, if match and rank do not say all about them. A request must also
+	// match one of them, and the first gives the policy its rank for that request.
+	Routes []*AppliedRoute `protobuf:"bytes,12,rep,name=routes,proto3" json:"routes,omitempty"`
 	// A client that evaluates routes ignores partial, because the policy has no further conditions.
 	Exact         bool `protobuf:"varint,13,opt,name=exact,proto3" json:"exact,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1149,7 +1149,7 @@ func (x *AppliedPolicy) GetSteps() map[string]string {
 	return nil
 }
 
-func (x *AppliedPolicy) GetRoutes() map[string]string {
+func (x *AppliedPolicy) GetRoutes() []*AppliedRoute {
 	if x != nil {
 		return x.Routes
 	}
@@ -1161,6 +1161,70 @@ func (x *AppliedPolicy) GetExact() bool {
 		return x.Exact
 	}
 	return false
+}
+
+// The routes of a described policy that share a method and a rank.
+type AppliedRoute struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Empty for every method. A request without a method has all methods for a policy with limits.
+	Method string `protobuf:"bytes,1,opt,name=method,proto3" json:"method,omitempty"`
+	// A regular expression, as in match.
+	Path string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	// It replaces the rank of the policy.
+	Rank          uint32 `protobuf:"varint,3,opt,name=rank,proto3" json:"rank,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AppliedRoute) Reset() {
+	*x = AppliedRoute{}
+	mi := &file_weir_v1_limiter_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AppliedRoute) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AppliedRoute) ProtoMessage() {}
+
+func (x *AppliedRoute) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_limiter_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AppliedRoute.ProtoReflect.Descriptor instead.
+func (*AppliedRoute) Descriptor() ([]byte, []int) {
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *AppliedRoute) GetMethod() string {
+	if x != nil {
+		return x.Method
+	}
+	return ""
+}
+
+func (x *AppliedRoute) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *AppliedRoute) GetRank() uint32 {
+	if x != nil {
+		return x.Rank
+	}
+	return 0
 }
 
 // One limit of a described policy.
@@ -1186,7 +1250,7 @@ type AppliedLimit struct {
 
 func (x *AppliedLimit) Reset() {
 	*x = AppliedLimit{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[6]
+	mi := &file_weir_v1_limiter_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1198,7 +1262,7 @@ func (x *AppliedLimit) String() string {
 func (*AppliedLimit) ProtoMessage() {}
 
 func (x *AppliedLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[6]
+	mi := &file_weir_v1_limiter_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1211,7 +1275,7 @@ func (x *AppliedLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppliedLimit.ProtoReflect.Descriptor instead.
 func (*AppliedLimit) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{6}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *AppliedLimit) GetPlace() uint32 {
@@ -1280,7 +1344,7 @@ type Response struct {
 
 func (x *Response) Reset() {
 	*x = Response{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[7]
+	mi := &file_weir_v1_limiter_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1292,7 +1356,7 @@ func (x *Response) String() string {
 func (*Response) ProtoMessage() {}
 
 func (x *Response) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[7]
+	mi := &file_weir_v1_limiter_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1305,7 +1369,7 @@ func (x *Response) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Response.ProtoReflect.Descriptor instead.
 func (*Response) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{7}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Response) GetStatus() uint32 {
@@ -1374,7 +1438,7 @@ type LimitStatus struct {
 
 func (x *LimitStatus) Reset() {
 	*x = LimitStatus{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[8]
+	mi := &file_weir_v1_limiter_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1386,7 +1450,7 @@ func (x *LimitStatus) String() string {
 func (*LimitStatus) ProtoMessage() {}
 
 func (x *LimitStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[8]
+	mi := &file_weir_v1_limiter_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1399,7 +1463,7 @@ func (x *LimitStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitStatus.ProtoReflect.Descriptor instead.
 func (*LimitStatus) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{8}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *LimitStatus) GetAllowed() bool {
@@ -1519,7 +1583,7 @@ type ItemError struct {
 
 func (x *ItemError) Reset() {
 	*x = ItemError{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[9]
+	mi := &file_weir_v1_limiter_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1531,7 +1595,7 @@ func (x *ItemError) String() string {
 func (*ItemError) ProtoMessage() {}
 
 func (x *ItemError) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[9]
+	mi := &file_weir_v1_limiter_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1544,7 +1608,7 @@ func (x *ItemError) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ItemError.ProtoReflect.Descriptor instead.
 func (*ItemError) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{9}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ItemError) GetCode() int32 {
@@ -1589,7 +1653,7 @@ type CheckBatchRequest struct {
 
 func (x *CheckBatchRequest) Reset() {
 	*x = CheckBatchRequest{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[10]
+	mi := &file_weir_v1_limiter_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1601,7 +1665,7 @@ func (x *CheckBatchRequest) String() string {
 func (*CheckBatchRequest) ProtoMessage() {}
 
 func (x *CheckBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[10]
+	mi := &file_weir_v1_limiter_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1614,7 +1678,7 @@ func (x *CheckBatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckBatchRequest.ProtoReflect.Descriptor instead.
 func (*CheckBatchRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{10}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *CheckBatchRequest) GetRequests() []*CheckRequest {
@@ -1642,7 +1706,7 @@ type CheckBatchResponse struct {
 
 func (x *CheckBatchResponse) Reset() {
 	*x = CheckBatchResponse{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[11]
+	mi := &file_weir_v1_limiter_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1654,7 +1718,7 @@ func (x *CheckBatchResponse) String() string {
 func (*CheckBatchResponse) ProtoMessage() {}
 
 func (x *CheckBatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[11]
+	mi := &file_weir_v1_limiter_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1667,7 +1731,7 @@ func (x *CheckBatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckBatchResponse.ProtoReflect.Descriptor instead.
 func (*CheckBatchResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{11}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *CheckBatchResponse) GetResponses() []*CheckResponse {
@@ -1695,7 +1759,7 @@ type CheckStreamRequest struct {
 
 func (x *CheckStreamRequest) Reset() {
 	*x = CheckStreamRequest{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[12]
+	mi := &file_weir_v1_limiter_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1707,7 +1771,7 @@ func (x *CheckStreamRequest) String() string {
 func (*CheckStreamRequest) ProtoMessage() {}
 
 func (x *CheckStreamRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[12]
+	mi := &file_weir_v1_limiter_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1720,7 +1784,7 @@ func (x *CheckStreamRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStreamRequest.ProtoReflect.Descriptor instead.
 func (*CheckStreamRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{12}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *CheckStreamRequest) GetId() uint64 {
@@ -1770,7 +1834,7 @@ type CheckStreamResponse struct {
 
 func (x *CheckStreamResponse) Reset() {
 	*x = CheckStreamResponse{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[13]
+	mi := &file_weir_v1_limiter_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1782,7 +1846,7 @@ func (x *CheckStreamResponse) String() string {
 func (*CheckStreamResponse) ProtoMessage() {}
 
 func (x *CheckStreamResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[13]
+	mi := &file_weir_v1_limiter_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1795,7 +1859,7 @@ func (x *CheckStreamResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStreamResponse.ProtoReflect.Descriptor instead.
 func (*CheckStreamResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{13}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *CheckStreamResponse) GetId() uint64 {
@@ -1849,7 +1913,7 @@ type OwnerHint struct {
 
 func (x *OwnerHint) Reset() {
 	*x = OwnerHint{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[14]
+	mi := &file_weir_v1_limiter_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1861,7 +1925,7 @@ func (x *OwnerHint) String() string {
 func (*OwnerHint) ProtoMessage() {}
 
 func (x *OwnerHint) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[14]
+	mi := &file_weir_v1_limiter_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1874,7 +1938,7 @@ func (x *OwnerHint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnerHint.ProtoReflect.Descriptor instead.
 func (*OwnerHint) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{14}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *OwnerHint) GetPlace() uint32 {
@@ -1916,7 +1980,7 @@ type ResetRequest struct {
 
 func (x *ResetRequest) Reset() {
 	*x = ResetRequest{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[15]
+	mi := &file_weir_v1_limiter_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1928,7 +1992,7 @@ func (x *ResetRequest) String() string {
 func (*ResetRequest) ProtoMessage() {}
 
 func (x *ResetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[15]
+	mi := &file_weir_v1_limiter_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1941,7 +2005,7 @@ func (x *ResetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRequest.ProtoReflect.Descriptor instead.
 func (*ResetRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{15}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ResetRequest) GetDomain() string {
@@ -1985,7 +2049,7 @@ type ResetResponse struct {
 
 func (x *ResetResponse) Reset() {
 	*x = ResetResponse{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[16]
+	mi := &file_weir_v1_limiter_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1997,7 +2061,7 @@ func (x *ResetResponse) String() string {
 func (*ResetResponse) ProtoMessage() {}
 
 func (x *ResetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[16]
+	mi := &file_weir_v1_limiter_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2010,7 +2074,7 @@ func (x *ResetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetResponse.ProtoReflect.Descriptor instead.
 func (*ResetResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{16}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ResetResponse) GetLimits() []*LimitName {
@@ -2040,7 +2104,7 @@ type LimitName struct {
 
 func (x *LimitName) Reset() {
 	*x = LimitName{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[17]
+	mi := &file_weir_v1_limiter_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2052,7 +2116,7 @@ func (x *LimitName) String() string {
 func (*LimitName) ProtoMessage() {}
 
 func (x *LimitName) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[17]
+	mi := &file_weir_v1_limiter_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2065,7 +2129,7 @@ func (x *LimitName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitName.ProtoReflect.Descriptor instead.
 func (*LimitName) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{17}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *LimitName) GetPolicy() string {
@@ -2093,7 +2157,7 @@ type ReleaseRequest struct {
 
 func (x *ReleaseRequest) Reset() {
 	*x = ReleaseRequest{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[18]
+	mi := &file_weir_v1_limiter_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2105,7 +2169,7 @@ func (x *ReleaseRequest) String() string {
 func (*ReleaseRequest) ProtoMessage() {}
 
 func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[18]
+	mi := &file_weir_v1_limiter_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2118,7 +2182,7 @@ func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{18}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ReleaseRequest) GetPermits() [][]byte {
@@ -2140,7 +2204,7 @@ type ReleaseResponse struct {
 
 func (x *ReleaseResponse) Reset() {
 	*x = ReleaseResponse{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[19]
+	mi := &file_weir_v1_limiter_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2152,7 +2216,7 @@ func (x *ReleaseResponse) String() string {
 func (*ReleaseResponse) ProtoMessage() {}
 
 func (x *ReleaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[19]
+	mi := &file_weir_v1_limiter_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2165,7 +2229,7 @@ func (x *ReleaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{19}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ReleaseResponse) GetReleased() uint32 {
@@ -2186,7 +2250,7 @@ type RenewRequest struct {
 
 func (x *RenewRequest) Reset() {
 	*x = RenewRequest{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[20]
+	mi := &file_weir_v1_limiter_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2198,7 +2262,7 @@ func (x *RenewRequest) String() string {
 func (*RenewRequest) ProtoMessage() {}
 
 func (x *RenewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[20]
+	mi := &file_weir_v1_limiter_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2211,7 +2275,7 @@ func (x *RenewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRequest.ProtoReflect.Descriptor instead.
 func (*RenewRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{20}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RenewRequest) GetPermits() [][]byte {
@@ -2232,7 +2296,7 @@ type RenewResponse struct {
 
 func (x *RenewResponse) Reset() {
 	*x = RenewResponse{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[21]
+	mi := &file_weir_v1_limiter_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2244,7 +2308,7 @@ func (x *RenewResponse) String() string {
 func (*RenewResponse) ProtoMessage() {}
 
 func (x *RenewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[21]
+	mi := &file_weir_v1_limiter_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2257,7 +2321,7 @@ func (x *RenewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewResponse.ProtoReflect.Descriptor instead.
 func (*RenewResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{21}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *RenewResponse) GetTtl() float64 {
@@ -2284,7 +2348,7 @@ type PauseRequest struct {
 
 func (x *PauseRequest) Reset() {
 	*x = PauseRequest{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[22]
+	mi := &file_weir_v1_limiter_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2296,7 +2360,7 @@ func (x *PauseRequest) String() string {
 func (*PauseRequest) ProtoMessage() {}
 
 func (x *PauseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[22]
+	mi := &file_weir_v1_limiter_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2309,7 +2373,7 @@ func (x *PauseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseRequest.ProtoReflect.Descriptor instead.
 func (*PauseRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{22}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *PauseRequest) GetDomain() string {
@@ -2351,7 +2415,7 @@ type PauseResponse struct {
 
 func (x *PauseResponse) Reset() {
 	*x = PauseResponse{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[23]
+	mi := &file_weir_v1_limiter_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2363,7 +2427,7 @@ func (x *PauseResponse) String() string {
 func (*PauseResponse) ProtoMessage() {}
 
 func (x *PauseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[23]
+	mi := &file_weir_v1_limiter_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2376,7 +2440,7 @@ func (x *PauseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseResponse.ProtoReflect.Descriptor instead.
 func (*PauseResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{23}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *PauseResponse) GetPaused() float64 {
@@ -2406,7 +2470,7 @@ type SettleRequest struct {
 
 func (x *SettleRequest) Reset() {
 	*x = SettleRequest{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[24]
+	mi := &file_weir_v1_limiter_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2418,7 +2482,7 @@ func (x *SettleRequest) String() string {
 func (*SettleRequest) ProtoMessage() {}
 
 func (x *SettleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[24]
+	mi := &file_weir_v1_limiter_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2431,7 +2495,7 @@ func (x *SettleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleRequest.ProtoReflect.Descriptor instead.
 func (*SettleRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{24}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *SettleRequest) GetReservation() []byte {
@@ -2481,7 +2545,7 @@ type SettleCosts struct {
 
 func (x *SettleCosts) Reset() {
 	*x = SettleCosts{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[25]
+	mi := &file_weir_v1_limiter_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2493,7 +2557,7 @@ func (x *SettleCosts) String() string {
 func (*SettleCosts) ProtoMessage() {}
 
 func (x *SettleCosts) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[25]
+	mi := &file_weir_v1_limiter_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2506,7 +2570,7 @@ func (x *SettleCosts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleCosts.ProtoReflect.Descriptor instead.
 func (*SettleCosts) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{25}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *SettleCosts) GetReservation() []byte {
@@ -2541,7 +2605,7 @@ type SettleResponse struct {
 
 func (x *SettleResponse) Reset() {
 	*x = SettleResponse{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[26]
+	mi := &file_weir_v1_limiter_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2553,7 +2617,7 @@ func (x *SettleResponse) String() string {
 func (*SettleResponse) ProtoMessage() {}
 
 func (x *SettleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[26]
+	mi := &file_weir_v1_limiter_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2566,7 +2630,7 @@ func (x *SettleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleResponse.ProtoReflect.Descriptor instead.
 func (*SettleResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{26}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *SettleResponse) GetLimits() []*SettledLimit {
@@ -2597,7 +2661,7 @@ type SettledLimit struct {
 
 func (x *SettledLimit) Reset() {
 	*x = SettledLimit{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[27]
+	mi := &file_weir_v1_limiter_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2609,7 +2673,7 @@ func (x *SettledLimit) String() string {
 func (*SettledLimit) ProtoMessage() {}
 
 func (x *SettledLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[27]
+	mi := &file_weir_v1_limiter_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2622,7 +2686,7 @@ func (x *SettledLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettledLimit.ProtoReflect.Descriptor instead.
 func (*SettledLimit) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{27}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *SettledLimit) GetPolicy() string {
@@ -2688,7 +2752,7 @@ type ReportSignalRequest struct {
 
 func (x *ReportSignalRequest) Reset() {
 	*x = ReportSignalRequest{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[28]
+	mi := &file_weir_v1_limiter_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2700,7 +2764,7 @@ func (x *ReportSignalRequest) String() string {
 func (*ReportSignalRequest) ProtoMessage() {}
 
 func (x *ReportSignalRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[28]
+	mi := &file_weir_v1_limiter_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2713,7 +2777,7 @@ func (x *ReportSignalRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSignalRequest.ProtoReflect.Descriptor instead.
 func (*ReportSignalRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{28}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ReportSignalRequest) GetDomain() string {
@@ -2769,7 +2833,7 @@ type ReportSignalResponse struct {
 
 func (x *ReportSignalResponse) Reset() {
 	*x = ReportSignalResponse{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[29]
+	mi := &file_weir_v1_limiter_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2781,7 +2845,7 @@ func (x *ReportSignalResponse) String() string {
 func (*ReportSignalResponse) ProtoMessage() {}
 
 func (x *ReportSignalResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[29]
+	mi := &file_weir_v1_limiter_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2794,7 +2858,7 @@ func (x *ReportSignalResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSignalResponse.ProtoReflect.Descriptor instead.
 func (*ReportSignalResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{29}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ReportSignalResponse) GetFactor() float64 {
@@ -2875,7 +2939,7 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\brepeated\x18) \x01(\bR\brepeated\x12\x18\n" +
 	"\ametered\x18* \x01(\bR\ametered\"A\n" +
 	"\vDescription\x122\n" +
-	"\bpolicies\x18\x01 \x03(\v2\x16.weir.v1.AppliedPolicyR\bpolicies\"\xf2\x04\n" +
+	"\bpolicies\x18\x01 \x03(\v2\x16.weir.v1.AppliedPolicyR\bpolicies\"\xaa\x04\n" +
 	"\rAppliedPolicy\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x12\n" +
@@ -2891,8 +2955,8 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\x06access\x18\t \x01(\tR\x06access\x12-\n" +
 	"\x06limits\x18\n" +
 	" \x03(\v2\x15.weir.v1.AppliedLimitR\x06limits\x127\n" +
-	"\x05steps\x18\v \x03(\v2!.weir.v1.AppliedPolicy.StepsEntryR\x05steps\x12:\n" +
-	"\x06routes\x18\f \x03(\v2\".weir.v1.AppliedPolicy.RoutesEntryR\x06routes\x12\x14\n" +
+	"\x05steps\x18\v \x03(\v2!.weir.v1.AppliedPolicy.StepsEntryR\x05steps\x12-\n" +
+	"\x06routes\x18\f \x03(\v2\x15.weir.v1.AppliedRouteR\x06routes\x12\x14\n" +
 	"\x05exact\x18\r \x01(\bR\x05exact\x1a8\n" +
 	"\n" +
 	"MatchEntry\x12\x10\n" +
@@ -2901,10 +2965,11 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\n" +
 	"StepsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a9\n" +
-	"\vRoutesEntry\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb3\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"N\n" +
+	"\fAppliedRoute\x12\x16\n" +
+	"\x06method\x18\x01 \x01(\tR\x06method\x12\x12\n" +
+	"\x04path\x18\x02 \x01(\tR\x04path\x12\x12\n" +
+	"\x04rank\x18\x03 \x01(\rR\x04rank\"\xb3\x02\n" +
 	"\fAppliedLimit\x12\x14\n" +
 	"\x05place\x18\x01 \x01(\rR\x05place\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x04R\x05limit\x12\x16\n" +
@@ -3105,33 +3170,33 @@ var file_weir_v1_limiter_proto_goTypes = []any{
 	(*CheckResponse)(nil),        // 7: weir.v1.CheckResponse
 	(*Description)(nil),          // 8: weir.v1.Description
 	(*AppliedPolicy)(nil),        // 9: weir.v1.AppliedPolicy
-	(*AppliedLimit)(nil),         // 10: weir.v1.AppliedLimit
-	(*Response)(nil),             // 11: weir.v1.Response
-	(*LimitStatus)(nil),          // 12: weir.v1.LimitStatus
-	(*ItemError)(nil),            // 13: weir.v1.ItemError
-	(*CheckBatchRequest)(nil),    // 14: weir.v1.CheckBatchRequest
-	(*CheckBatchResponse)(nil),   // 15: weir.v1.CheckBatchResponse
-	(*CheckStreamRequest)(nil),   // 16: weir.v1.CheckStreamRequest
-	(*CheckStreamResponse)(nil),  // 17: weir.v1.CheckStreamResponse
-	(*OwnerHint)(nil),            // 18: weir.v1.OwnerHint
-	(*ResetRequest)(nil),         // 19: weir.v1.ResetRequest
-	(*ResetResponse)(nil),        // 20: weir.v1.ResetResponse
-	(*LimitName)(nil),            // 21: weir.v1.LimitName
-	(*ReleaseRequest)(nil),       // 22: weir.v1.ReleaseRequest
-	(*ReleaseResponse)(nil),      // 23: weir.v1.ReleaseResponse
-	(*RenewRequest)(nil),         // 24: weir.v1.RenewRequest
-	(*RenewResponse)(nil),        // 25: weir.v1.RenewResponse
-	(*PauseRequest)(nil),         // 26: weir.v1.PauseRequest
-	(*PauseResponse)(nil),        // 27: weir.v1.PauseResponse
-	(*SettleRequest)(nil),        // 28: weir.v1.SettleRequest
-	(*SettleCosts)(nil),          // 29: weir.v1.SettleCosts
-	(*SettleResponse)(nil),       // 30: weir.v1.SettleResponse
-	(*SettledLimit)(nil),         // 31: weir.v1.SettledLimit
-	(*ReportSignalRequest)(nil),  // 32: weir.v1.ReportSignalRequest
-	(*ReportSignalResponse)(nil), // 33: weir.v1.ReportSignalResponse
-	nil,                          // 34: weir.v1.AppliedPolicy.MatchEntry
-	nil,                          // 35: weir.v1.AppliedPolicy.StepsEntry
-	nil,                          // 36: weir.v1.AppliedPolicy.RoutesEntry
+	(*AppliedRoute)(nil),         // 10: weir.v1.AppliedRoute
+	(*AppliedLimit)(nil),         // 11: weir.v1.AppliedLimit
+	(*Response)(nil),             // 12: weir.v1.Response
+	(*LimitStatus)(nil),          // 13: weir.v1.LimitStatus
+	(*ItemError)(nil),            // 14: weir.v1.ItemError
+	(*CheckBatchRequest)(nil),    // 15: weir.v1.CheckBatchRequest
+	(*CheckBatchResponse)(nil),   // 16: weir.v1.CheckBatchResponse
+	(*CheckStreamRequest)(nil),   // 17: weir.v1.CheckStreamRequest
+	(*CheckStreamResponse)(nil),  // 18: weir.v1.CheckStreamResponse
+	(*OwnerHint)(nil),            // 19: weir.v1.OwnerHint
+	(*ResetRequest)(nil),         // 20: weir.v1.ResetRequest
+	(*ResetResponse)(nil),        // 21: weir.v1.ResetResponse
+	(*LimitName)(nil),            // 22: weir.v1.LimitName
+	(*ReleaseRequest)(nil),       // 23: weir.v1.ReleaseRequest
+	(*ReleaseResponse)(nil),      // 24: weir.v1.ReleaseResponse
+	(*RenewRequest)(nil),         // 25: weir.v1.RenewRequest
+	(*RenewResponse)(nil),        // 26: weir.v1.RenewResponse
+	(*PauseRequest)(nil),         // 27: weir.v1.PauseRequest
+	(*PauseResponse)(nil),        // 28: weir.v1.PauseResponse
+	(*SettleRequest)(nil),        // 29: weir.v1.SettleRequest
+	(*SettleCosts)(nil),          // 30: weir.v1.SettleCosts
+	(*SettleResponse)(nil),       // 31: weir.v1.SettleResponse
+	(*SettledLimit)(nil),         // 32: weir.v1.SettledLimit
+	(*ReportSignalRequest)(nil),  // 33: weir.v1.ReportSignalRequest
+	(*ReportSignalResponse)(nil), // 34: weir.v1.ReportSignalResponse
+	nil,                          // 35: weir.v1.AppliedPolicy.MatchEntry
+	nil,                          // 36: weir.v1.AppliedPolicy.StepsEntry
 	nil,                          // 37: weir.v1.AppliedLimit.WeightsEntry
 	nil,                          // 38: weir.v1.Response.HeadersEntry
 	nil,                          // 39: weir.v1.SettleCosts.HitsEntry
@@ -3143,16 +3208,16 @@ var file_weir_v1_limiter_proto_depIdxs = []int32{
 	1,  // 2: weir.v1.InlineLimit.algorithm:type_name -> weir.v1.Algorithm
 	0,  // 3: weir.v1.CheckResponse.reason:type_name -> weir.v1.Reason
 	1,  // 4: weir.v1.CheckResponse.algorithm:type_name -> weir.v1.Algorithm
-	12, // 5: weir.v1.CheckResponse.others:type_name -> weir.v1.LimitStatus
+	13, // 5: weir.v1.CheckResponse.others:type_name -> weir.v1.LimitStatus
 	2,  // 6: weir.v1.CheckResponse.degraded_reason:type_name -> weir.v1.DegradedReason
-	13, // 7: weir.v1.CheckResponse.error:type_name -> weir.v1.ItemError
-	11, // 8: weir.v1.CheckResponse.response:type_name -> weir.v1.Response
+	14, // 7: weir.v1.CheckResponse.error:type_name -> weir.v1.ItemError
+	12, // 8: weir.v1.CheckResponse.response:type_name -> weir.v1.Response
 	8,  // 9: weir.v1.CheckResponse.description:type_name -> weir.v1.Description
 	9,  // 10: weir.v1.Description.policies:type_name -> weir.v1.AppliedPolicy
-	34, // 11: weir.v1.AppliedPolicy.match:type_name -> weir.v1.AppliedPolicy.MatchEntry
-	10, // 12: weir.v1.AppliedPolicy.limits:type_name -> weir.v1.AppliedLimit
-	35, // 13: weir.v1.AppliedPolicy.steps:type_name -> weir.v1.AppliedPolicy.StepsEntry
-	36, // 14: weir.v1.AppliedPolicy.routes:type_name -> weir.v1.AppliedPolicy.RoutesEntry
+	35, // 11: weir.v1.AppliedPolicy.match:type_name -> weir.v1.AppliedPolicy.MatchEntry
+	11, // 12: weir.v1.AppliedPolicy.limits:type_name -> weir.v1.AppliedLimit
+	36, // 13: weir.v1.AppliedPolicy.steps:type_name -> weir.v1.AppliedPolicy.StepsEntry
+	10, // 14: weir.v1.AppliedPolicy.routes:type_name -> weir.v1.AppliedRoute
 	37, // 15: weir.v1.AppliedLimit.weights:type_name -> weir.v1.AppliedLimit.WeightsEntry
 	38, // 16: weir.v1.Response.headers:type_name -> weir.v1.Response.HeadersEntry
 	1,  // 17: weir.v1.LimitStatus.algorithm:type_name -> weir.v1.Algorithm
@@ -3162,34 +3227,34 @@ var file_weir_v1_limiter_proto_depIdxs = []int32{
 	7,  // 21: weir.v1.CheckBatchResponse.responses:type_name -> weir.v1.CheckResponse
 	5,  // 22: weir.v1.CheckStreamRequest.requests:type_name -> weir.v1.CheckRequest
 	7,  // 23: weir.v1.CheckStreamResponse.responses:type_name -> weir.v1.CheckResponse
-	13, // 24: weir.v1.CheckStreamResponse.error:type_name -> weir.v1.ItemError
-	18, // 25: weir.v1.CheckStreamResponse.hints:type_name -> weir.v1.OwnerHint
+	14, // 24: weir.v1.CheckStreamResponse.error:type_name -> weir.v1.ItemError
+	19, // 25: weir.v1.CheckStreamResponse.hints:type_name -> weir.v1.OwnerHint
 	4,  // 26: weir.v1.ResetRequest.attributes:type_name -> weir.v1.Attribute
-	21, // 27: weir.v1.ResetResponse.limits:type_name -> weir.v1.LimitName
+	22, // 27: weir.v1.ResetResponse.limits:type_name -> weir.v1.LimitName
 	4,  // 28: weir.v1.PauseRequest.attributes:type_name -> weir.v1.Attribute
-	29, // 29: weir.v1.SettleRequest.costs:type_name -> weir.v1.SettleCosts
-	29, // 30: weir.v1.SettleRequest.repeat:type_name -> weir.v1.SettleCosts
+	30, // 29: weir.v1.SettleRequest.costs:type_name -> weir.v1.SettleCosts
+	30, // 30: weir.v1.SettleRequest.repeat:type_name -> weir.v1.SettleCosts
 	39, // 31: weir.v1.SettleCosts.hits:type_name -> weir.v1.SettleCosts.HitsEntry
 	40, // 32: weir.v1.SettleCosts.decimals:type_name -> weir.v1.SettleCosts.DecimalsEntry
-	31, // 33: weir.v1.SettleResponse.limits:type_name -> weir.v1.SettledLimit
+	32, // 33: weir.v1.SettleResponse.limits:type_name -> weir.v1.SettledLimit
 	5,  // 34: weir.v1.Limiter.Check:input_type -> weir.v1.CheckRequest
-	14, // 35: weir.v1.Limiter.CheckBatch:input_type -> weir.v1.CheckBatchRequest
-	16, // 36: weir.v1.Limiter.CheckStream:input_type -> weir.v1.CheckStreamRequest
-	19, // 37: weir.v1.Limiter.Reset:input_type -> weir.v1.ResetRequest
-	22, // 38: weir.v1.Limiter.Release:input_type -> weir.v1.ReleaseRequest
-	24, // 39: weir.v1.Limiter.Renew:input_type -> weir.v1.RenewRequest
-	26, // 40: weir.v1.Limiter.Pause:input_type -> weir.v1.PauseRequest
-	28, // 41: weir.v1.Limiter.Settle:input_type -> weir.v1.SettleRequest
-	32, // 42: weir.v1.Limiter.ReportSignal:input_type -> weir.v1.ReportSignalRequest
+	15, // 35: weir.v1.Limiter.CheckBatch:input_type -> weir.v1.CheckBatchRequest
+	17, // 36: weir.v1.Limiter.CheckStream:input_type -> weir.v1.CheckStreamRequest
+	20, // 37: weir.v1.Limiter.Reset:input_type -> weir.v1.ResetRequest
+	23, // 38: weir.v1.Limiter.Release:input_type -> weir.v1.ReleaseRequest
+	25, // 39: weir.v1.Limiter.Renew:input_type -> weir.v1.RenewRequest
+	27, // 40: weir.v1.Limiter.Pause:input_type -> weir.v1.PauseRequest
+	29, // 41: weir.v1.Limiter.Settle:input_type -> weir.v1.SettleRequest
+	33, // 42: weir.v1.Limiter.ReportSignal:input_type -> weir.v1.ReportSignalRequest
 	7,  // 43: weir.v1.Limiter.Check:output_type -> weir.v1.CheckResponse
-	15, // 44: weir.v1.Limiter.CheckBatch:output_type -> weir.v1.CheckBatchResponse
-	17, // 45: weir.v1.Limiter.CheckStream:output_type -> weir.v1.CheckStreamResponse
-	20, // 46: weir.v1.Limiter.Reset:output_type -> weir.v1.ResetResponse
-	23, // 47: weir.v1.Limiter.Release:output_type -> weir.v1.ReleaseResponse
-	25, // 48: weir.v1.Limiter.Renew:output_type -> weir.v1.RenewResponse
-	27, // 49: weir.v1.Limiter.Pause:output_type -> weir.v1.PauseResponse
-	30, // 50: weir.v1.Limiter.Settle:output_type -> weir.v1.SettleResponse
-	33, // 51: weir.v1.Limiter.ReportSignal:output_type -> weir.v1.ReportSignalResponse
+	16, // 44: weir.v1.Limiter.CheckBatch:output_type -> weir.v1.CheckBatchResponse
+	18, // 45: weir.v1.Limiter.CheckStream:output_type -> weir.v1.CheckStreamResponse
+	21, // 46: weir.v1.Limiter.Reset:output_type -> weir.v1.ResetResponse
+	24, // 47: weir.v1.Limiter.Release:output_type -> weir.v1.ReleaseResponse
+	26, // 48: weir.v1.Limiter.Renew:output_type -> weir.v1.RenewResponse
+	28, // 49: weir.v1.Limiter.Pause:output_type -> weir.v1.PauseResponse
+	31, // 50: weir.v1.Limiter.Settle:output_type -> weir.v1.SettleResponse
+	34, // 51: weir.v1.Limiter.ReportSignal:output_type -> weir.v1.ReportSignalResponse
 	43, // [43:52] is the sub-list for method output_type
 	34, // [34:43] is the sub-list for method input_type
 	34, // [34:34] is the sub-list for extension type_name
@@ -3202,7 +3267,7 @@ func file_weir_v1_limiter_proto_init() {
 	if File_weir_v1_limiter_proto != nil {
 		return
 	}
-	file_weir_v1_limiter_proto_msgTypes[6].OneofWrappers = []any{}
+	file_weir_v1_limiter_proto_msgTypes[7].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

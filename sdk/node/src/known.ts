@@ -48,7 +48,7 @@ function normalised(value: string, steps: string[]): string {
 /** Compares parts of two descriptions. It ignores the places of limits, which differ among verdicts. */
 function sameDescription(a: unknown, b: unknown, isLimit = false): boolean {
   if (typeof a !== "object" || typeof b !== "object" || !a || !b) return a === b;
-  if (Array.isArray(a) && Array.isArray(b)) { // only the list of limits has objects
+  if (Array.isArray(a) && Array.isArray(b)) { // of the objects in lists, only limits have a place
     return a.length === b.length && a.every((item, i) => sameDescription(item, b[i], true));
   }
   const [left, right, names] = [a as Json, b as Json, Object.keys(a)];
@@ -56,9 +56,15 @@ function sameDescription(a: unknown, b: unknown, isLimit = false): boolean {
     names.every((name) => (isLimit && name === "place") || sameDescription(left[name], right[name]));
 }
 
-/** Compiles expressions for whole values. */
-const compileAll = (exprs?: Json): [string, RegExp][] =>
-  Object.entries(exprs ?? {}).map(([name, expr]) => [name, new RegExp(`^(?:${expr})$`, "s")]);
+/** Compiles an expression for whole values. */
+const compile = (expr: string): RegExp => new RegExp(`^(?:${expr})$`, "s");
+
+/** The routes of a policy that share a method and a rank. An empty method stands for every method. */
+interface Route {
+  method: string;
+  path: RegExp;
+  rank: number;
+}
 
 /** A limit with the numbers that it has for a key without overrides. */
 export class KnownLimit {
@@ -111,7 +117,7 @@ export class KnownPolicy {
   /** Whether a verdict on a request that matches it has had no policy of its group. */
   optional = false;
   private readonly match: [string, RegExp][];
-  private readonly routes: [method: string, paths: RegExp][];
+  private readonly routes: Route[];
   private readonly steps: [name: string, steps: string[]][];
 
   constructor(readonly id: string, private readonly described: Json, readonly limits: KnownLimit[], readonly version = 0) {
@@ -123,8 +129,8 @@ export class KnownPolicy {
     this.dependsOn = described.depends_on ?? [];
     this.access = described.access ?? "";
     this.undescribed = Boolean(described.undescribed);
-    this.match = compileAll(described.match);
-    this.routes = compileAll(described.routes);
+    this.match = Object.entries(described.match ?? {}).map(([name, expr]) => [name, compile(String(expr))]);
+    this.routes = (described.routes ?? []).map(({ method = "", path, rank = 0 }: Json) => ({ method, path: compile(path), rank }));
     this.steps = Object.entries(described.steps ?? {}).map(([name, words]) => [name, String(words).split(", ")]);
   }
 
@@ -156,16 +162,23 @@ export class KnownPolicy {
   }
 
   /** Reports whether a request has the key and meets the conditions that the client can evaluate. */
-  fits({ attributes }: Ask): boolean {
+  fits(ask: Ask): boolean {
+    const { attributes } = ask;
     return this.key.every((name) => attributes.has(name)) &&
       this.match.every(([name, expr]) => attributes.has(name) && this.matches(expr, name, attributes.get(name) ?? "")) &&
-      this.hasRoute(attributes.get("method"), attributes.get("path"));
+      (this.routes.length === 0 || this.routeOf(ask) !== undefined);
   }
 
-  /** Reports whether a path is among those of its method, or those of every method. */
-  private hasRoute(method = "", path = ""): boolean {
-    if (this.routes.length === 0 || !method) return true;
-    return this.routes.some(([key, expr]) => (key === method || key === "*") && this.matches(expr, "path", path));
+  /** Returns the policy's rank in its group for a request. */
+  rankFor(ask: Ask): number {
+    return this.routeOf(ask)?.rank ?? this.rank;
+  }
+
+  /** Returns the first of the described routes that a request matches. */
+  private routeOf({ attributes }: Ask): Route | undefined {
+    const [method, path] = [attributes.get("method"), attributes.get("path") ?? ""];
+    const hasMethod = (route: Route): boolean => !route.method || (method ? route.method === method : this.limits.length > 0);
+    return this.routes.find((route) => hasMethod(route) && this.matches(route.path, "path", path));
   }
 
   /** Returns an id for some attributes. By default, a path loses its parameters if the policy has limits. */

@@ -113,8 +113,9 @@ export class Memory {
     if (ask.limit) return [policyOfLimit(ask.domain, ask.limit)];
     const chosen = new Map<string, KnownPolicy>(); // by group
     const uncertain = [];
-    for (const policy of this.policies.get(ask.domain) ?? []) {
-      if (chosen.has(policy.group) || !policy.fits(ask)) continue;
+    const fitting = (this.policies.get(ask.domain) ?? []).filter((policy) => policy.fits(ask));
+    for (const policy of fitting.sort((a, b) => a.rankFor(ask) - b.rankFor(ask))) {
+      if (chosen.has(policy.group)) continue;
       const applies = this.appliesTo(policy, ask);
       if (applies && policy.access) return [policy];
       if (applies) chosen.set(policy.group, policy);
@@ -204,7 +205,7 @@ export class Memory {
   private learnAbsent(ask: Ask, applied: KnownPolicy[], now: number): void {
     const known = this.policies.get(ask.domain) ?? [];
     for (const policy of known.filter((other) => !applied.includes(other))) {
-      const outranked = applied.some((p) => p.access || (p.group === policy.group && p.rank < policy.rank));
+      const outranked = applied.some((p) => p.access || (p.group === policy.group && p.rankFor(ask) < policy.rankFor(ask)));
       if (policy.access) {
         this.applies.delete(policy.idBy(policy.dependsOn, ask));
       } else if (outranked || !policy.fits(ask)) {

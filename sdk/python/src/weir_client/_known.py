@@ -59,6 +59,14 @@ def normalised(value: str, steps: Sequence[str]) -> str:
     return value
 
 
+class Route(NamedTuple):
+    """The routes of a policy that share a method and a rank. An empty method stands for every method."""
+
+    method: str
+    path: re.Pattern[str]
+    rank: int
+
+
 class KnownLimit:
     """A limit with the numbers that it has for a key without overrides."""
 
@@ -93,7 +101,8 @@ class KnownPolicy:
         self.rank: int = described.get("rank", 0)
         self.key: list[str] = described.get("key", [])
         self.match = {name: re.compile(expr, re.DOTALL) for name, expr in described.get("match", {}).items()}
-        self.routes = {method: re.compile(expr, re.DOTALL) for method, expr in described.get("routes", {}).items()}
+        self.routes = [Route(one.get("method", ""), re.compile(one["path"], re.DOTALL), one.get("rank", 0))
+                       for one in described.get("routes", [])]
         self.partial: bool = described.get("partial", False) and not described.get("exact", False)
         self.depends_on: list[str] = described.get("depends_on", [])
         self.access: str = described.get("access", "")
@@ -108,13 +117,21 @@ class KnownPolicy:
         values = ask.attributes
         return (all(name in values for name in self.key)
                 and all(name in values and self.matches(expr, name, values[name]) for name, expr in self.match.items())
-                and self.has_route(values.get("method", ""), values.get("path", "")))
+                and (not self.routes or self.route_of(ask) is not None))
 
-    def has_route(self, method: str, path: str) -> bool:
-        """Reports whether a path is among those of its method, or those of every method."""
-        if not self.routes or not method:
-            return True
-        return any(key in self.routes and self.matches(self.routes[key], "path", path) for key in (method, "*"))
+    def route_of(self, ask: Ask) -> Route | None:
+        """Returns the first of the described routes that a request matches."""
+        method, path = ask.attributes.get("method", ""), ask.attributes.get("path", "")
+        for route in self.routes:
+            has_method = route.method in ("", method) or (not method and bool(self.limits))
+            if has_method and self.matches(route.path, "path", path):
+                return route
+        return None
+
+    def rank_for(self, ask: Ask) -> int:
+        """Returns the policy's rank in its group for a request."""
+        route = self.route_of(ask)
+        return route.rank if route else self.rank
 
     def matches(self, expr: re.Pattern[str], name: str, value: str) -> bool:
         """Reports whether a value meets its condition. As on a node, a path may do so as sent or without parameters.

@@ -155,7 +155,8 @@ class Memory:
     def learn_absent(self, ask: Ask, applied: list[KnownPolicy], now: float) -> None:
         """Draws conclusions from the known policies that fit a request and were not applied to it."""
         for policy in [p for p in self.policies.get(ask.domain, ()) if p not in applied]:
-            outranked = any(p.access or (p.group == policy.group and p.rank < policy.rank) for p in applied)
+            outranked = any(p.access or (p.group == policy.group and p.rank_for(ask) < policy.rank_for(ask))
+                            for p in applied)
             if policy.access:
                 self.applies.pop(policy.id_by(policy.depends_on, ask), None)
             elif outranked or not policy.fits(ask):
@@ -172,8 +173,9 @@ class Memory:
             return [policy_of_limit(ask.domain, ask.limit)]
         chosen: dict[str, KnownPolicy] = {}  # by group
         uncertain = []
-        for policy in self.policies.get(ask.domain, ()):
-            if policy.group in chosen or not policy.fits(ask):
+        fitting = [policy for policy in self.policies.get(ask.domain, ()) if policy.fits(ask)]
+        for policy in sorted(fitting, key=lambda p: p.rank_for(ask)):
+            if policy.group in chosen:
                 continue
             applies = self.applies_to(policy, ask)
             if applies and policy.access:

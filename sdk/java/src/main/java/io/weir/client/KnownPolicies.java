@@ -70,8 +70,12 @@ final class KnownPolicies {
         }
         Map<String, KnownPolicy> byGroup = new LinkedHashMap<>();
         List<KnownPolicy> uncertain = new ArrayList<>();
-        for (KnownPolicy policy : policies) {
-            if (byGroup.containsKey(policy.group) || !policy.matches(check)) {
+        List<KnownPolicy> matching = policies.stream()
+                .filter(policy -> policy.matches(check))
+                .sorted(Comparator.comparingDouble(policy -> policy.rankFor(check)))
+                .toList();
+        for (KnownPolicy policy : matching) {
+            if (byGroup.containsKey(policy.group)) {
                 continue;
             }
             Applies applies = appliesTo(policy, check);
@@ -127,8 +131,8 @@ final class KnownPolicies {
                 continue;
             }
             boolean outranked = applied.stream()
-                    .anyMatch(other ->
-                            !other.access.isEmpty() || (other.group.equals(policy.group) && other.rank < policy.rank));
+                    .anyMatch(other -> !other.access.isEmpty()
+                            || (other.group.equals(policy.group) && other.rankFor(check) < policy.rankFor(check)));
             if (outranked || !policy.matches(check)) {
                 continue;
             }

@@ -8,6 +8,7 @@ import java.net.InetAddress;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
@@ -47,11 +48,19 @@ final class KnownPolicy {
 
     private final Map<String, Pattern> conditions;
 
-    /** The expressions for the path, by method. The key "*" stands for every method. */
-    private final Map<String, Pattern> routes;
-
+    private final List<Route> routes;
     private final Json steps;
     private final Json described;
+
+    /** The routes of a policy that share a method and a rank. An empty method stands for every method. */
+    private record Route(String method, Pattern path, double rank) {
+        Route(Json described) {
+            this(
+                    described.text("method"),
+                    Pattern.compile(described.text("path"), Pattern.DOTALL),
+                    described.number("rank"));
+        }
+    }
 
     KnownPolicy(String id, Json described, List<KnownLimit> limits, double version) {
         this.id = id;
@@ -67,7 +76,7 @@ final class KnownPolicy {
         access = described.text("access");
         steps = described.object("steps");
         conditions = compileAll(described.object("match"));
-        routes = compileAll(described.object("routes"));
+        routes = described.list("routes", Json.class).stream().map(Route::new).toList();
     }
 
     private static Map<String, Pattern> compileAll(Json expressions) {
@@ -119,20 +128,26 @@ final class KnownPolicy {
     /** Reports whether a check has the key and meets the conditions that the client can evaluate. */
     boolean matches(Check check) {
         return check.attributes.keySet().containsAll(key)
-                && hasRoute(check)
+                && (routes.isEmpty() || routeOf(check).isPresent())
                 && conditions.entrySet().stream()
                         .allMatch(condition -> meets(
                                 condition.getValue(), condition.getKey(), check.attributes.get(condition.getKey())));
     }
 
-    /** Reports whether a check's path is among those of its method, or those of every method. */
-    private boolean hasRoute(Check check) {
+    /** Returns the policy's rank in its group for a check. */
+    double rankFor(Check check) {
+        return routeOf(check).map(Route::rank).orElse(rank);
+    }
+
+    /** Returns the first of the described routes that a check matches. */
+    private Optional<Route> routeOf(Check check) {
         String method = check.attributes.get("method");
-        if (routes.isEmpty() || method == null) {
-            return true;
-        }
         String path = check.attributes.getOrDefault("path", "");
-        return Stream.of(method, "*").map(routes::get).anyMatch(paths -> paths != null && meets(paths, "path", path));
+        return routes.stream()
+                .filter(route ->
+                        route.method.isEmpty() || (method == null ? !limits.isEmpty() : method.equals(route.method)))
+                .filter(route -> meets(route.path, "path", path))
+                .findFirst();
     }
 
     /** Returns the id of a check's key, whose attributes it normalises. */
