@@ -92,6 +92,26 @@ func testRoutesWithSeveralMethodsWithoutAnAnswer(t *testing.T) {
 	}
 }
 
+func TestExemptionByMethodNeedsAMethodWithoutAnAnswer(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		o := newOutage(t)
+		o.cluster.Apply(o.node, "domain: routes\npolicies:\n"+
+			"- {name: free, group: g, routes: ['GET /a', '/b'], key: [client], limits: unlimited}\n"+
+			"- {name: others, group: g, routes: ['/**'], key: [client], limits: [{algorithm: sliding_log, rate: 100/h}]}\n")
+		for _, isCut := range []bool{false, true} {
+			o.cut(isCut)
+			for _, path := range []string{"/b", "/a"} {
+				v, err := o.local.Check(t.Context(), client.Request{Domain: "routes", Attributes: []client.Attribute{
+					{Key: "client", Value: "ann"}, {Key: "path", Value: path},
+				}})
+				if err != nil || (v.Policy == "others") != (path == "/a") {
+					t.Errorf("%s, cut %t: the policy is %q (%v), want others for /a alone", path, isCut, v.Policy, err)
+				}
+			}
+		}
+	})
+}
+
 // The routes of a policy have different ranks, so another policy of the group may rank between them.
 func TestDrawnRoutesRankAsAtANode(t *testing.T) { bubble.Run(t, testDrawnRoutesRankAsAtANode) }
 

@@ -13,7 +13,7 @@ import (
 // A described is the part of a policy's description that is the same for all requests. It is made at its first use.
 type described struct {
 	rank uint32
-	// entries has those of the policy's group, from its own best-ranked one on.
+	// These are the entries of the policy's group, from its own best-ranked one on.
 	entries []entry
 	once    sync.Once
 	policy  applied.Policy

@@ -62,7 +62,8 @@ func describeRoutes(p *applied.Policy, entries []entry) {
 
 // A routeSet has the expressions for the paths of those routes that share a method and a rank.
 type routeSet struct {
-	method string // is empty for every method
+	// An empty method stands for every method.
+	method string
 	rank   uint32
 	paths  []string
 }

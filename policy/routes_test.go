@@ -10,6 +10,7 @@ import (
 
 	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/attribute/urlpath"
+	"github.com/weir-io/weir/internal/base/applied"
 	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
@@ -266,6 +267,32 @@ func TestRoutesAreDescribedByMethod(t *testing.T) {
 		}
 		if len(got.Routes) != len(c.want) || !maps.Equal(paths, c.want) || got.Exact != c.exact {
 			t.Errorf("%s: got %v, exact %t; want %q, %t", c.policy, got.Routes, got.Exact, c.want, c.exact)
+		}
+	}
+}
+
+// Clients of v0.8.0 ignore the ranks of routes. They keep the policy only because its description is partial.
+func TestRoutesAreDescribedWithTheirRanks(t *testing.T) {
+	for _, c := range []struct {
+		fields    string
+		dependsOn []string
+		exact     bool
+	}{
+		{"", []string{"method", "path"}, true},
+		{`, when: 'attr["path"] != "/"'`, []string{"path"}, false},
+	} {
+		s := compile(t, doc("shop", "name: a, group: g, routes: ['/1/**', '/2']"+c.fields, "name: b, group: g, routes: ['/1/2/*']"))
+		describe := func(path string) applied.Policy {
+			var choice policy.Choice
+			s.Choose(policy.Facts{}, "shop", requestOf("PUT "+path), &choice)
+			return s.Describe("shop", requestOf("PUT "+path), &choice).Policies[0]
+		}
+		a, b := describe("/2"), describe("/1/2/3")
+		if len(a.Routes) != 2 || a.Routes[0].Rank >= b.Rank || b.Rank >= a.Routes[1].Rank {
+			t.Errorf("%q: got the routes %v, want one on each side of the rank %d", c.fields, a.Routes, b.Rank)
+		}
+		if !a.Partial || a.Exact != c.exact || !slices.Equal(a.DependsOn, c.dependsOn) {
+			t.Errorf("%q: got %+v, want it partial by %q, and exact %t", c.fields, a, c.dependsOn, c.exact)
 		}
 	}
 }

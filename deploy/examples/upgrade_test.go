@@ -39,8 +39,9 @@ policies:
 
 // A deployment has the binaries of a proxy and of the nodes behind it. The proxy asks the first node.
 type deployment struct {
-	name  string
-	proxy string // is empty for nginx
+	name string
+	// An empty proxy stands for nginx.
+	proxy string
 	nodes []string
 }
 
