@@ -171,3 +171,26 @@ func drawRoutes(random *rand.Rand, domain string) string {
 	}
 	return document
 }
+
+// Of two metered routes that differ only in spelling, a node applies the one that matches as written.
+func TestMeteredSpellingsWithoutAnAnswer(t *testing.T) {
+	bubble.Run(t, testMeteredSpellingsWithoutAnAnswer)
+}
+
+func testMeteredSpellingsWithoutAnAnswer(t *testing.T) {
+	const rest = "], group: g, key: [client], meter: true, limits: [{algorithm: fixed_window, rate: 100/d}]}\n"
+	o := newOutage(t)
+	o.cluster.Apply(o.node, "domain: routes\npolicies:\n"+
+		"- {name: plain, routes: [/items"+rest+"- {name: slash, routes: [/items/"+rest+"- {name: capital, routes: [/Items"+rest)
+	for _, isCut := range []bool{false, true} {
+		o.cut(isCut)
+		for _, c := range []struct{ path, want string }{{"/Items", "capital"}, {"/items", "plain"}, {"/items/", "slash"}} {
+			v, err := o.local.Check(t.Context(), client.Request{Domain: "routes", Attributes: []client.Attribute{
+				{Key: "client", Value: "ann"}, {Key: "path", Value: c.path},
+			}})
+			if err != nil || v.Policy != c.want {
+				t.Errorf("%s, cut %t: the policy is %q (%v), want %q", c.path, isCut, v.Policy, err, c.want)
+			}
+		}
+	}
+}

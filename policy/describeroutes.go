@@ -45,6 +45,9 @@ func describeRoutes(p *applied.Policy, entries []entry) {
 	} else {
 		p.Partial, p.DependsOn = true, append(p.DependsOn, httpattr.NamePath)
 	}
+	if billsBySpelling(entries) {
+		p.Partial, p.DependsOn = true, append(p.DependsOn, httpattr.NameMethod, httpattr.NamePath)
+	}
 	if !coversMore && routes[len(routes)-1].rank == p.Rank {
 		return
 	}
@@ -58,6 +61,18 @@ func describeRoutes(p *applied.Policy, entries []entry) {
 		}
 	}
 	p.Partial, p.DependsOn = true, append(p.DependsOn, httpattr.NameMethod, httpattr.NamePath)
+}
+
+// billsBySpelling reports whether the first entry's policy is metered, and a later metered policy has one of its routes in
+// another spelling. That policy may then be billed instead, which a client cannot tell from the expressions.
+func billsBySpelling(entries []entry) bool {
+	own := entries[0].rank.policy
+	return own.Meter != nil && slices.ContainsFunc(entries, func(other entry) bool {
+		isRival := other.route != nil && other.rank.policy != own && other.rank.policy.Meter != nil
+		return isRival && slices.ContainsFunc(own.Routes, func(r route.Route) bool {
+			return r.Folded.Values[0] == other.route.Folded.Values[0] && r.Path.Values[0] != other.route.Path.Values[0]
+		})
+	})
 }
 
 // A routeSet has the expressions for the paths of those routes that share a method and a rank.
