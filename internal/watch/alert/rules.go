@@ -28,6 +28,7 @@ var scrapeRules = []rule{
 		promQL: `absent(up{job="weir"})
 			  or count by (job) (up{job="weir"})
 			    < max by (job) (sum by (job, instance) (weir_members{job="weir", state!="leaving"}))`,
+		condition:   "Prometheus finds no node or fewer than there are members for 2 min",
 		summary:     "Prometheus finds no node, or fewer than the cluster has members",
 		description: "Look for pods that are deleted, evicted or pending, and check the discovery of targets.",
 	},
@@ -35,6 +36,7 @@ var scrapeRules = []rule{
 		name: "WeirTargetsMissing", severity: warning, hold: 10 * minute,
 		// A node that has stopped in good order, or was given up, is no member any more.
 		promQL:      `count by (job) (up{job="weir"}) < max_over_time(count by (job) (up{job="weir"})[1h:1m])`,
+		condition:   "Prometheus finds fewer nodes than in the last hour for 10 min",
 		summary:     "Prometheus finds fewer nodes than earlier in the last hour",
 		description: "Unless you have scaled the cluster down, look for pods that are deleted, evicted or pending.",
 	},

@@ -74,3 +74,20 @@ func TestRulesFileIsCurrent(t *testing.T) {
 		t.Error("deploy/prometheus/rules.yaml differs from rules.go: run go generate ./internal/watch/alert")
 	}
 }
+
+// The table of alerts in the runbooks has the severities and the conditions of the rules. Rules with one name share a row.
+func TestRunbooksListTheConditions(t *testing.T) {
+	severities, conditions := map[string][]string{}, map[string][]string{}
+	for _, r := range slices.Concat(rules, scrapeRules) {
+		severities[r.name] = append(severities[r.name], r.severity)
+		conditions[r.name] = append(conditions[r.name], r.condition)
+	}
+	page := strings.ReplaceAll(string(must(os.ReadFile("../../../docs/runbooks.md"))), "`", "")
+	for name := range conditions {
+		row := fmt.Sprintf("| [%s](#%s) | %s | %s |\n",
+			name, strings.ToLower(name), strings.Join(severities[name], ", "), strings.Join(conditions[name], "; or "))
+		if !strings.Contains(page, row) {
+			t.Errorf("the table of docs/runbooks.md lacks this row:\n%s", row)
+		}
+	}
+}
