@@ -28,12 +28,13 @@
 //
 // # At most once, or at least once
 //
-// A node that breaks off in the middle of a check may have counted it before it broke,
-// and the next node counts it again. The error is on the safe side: a limit never
-// admits more for it. A permit of a concurrency limit that got lost in that way frees
-// itself after the limit's ttl. Requests that give hits back are never sent twice, for the
-// same reason. Neither are those of [Client.Reserve] and [Client.Report], whose hits may be
-// many: see [ErrUnknownOutcome].
+// A node that fails in the middle of a check may already have counted it. The client repeats
+// the check at the next node with the same id, so the key's owner counts it once and returns the
+// same permit. A repeat can still count twice if the owner has forgotten the id, or if all its
+// limits are unmetered and last at most a minute. docs/guarantees.md lists the exceptions.
+//
+// [Client.Reserve] never sends its request twice. [Client.Report] and [Client.Refund] do so only
+// if it has an IdempotencyKey: see [ErrUnknownOutcome].
 //
 // # Concurrency
 //

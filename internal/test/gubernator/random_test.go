@@ -18,7 +18,7 @@ var (
 )
 
 // A client asks about one limit, and knows what Gubernator said last. It makes no call after which the
-// counts of the products differ, as docs/gubernator.md lists them.
+// counts of the products differ, as docs/protocols.md lists them.
 type client struct {
 	request *guber.RateLimitReq
 	known   bool // Gubernator has the key

@@ -37,7 +37,7 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-// cells is the table of docs/security.md, written apart from the one under test. The first row that matches counts.
+// cells is the table of docs/access.md, written apart from the one under test. The first row that matches counts.
 var cells = []struct {
 	calls, roles string
 	cluster      bool
