@@ -83,6 +83,12 @@ Start with:
   weir serve                                one node with sample policies
   weir check demo user=alice path=/login    ask it
 
+Other ways to run it:
+
+  weir proxy --policies FILE --upstream URL    limit an HTTP service with one process
+  weir serve --stateless --join HOST:PORT ...  a cluster without disks: weir docs stateless
+  package node/embedded                        inside a Go service: weir docs embedding
+
 Commands that talk to a node take --addr, WEIR_ADDR or the address in the --config file, and --tls-ca and --key-file or WEIR_KEY if the node asks for them. Exit codes: 0 yes, 1 error, 2 wrong usage, 3 a negative result, such as a denied request.`
 
 // run runs one command line and returns its exit code. Ending ctx asks it to stop.
