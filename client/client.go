@@ -22,6 +22,7 @@ const DefaultTimeout = 500 * time.Millisecond
 type Client struct {
 	nodes    *transport.Client
 	life     *life
+	closing  sync.Once
 	timeout  time.Duration
 	noAnswer *FailMode // nil: an error
 	// late is cancelLate, bound once.
@@ -208,8 +209,13 @@ func DialContext(ctx context.Context, addrs []string, opts ...Option) (*Client, 
 
 // Close closes the connections and waits for the client's goroutines. Calls under way fail.
 // It first makes one more attempt to report what [FailLocal] has admitted.
+// A second Close waits for the first, and returns nil.
 func (c *Client) Close() error {
-	c.life.end()
-	c.flushBacklog()
-	return c.nodes.Close()
+	var err error
+	c.closing.Do(func() {
+		c.life.end()
+		c.flushBacklog()
+		err = c.nodes.Close()
+	})
+	return err
 }

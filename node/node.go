@@ -128,7 +128,16 @@ func (n *Node) ReportCrashes() error {
 // finishTime are cancelled, which the log says and which is not an error: a client that reads no
 // answers must not make a stop fail. If the node cannot leave the table, for lack of a quorum, it
 // stops all the same: its rows move once the others have a leader again.
-func (n *Node) Close(ctx context.Context) error { return n.lastInstance().close(ctx) }
+//
+// If ctx ends during Close, the remaining steps are cut short. A ctx that has ended before the call is ignored, because it is
+// usually the one that told the program to stop. Each step then has only its own timeout. To stop at once, call [Node.Kill].
+// A second Close waits for the first, and returns nil.
+func (n *Node) Close(ctx context.Context) error {
+	if ctx.Err() != nil {
+		ctx = context.WithoutCancel(ctx)
+	}
+	return n.lastInstance().close(ctx)
+}
 
 // Kill stops the node as a crash would: nothing is drained, no peer is told.
 func (n *Node) Kill() { n.lastInstance().abort(0) }

@@ -90,6 +90,10 @@ func (n *Node) Addresses() node.Addresses { return n.node.Addresses() }
 
 // Close closes the client, hands the node's counts to the other copies, and stops the node. Call it after the service has
 // finished its requests. An exit without Close is a crash, which costs the last hits.
+//
+// The counts are handed over even if ctx is already cancelled or past its deadline, so ctx may be that of
+// [os/signal.NotifyContext]. That usually takes a few seconds, and about 30 s if the other copies do not respond. Only a ctx
+// that ends during Close cuts the handover short. A second Close waits for the first, and returns nil.
 func (n *Node) Close(ctx context.Context) error {
 	return errors.Join(n.client.Close(), n.node.Close(ctx))
 }

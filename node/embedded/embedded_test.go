@@ -40,9 +40,9 @@ func start(t *testing.T, cfg embedded.Config) *embedded.Node {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		now, cancel := context.WithCancel(context.Background())
-		cancel()
-		_ = n.Close(now) // the test may have closed it
+		soon, cancel := context.WithTimeout(context.Background(), time.Millisecond)
+		defer cancel()
+		_ = n.Close(soon) // it may report the deadline
 	})
 	return n
 }
