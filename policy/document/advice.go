@@ -12,6 +12,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/attribute/route"
 	"github.com/weir-io/weir/policy/pattern"
 	"github.com/weir-io/weir/policy/strictyaml"
 )
@@ -25,7 +26,7 @@ func (r *reader) warn(at *token.Token, path, format string, args ...any) {
 // stars do not cross slashes, and else of a pattern in another spelling than its attribute has.
 func (r *reader) adviseGlob(attribute string, n ast.Node, path string, p pattern.Pattern) {
 	if attribute == httpattr.NamePath {
-		if why := otherNotation(p.Text); why != "" {
+		if why := route.AdvisePath(p.Text); why != "" {
 			r.warn(n.GetToken(), path, "%s", why)
 			return
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/attribute/reserved"
+	"github.com/weir-io/weir/internal/attribute/route"
 	"github.com/weir-io/weir/internal/attribute/urlpath"
 	"github.com/weir-io/weir/policy/canon"
 	"github.com/weir-io/weir/policy/pattern"
@@ -213,6 +214,13 @@ func (r *reader) readTemplates(f *strictyaml.Field) {
 			}
 			if err := t.Add(s); err != nil {
 				r.Report(n.GetToken(), path, "%v", err)
+				continue
+			}
+			if a.Name != httpattr.NamePath {
+				continue
+			}
+			if why := route.AdviseTemplate(s); why != "" {
+				r.warn(n.GetToken(), path, "%s", why)
 			}
 		}
 		r.templates[a.Name] = t

@@ -64,9 +64,8 @@ func (r *reader) route(n ast.Node, path string) (route.Route, bool) {
 		r.Report(n.GetToken(), path, "%v", err)
 		return route.Route{}, false
 	}
-	if method != "" && !slices.Contains(methods, method) {
-		r.warn(n.GetToken(), path, "%s is not a standard method: check its spelling, or leave it out to match every method",
-			strictyaml.Clip(method))
+	if why := route.AdviseMethod(method, glob); why != "" {
+		r.warn(n.GetToken(), path, "%s", why)
 	}
 	r.adviseGlob(httpattr.NamePath, n, path, pattern.Pattern{Text: glob})
 	return one, true

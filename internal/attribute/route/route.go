@@ -1,4 +1,5 @@
 // Package route reads routes such as "POST /login" or "/v1/orders/*/lines", which select requests by method and path.
+// It also recognises the notations of other routers, and says what to write in their place.
 //
 // The package is pure. A [Route] is immutable and safe for concurrent use.
 package route
@@ -28,7 +29,7 @@ var syntax = regexp.MustCompile(`^(?:([A-Za-z]+) +)?(/[^\s?#%;]*)$`)
 func Split(text string) (method, path string, err error) {
 	parts := syntax.FindStringSubmatch(strings.TrimSpace(text))
 	if parts == nil {
-		return "", "", errors.New("is not a route: write one as /v1/** or 'POST /login', without query and escapes")
+		return "", "", errors.New("is not a route: " + whyMalformed(strings.TrimSpace(text)))
 	}
 	return strings.ToUpper(parts[1]), parts[2], nil
 }
