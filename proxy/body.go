@@ -48,7 +48,8 @@ func (p *Proxy) setBodyRoutes() (err error) {
 	case !hasSource && len(p.cfg.ReadBody) > 0:
 		return errors.New("nothing uses the bodies: take an attribute from them, as account=form:username")
 	}
-	p.bodyRoutes, err = parseRoutes(p.cfg.ReadBody)
+	warn := p.warnOfRoute("a route of --read-body may miss requests, whose bodies are then not read")
+	p.bodyRoutes, err = parseRoutes(p.cfg.ReadBody, warn)
 	p.missingFields = make([]atomic.Int64, len(p.bodyRoutes))
 	return err
 }

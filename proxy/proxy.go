@@ -58,7 +58,8 @@ type Config struct {
 	// TokenHeader names a header that may have the token in place of Authorization, such as X-Api-Key.
 	TokenHeader string
 	// RequireToken has the routes that answer 401 without a valid token. ReadBody has those whose bodies give
-	// attributes. A route is a glob for the path, after an optional method: "/v1/**", "POST /login".
+	// attributes. A route is a glob for the path, after an optional method: "/v1/**", "POST /login". A whole segment
+	// {name} or :name means *. Other notations of routers count as plain text, and Logger gets a warning for each such route.
 	RequireToken, ReadBody []string
 	// API says what the service speaks: "llm" (docs/models.md), "mcp" (docs/mcp.md), "grpc", or "" for any HTTP.
 	// An Upstream with the scheme h2c gets HTTP/2 without TLS, and has the effects of "grpc" too.

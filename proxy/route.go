@@ -22,8 +22,9 @@ type route struct {
 
 type routes []route
 
-// parseRoutes reads routes of the form "POST /login" or "/v1/**".
-func parseRoutes(texts []string) (routes, error) {
+// parseRoutes reads routes of the form "POST /login", "/v1/**" or "/users/{id}". It calls warn for each route that may
+// not match what its author meant.
+func parseRoutes(texts []string, warn func(route, advice string)) (routes, error) {
 	var all routes
 	for _, text := range texts {
 		method, glob, err := routesyntax.Split(text)
@@ -34,9 +35,24 @@ func parseRoutes(texts []string) (routes, error) {
 		if err != nil {
 			return nil, fmt.Errorf("route %.80q: %w", text, err)
 		}
-		all = append(all, route{strings.TrimSpace(text), method, pattern.One(path)})
+		text = strings.TrimSpace(text)
+		advice := []string{routesyntax.AdviseMethod(method, glob), routesyntax.AdviseExpanded(glob)}
+		if expanded, err := pattern.Parse(loosePath(routesyntax.ExpandParameters(glob)), false); err == nil {
+			path = expanded
+		} else { // earlier releases start with this route
+			advice = append(advice, fmt.Sprintf("its parameters count as plain text, since it would have %v: end it with /**", err))
+		}
+		if advice = slices.DeleteFunc(advice, func(why string) bool { return why == "" }); len(advice) > 0 {
+			warn(text, strings.Join(advice, "; "))
+		}
+		all = append(all, route{text, method, pattern.One(path)})
 	}
 	return all, nil
+}
+
+// warnOfRoute returns a function that logs a message with the advice on a route.
+func (p *Proxy) warnOfRoute(message string) func(route, advice string) {
+	return func(route, advice string) { p.log.Warn(message, "route", route, "advice", advice) }
 }
 
 // loosePath returns a path in normal form without what many routers ignore: letter case, parameters such as

@@ -40,7 +40,8 @@ func (p *Proxy) openTokens() (err error) {
 	case !used:
 		return errors.New("nothing uses the tokens: take an attribute from a claim, as user=jwt:sub")
 	}
-	if t.required, err = parseRoutes(p.cfg.RequireToken); err != nil {
+	warn := p.warnOfRoute("a route of --require-token may miss requests, which then need no token")
+	if t.required, err = parseRoutes(p.cfg.RequireToken, warn); err != nil {
 		return err
 	}
 	if t.verifier, err = usertoken.New(cfg, nil); err != nil {
