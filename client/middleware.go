@@ -109,7 +109,7 @@ type MiddlewareOptions struct {
 //   - The answer is also 400 if the check has an attribute twice, or has a path and the
 //     request's target is [httpattr.Ambiguous].
 //   - If the check has the request's path and that has "%2F", it counts both with a slash in that place
-//     and as one segment. Such a path is refused if it has more than 2,048 bytes.
+//     and as one segment.
 //   - If no policy applies to the first 20 requests, or an attribute is empty in all of them,
 //     that is logged to [log/slog.Default].
 func Middleware(c Checker, request func(*http.Request) Request, opts MiddlewareOptions) func(http.Handler) http.Handler {
@@ -300,7 +300,7 @@ func checkable(r Request) Request {
 		case a.Value == "": // left out
 		case isEnds(a):
 			ends = append(ends, Attribute{a.Key, httpattr.Value(a.Value)})
-		case a.Key == httpattr.NamePath: // policies of its prefix still apply
+		case isPath(a) || isRawPath(a): // policies of its prefix still apply
 			own, ends = append(own, Attribute{a.Key, httpattr.PathValue(a.Value)}), appendEnds(ends, a.Key, a.Value)
 		default:
 			own, ends = append(own, Attribute{a.Key, httpattr.Value(a.Value)}), appendEnds(ends, a.Key, a.Value)

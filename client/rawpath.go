@@ -21,13 +21,14 @@ func withRawPath(r *http.Request, attributes []Attribute) ([]Attribute, urlpath.
 	if !urlpath.HasEscapedSlash(written) || slices.ContainsFunc(attributes, isRawPath) {
 		return attributes, ""
 	}
-	if path, _ := httpattr.Path(target); !slices.Contains(attributes, Attribute{httpattr.NamePath, path}) {
+	path, _ := httpattr.Path(target)
+	if !slices.ContainsFunc(attributes, func(a Attribute) bool { return isPath(a) && httpattr.PathValue(a.Value) == path }) {
 		return attributes, ""
 	}
-	raw, cause := urlpath.Raw(urlpath.MergeSlashes(urlpath.Of(written))) // Go's routers read no host in "//x/a"
 	attributes = slices.DeleteFunc(slices.Clone(attributes), func(a Attribute) bool { return a.Value == "" })
-	if cause != "" || len(attributes) >= bounds.MaxAttributes {
+	if len(attributes) >= bounds.MaxAttributes && !slices.ContainsFunc(attributes, isEnds) { // checkable drops ends for room
 		return nil, urlpath.NoRoom
 	}
+	raw := urlpath.RawText(urlpath.MergeSlashes(urlpath.Of(written))) // Go's routers read no host in "//x/a"
 	return append(attributes, Attribute{urlpath.RawAttribute, raw}), ""
 }

@@ -28,7 +28,11 @@ func withPath(attributes []Attribute, reading string) []Attribute {
 	})
 	other = append(other, Attribute{httpattr.NamePath, httpattr.PathValue(reading)})
 	if name, ends, ok := httpattr.Ends(httpattr.NamePath, reading); ok {
-		other = append(other, Attribute{name, ends})
+		return append(other, Attribute{name, ends})
+	}
+	if escaped := valueOf(attributes, httpattr.EndsPrefix+urlpath.RawAttribute); escaped != "" { // see [urlpath.RawText]
+		ends, _ := urlpath.Unescape(escaped)
+		other = append(other, Attribute{httpattr.EndsPrefix + httpattr.NamePath, ends})
 	}
 	return other
 }

@@ -26,7 +26,8 @@ func (c requiringReadings) Check(ctx context.Context, r client.Request) (client.
 	}
 	target := targetOf(ctx.Value(exchangeKey{}).(*exchange).request)
 	if cause := urlpath.RefusalWithoutReadings(target); cause != "" {
-		if own, _ := urlpath.Raw(target); own != raw { // a source has replaced the path that the service gets
+		own, noRoom := urlpath.Raw(target)
+		if own != raw || noRoom != "" { // a source has replaced the path that the service gets
 			return client.Verdict{}, refusalError(cause)
 		}
 	}

@@ -44,7 +44,7 @@ type message struct {
 
 // A descriptor is one RateLimitDescriptor.
 type descriptor struct {
-	// rawPath is the path as it was written, or "" if it has only one reading.
+	// rawPath is what [urlpath.Raw] returns for the path.
 	rawPath    string
 	first, end int    // its entries
 	hits       uint64 // its own, if own is set; else those of the call
@@ -148,7 +148,7 @@ func (m *message) notePaths() (cause urlpath.Cause) {
 	return cause
 }
 
-// rawPathOf returns the value of [urlpath.RawAttribute] for a descriptor, or why the descriptor is refused.
+// rawPathOf returns the text of [urlpath.RawAttribute] for a descriptor, or why the descriptor is refused.
 func rawPathOf(entries []envoyattr.Entry) (raw string, cause urlpath.Cause) {
 	// The attribute path comes from the first entry of that name, or else from the first :path.
 	source := slices.IndexFunc(entries, func(e envoyattr.Entry) bool { return e.Key == httpattr.NamePath })
@@ -163,6 +163,10 @@ func rawPathOf(entries []envoyattr.Entry) (raw string, cause urlpath.Cause) {
 		if i == source {
 			value, noRoom := urlpath.Raw(e.Value)
 			raw, cause = value, cmp.Or(cause, noRoom)
+			isOneReading := !urlpath.HasEscapedSlash(raw) && urlpath.RefusalWithoutReadings(e.Value) == ""
+			if isOneReading && e.Key == httpattr.NamePath { // this entry is not decoded, so it lacks the reading with slashes
+				raw = urlpath.WithSlashes(raw)
+			}
 		} else if e.Value != entries[source].Value {
 			cause = cmp.Or(cause, urlpath.RefusalWithoutReadings(e.Value))
 		}
@@ -216,9 +220,15 @@ func (m *message) request(d *descriptor, k *known) limiter.Request {
 	}
 	m.named = envoyattr.Append(m.named[:0], entries)
 	if d.rawPath != "" {
-		m.named = append(m.named, envoyattr.Entry{Key: urlpath.RawAttribute, Value: d.rawPath})
+		m.named = append(m.named, envoyattr.Entry{Key: urlpath.RawAttribute, Value: httpattr.PathValue(d.rawPath)})
 	}
 	m.named = envoyattr.WithEnds(m.named, entries)
+	if name, ends, ok := httpattr.Ends(urlpath.RawAttribute, d.rawPath); ok {
+		hasEnds := slices.ContainsFunc(m.named, func(e envoyattr.Entry) bool { return e.Key == name })
+		if !hasEnds && len(m.named) < bounds.MaxAttributes {
+			m.named = append(m.named, envoyattr.Entry{Key: name, Value: ends})
+		}
+	}
 	first := len(m.attributes)
 	for _, e := range m.named {
 		m.attributes = append(m.attributes, policy.Attribute{Key: e.Key, Value: e.Value})

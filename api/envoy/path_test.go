@@ -8,6 +8,7 @@ import (
 
 	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/longpath"
 )
 
 func TestAmbiguousPathIsOverTheLimit(t *testing.T) { bubble.Run(t, testAmbiguousPathIsOverTheLimit) }
@@ -44,4 +45,30 @@ policies:
 			t.Errorf("step %d: the body is %q", i, body)
 		}
 	}
+}
+
+func TestLongPathsWithAnEscapedSlash(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		client := rlsv3.NewRateLimitServiceClient(apitest.Open(t, longpath.Policies).Conn)
+		check := func(key string, c longpath.Case) {
+			r, err := client.ShouldRateLimit(t.Context(), &request{Domain: "site", Descriptors: []*descriptor{of(key, c.Target)}})
+			allowed := r.GetOverallCode() == rlsv3.RateLimitResponse_OK
+			if err != nil || allowed != c.Allowed || len(r.GetStatuses()) != 1 {
+				t.Errorf("%s, as %s: got %q, %v; want one status with allowed = %v", c.Name, key, told(r), err, c.Allowed)
+			}
+		}
+		for _, c := range longpath.Cases() {
+			check(":path", c)
+		}
+		id := "a%2F" + strings.Repeat("x", 3000)
+		for _, c := range []longpath.Case{ // policies see an entry named path as it was sent
+			{Name: "no route", Target: "/fit/" + id, Allowed: true},
+			{Name: "the slash in its segment", Target: "/projects/" + id + "/export"},
+			{Name: "the slash between segments", Target: "/users/" + id + "/keys"},
+			{Name: "the end of the segment", Target: "/files/" + id + ".json"},
+			{Name: "exempt under one reading", Target: "/pkg/" + id},
+		} {
+			check("path", c)
+		}
+	})
 }

@@ -194,7 +194,7 @@ func withRawPath(attributes []policy.Attribute, pairs [][]byte) ([]policy.Attrib
 	case len(attributes) == bounds.MaxAttributes:
 		return attributes, urlpath.NoRoom
 	}
-	return append(attributes, policy.Attribute{Key: urlpath.RawAttribute, Value: raw}), ""
+	return append(attributes, policy.Attribute{Key: urlpath.RawAttribute, Value: httpattr.PathValue(raw)}), ""
 }
 
 // refuse denies a check for a cause and logs it. It reports false, and does nothing, if the cause is "".
@@ -236,6 +236,10 @@ func withEnds(attributes []policy.Attribute, pairs [][]byte) []policy.Attribute 
 		}
 		if pathAdded && attribute == ":path" {
 			for name, value := range (httpattr.Request{Target: text}).Ends() {
+				add(name, value)
+			}
+			raw, _ := urlpath.Raw(text) // withRawPath has refused a target with a cause
+			if name, value, ok := httpattr.Ends(urlpath.RawAttribute, raw); ok {
 				add(name, value)
 			}
 		}

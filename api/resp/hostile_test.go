@@ -16,6 +16,7 @@ import (
 	"github.com/weir-io/weir/api/admission"
 	"github.com/weir-io/weir/api/resp"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/longpath"
 )
 
 func TestHostileInput(t *testing.T) { bubble.Run(t, testHostileInput) }
@@ -135,6 +136,18 @@ func testAmbiguousTargetIsRefused(t *testing.T) {
 	if got, want := c.ask(t, "WEIR.CHECK", "shop", "1", ":path", "//x/files/a"), "[0 2 0 -1 2800]"; got != want {
 		t.Errorf("a path with two readings: got %s, want %s", got, want)
 	}
+}
+
+func TestLongPathsWithAnEscapedSlash(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		conn := open(t, longpath.Policies).dial(t)
+		for _, c := range longpath.Cases() {
+			want := map[bool]string{true: "[0 ", false: "[1 0 "}[c.Allowed]
+			if got := conn.ask(t, "WEIR.CHECK", "site", "1", ":path", c.Target); !strings.HasPrefix(got, want) {
+				t.Errorf("%s: got %s, want it to begin with %s", c.Name, got, want)
+			}
+		}
+	})
 }
 
 func TestBounds(t *testing.T) { bubble.Run(t, testBounds) }

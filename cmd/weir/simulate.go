@@ -16,6 +16,7 @@ import (
 	"github.com/weir-io/weir/cmd/weir/internal/input"
 	"github.com/weir-io/weir/cmd/weir/internal/logfiles"
 	"github.com/weir-io/weir/cmd/weir/internal/settings"
+	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/attribute/urlpath"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
@@ -171,7 +172,10 @@ func (c *simulateCmd) simulateWithin(ctx context.Context, s *console.Streams, in
 			attrs = append(attrs, policy.Attribute{Key: name, Value: value})
 		}
 		if raw, _ := urlpath.Raw(rec.Request.Target); raw != "" {
-			attrs = append(attrs, policy.Attribute{Key: urlpath.RawAttribute, Value: raw})
+			attrs = append(attrs, policy.Attribute{Key: urlpath.RawAttribute, Value: httpattr.PathValue(raw)})
+			if name, ends, ok := httpattr.Ends(urlpath.RawAttribute, raw); ok {
+				attrs = append(attrs, policy.Attribute{Key: name, Value: ends})
+			}
 		}
 		request := simulate.Request{Domain: domain, Attributes: attrs, Time: rec.Time.UnixNano()}
 		if rec.Seconds {

@@ -170,7 +170,10 @@ func (d *description) addRawPath() urlpath.Cause {
 	if count >= bounds.MaxAttributes || d.has(urlpath.RawAttribute) {
 		return urlpath.NoRoom
 	}
-	d.others = append(d.others, attribute{urlpath.RawAttribute, raw})
+	d.others = append(d.others, attribute{urlpath.RawAttribute, httpattr.PathValue(raw)})
+	if name, value, ok := httpattr.Ends(urlpath.RawAttribute, raw); ok {
+		d.ends = append(d.ends, attribute{name, value})
+	}
 	return ""
 }
 

@@ -21,18 +21,34 @@ const (
 	OtherBill Cause = "the path begins with //, so it could be billed in two ways: remove one slash"
 )
 
-// Raw returns the value of [RawAttribute] for a request target, or "" if its path has only one reading. The cause is
-// [NoRoom] if the path cannot be the value of an attribute.
-func Raw(target string) (value string, cause Cause) {
+// Raw returns [RawText] for the path of a request target, or "" if that path has only one reading. The cause is [NoRoom]
+// if the path cannot be the value of an attribute, and has more readings than those of an escaped slash.
+func Raw(target string) (text string, cause Cause) {
 	if !hasReadings(target) {
 		return "", ""
 	}
 	path := asWritten(target)
-	if len(path) > bounds.MaxValue || !utf8.ValidString(path) {
+	if !isValue(path) && RefusalWithoutReadings(target) != "" {
 		return "", NoRoom
 	}
-	return path, ""
+	return RawText(path), ""
 }
+
+// RawText returns the text of [RawAttribute] for a path as it was written. The caller shortens that text as it shortens
+// the attribute path, and adds its ends.
+//
+// A path that can be the value of an attribute stays as it is. A hash would hide the escapes of any other path from the
+// node. So the text is then the reading that keeps each escaped slash within its segment, with only "%" escaped. The
+// attribute path has the other reading.
+func RawText(path string) string {
+	if isValue(path) {
+		return path
+	}
+	reading, _ := Unescape(keepSlashes.Replace(path))
+	return strings.ReplaceAll(MergeSlashes(reading), "%", "%25")
+}
+
+func isValue(path string) bool { return len(path) <= bounds.MaxValue && utf8.ValidString(path) }
 
 // ReadingsOf returns the [Readings] of a request target of any length, or nil if its path has only one.
 func ReadingsOf(target string) []string {
