@@ -126,7 +126,11 @@ func Middleware(c Checker, request func(*http.Request) Request, opts MiddlewareO
 	m := &middleware{checker: c, request: request, opts: opts}
 	return func(next http.Handler) http.Handler {
 		next = keepFields(next)
-		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { m.serve(w, r, next) })
+		var handlers []*http.Handler
+		if !opts.hasCosts() { // a cost is billed once, also if the handler calls itself
+			handlers = append(handlers, &next)
+		}
+		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { m.serve(w, r, next, handlers) })
 	}
 }
 
@@ -150,7 +154,7 @@ type middleware struct {
 	noStatus warning
 }
 
-func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Handler) {
+func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Handler, handlers []*http.Handler) {
 	if m.opts.Skip(r) {
 		next.ServeHTTP(w, r)
 		return
@@ -167,7 +171,7 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 		write(w, httpverdict.StatusMalformed, httpverdict.Refusal(httpverdict.StatusMalformed, string(cause)))
 		return
 	}
-	own := &passage{request: request, requestHeader: r.Header, responseHeader: w.Header()}
+	own := &passage{request: request, requestHeader: r.Header, responseHeader: w.Header(), handlers: handlers}
 	defer own.close()
 	outer := passageOf(r.Context(), m)
 	if outer != nil && m.sameExchange(outer, own) && own.continues(outer) {

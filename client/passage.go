@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"reflect"
+	"slices"
 	"sync/atomic"
 )
 
@@ -14,6 +15,8 @@ type passage struct {
 	request Request
 	// requestHeader and responseHeader identify an HTTP request and its response. They are nil in interceptors.
 	requestHeader, responseHeader http.Header
+	// handlers lists the limited handlers that the request has entered since it was counted. It is nil in interceptors.
+	handlers []*http.Handler
 	// verdict is set before the request goes on. It stays nil if no node has answered.
 	verdict *Verdict
 	// closed is set once the request has entered the limiter again, or has left it.
@@ -26,15 +29,17 @@ func passageOf(ctx context.Context, limiter any) *passage {
 	return p
 }
 
-// continues reports whether outer has admitted the same check and is still open. In that case it closes outer.
+// continues reports whether outer has admitted the same check for other handlers, and is still open. In that case it
+// closes outer.
 func (p *passage) continues(outer *passage) bool {
 	admitted := outer.verdict == nil || outer.verdict.Allowed
-	return admitted && reflect.DeepEqual(p.request, outer.request) && !outer.closed.Swap(true)
+	recursive := slices.ContainsFunc(p.handlers, func(h *http.Handler) bool { return slices.Contains(outer.handlers, h) })
+	return admitted && !recursive && reflect.DeepEqual(p.request, outer.request) && !outer.closed.Swap(true)
 }
 
 // inherit gives p the verdict of outer, and returns a context with p and that verdict.
 func (p *passage) inherit(ctx context.Context, limiter any, outer *passage) context.Context {
-	p.verdict = outer.verdict
+	p.verdict, p.handlers = outer.verdict, slices.Concat(outer.handlers, p.handlers)
 	if p.verdict != nil {
 		ctx = context.WithValue(ctx, verdictKey{}, *p.verdict)
 	}

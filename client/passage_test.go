@@ -83,6 +83,17 @@ func TestMiddlewareTakesOneHitBeforeTheHandler(t *testing.T) {
 		{"two limiters", func(a, b middleware) http.Handler { return a(b(a(b(served)))) }, 2},
 		{"calls from a handler", func(a, _ middleware) http.Handler { return fourCalls(a(served)) }, 4},
 		{"calls below the limiter", func(a, _ middleware) http.Handler { return a(fourCalls(a(served))) }, 4},
+		{"a handler that calls itself", func(a, _ middleware) http.Handler {
+			var limited http.Handler
+			calls := 0
+			limited = a(a(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				calls++
+				if calls < 4 {
+					limited.ServeHTTP(w, r)
+				}
+			})))
+			return limited
+		}, 4},
 		{"subrequests", func(a, _ middleware) http.Handler { return a(fourCalls(subrequest(a(served)))) }, 5},
 	} {
 		bubble.Subtest(t, tt.name, func(t *testing.T) {
