@@ -4,7 +4,7 @@ policies:
   - {name: two, match: {path: [/two, /two/**, /café]}, key: [user], limits: [{algorithm: sliding_log, rate: 2/1h}]}
   - {name: address, match: {path: /address}, key: [user, client_ip], limits: [{algorithm: sliding_log, rate: 1/1h}]}
   - name: closed
-    match: {path: [/closed/**, /health, /**/*.zip, /projects/*/export]}
+    match: {path: [/closed/**, /health, /**/*.zip, /projects/*/export, /files/*.json]}
     key: []
     limits: [{algorithm: token_bucket, rate: 0/s}]
   - {name: host, match: {host: closed.example}, key: [], limits: [{algorithm: token_bucket, rate: 0/s}]}

@@ -121,6 +121,22 @@ def test_case(cluster, apps, app, case, user):
             eventually(lambda: left(cluster, user, step["get"]), step["left"])
 
 
+# Routers in Python get a decoded path, so it has one reading there.
+@pytest.mark.parametrize("app", ["express", "express-oldest", "fastify", "hono", "fetch", "koa", "go", "proxy"])
+def test_a_long_path_counts_with_the_slash_in_its_segment(apps: dict[str, str], app: str, user: dict[str, str]) -> None:
+    for target, status in {
+        "/projects/a%2F<long>/export": 429,
+        "/projects/a%2f<long>/%65xport": 429,
+        "/projects/a%2F<long>/%2565xport": 200,
+        "/projects/a%2F" + "%25" * 1000 + "/export": 429,
+        "/projects" + "/" * 3000 + "a%2Fb/export": 429,
+        "/projects/a%2Fb/export;<long>": 429,
+        "/files/a%2F<long>.json": 429,
+        "/files/a%2F<long>.css": 200,
+    }.items():
+        assert get(apps[app], expand(target), user).status == status, target[:40]
+
+
 @pytest.mark.parametrize("app", ALL)
 def test_a_prepaid_balance_asks_for_credit_and_promises_no_time(cluster, apps, app, user):
     cluster.client.grant(user["X-User"], "wallet/credit", 10, id="pay")

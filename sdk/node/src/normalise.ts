@@ -62,12 +62,14 @@ export function pathOf(target: string): string {
   return AMBIGUOUS_PATH.test(raw) ? "" : unescape(raw).replace(/\/{2,}/g, "/");
 }
 
-/** Returns the path as it was written if it has "%2F", and otherwise "". Nodes then also count "a%2Fb" as one segment. */
+/**
+ * Returns the path as it was written if it has "%2F", and otherwise "". Nodes then also count "a%2Fb" as one segment.
+ * A hash would hide the escapes of a long path, so that is decoded first, with U+E000 for "%2F" and "%25" for "%".
+ */
 export function rawPathOf(target: string): string {
   const raw = /%2f/i.test(target) ? asWritten(target) : "";
   if (!/%2f/i.test(raw)) return "";
-  if (!fits(raw)) throw new BadRequest("the path has an escaped slash, and is too long to be checked");
-  return raw;
+  return fits(raw) ? raw : unescape(raw.replace(/%2f/gi, "\ue000")).replace(/\/{2,}/g, "/").replaceAll("%", "%25");
 }
 
 /** Returns a path in lower case and without a final slash. */

@@ -110,7 +110,7 @@ export function sentAttributes(attributes: Attributes): Iterable<[string, string
   const long = entries.filter(([, text]) => !fits(text));
   for (const entry of long) {
     const [name, text] = entry;
-    entry[1] = name === "path" ? shortPath(text) : digest(text);
+    entry[1] = name === "path" || name === "weir.raw_path" ? shortPath(text) : digest(text);
     if (entries.length < MAX_ATTRIBUTES) entries.push([`weir.ends:${name}`.slice(0, 64), ends(text)]);
   }
   return long.length > 0 ? new Map(entries) : entries; // names that were cut may be equal

@@ -123,7 +123,7 @@ def encode_attributes(attributes: Attributes) -> dict[str, str]:
         raw = to_bytes(name, value)
         if not is_value(raw):
             hashed.append((f"weir.ends:{name}"[:64], ends(raw)))
-            raw = short_path(raw) if name == "path" else digest(raw)
+            raw = short_path(raw) if name in ("path", "weir.raw_path") else digest(raw)
         if raw:
             values[name] = raw.decode()
     values.update(hashed[:max(MAX_ATTRIBUTES - len(values), 0)])

@@ -36,7 +36,8 @@ final class Attributes {
             if (text == null || fits(text, MAX_VALUE)) {
                 continue;
             }
-            attributes.put(name, name.equals("path") ? shortPath(text) : Digest.of(text));
+            boolean isPath = name.equals("path") || name.equals("weir.raw_path");
+            attributes.put(name, isPath ? shortPath(text) : Digest.of(text));
             if (attributes.size() < MAX_ATTRIBUTES) {
                 String endsName = "weir.ends:" + name;
                 attributes.put(endsName.substring(0, Math.min(endsName.length(), MAX_NAME)), ends(text));

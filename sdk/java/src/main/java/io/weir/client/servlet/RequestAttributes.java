@@ -31,6 +31,9 @@ final class RequestAttributes {
     /** The bytes that the value of an attribute may have. */
     private static final int MAX_RAW_PATH = 2048;
 
+    /** Nodes read this character as a slash within its segment. */
+    private static final String KEPT_SLASH = "\ue000";
+
     private RequestAttributes() {}
 
     static boolean hasAmbiguousPath(HttpServletRequest request) {
@@ -44,7 +47,8 @@ final class RequestAttributes {
 
     /**
      * Returns {@link #path} with its escapes if one is "%2F", and otherwise "". Nodes then also count "a%2Fb" as one
-     * segment.
+     * segment. A hash would hide the escapes of a long path, so that is decoded first, with U+E000 for "%2F" and "%25"
+     * for "%".
      */
     static String rawPath(HttpServletRequest request) {
         String uri = request.getRequestURI();
@@ -54,7 +58,8 @@ final class RequestAttributes {
         String raw =
                 withoutDoubledSlashes(PARAMETERS.matcher(belowContext(request)).replaceAll(""));
         if (raw.getBytes(UTF_8).length > MAX_RAW_PATH) {
-            throw new IllegalArgumentException("the path has an escaped slash, and is too long to be checked");
+            return decode(raw.replace("%2F", KEPT_SLASH).replace("%2f", KEPT_SLASH))
+                    .replace("%", "%25");
         }
         return raw;
     }

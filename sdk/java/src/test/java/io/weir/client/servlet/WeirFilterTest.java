@@ -279,7 +279,20 @@ class WeirFilterTest {
     @Test
     void anEscapedSlashAlsoCountsWithinItsSegment() throws IOException {
         assertEquals(List.of(429, 200), statuses(newKey(), "/projects/a%2Fb/export", "/projects/a%2Fb"));
-        assertEquals(400, Http.get(port, "/users/a%2F" + "x".repeat(2048)).status());
+    }
+
+    @Test
+    void aLongPathWithAnEscapedSlashCountsUnderEachReading() throws IOException {
+        String id = "a%2F" + "x".repeat(3000);
+        for (String target : List.of(
+                "/projects/" + id + "/export",
+                "/projects/" + id + "/%65xport",
+                "/projects/a%2f" + "%25".repeat(1000) + "/export",
+                "/projects/a%2F" + "%78".repeat(1000) + "/export",
+                "/files/" + id + ".json")) {
+            assertEquals(429, Http.get(port, target).status(), target);
+        }
+        assertEquals(List.of(200, 200), statuses(newKey(), "/users/" + id, "/projects/" + id + "/%2565xport"));
     }
 
     @Test
