@@ -14,11 +14,13 @@ const { Hono } = require("hono");
 const { cors } = require("hono/cors");
 const { HTTPException } = require("hono/http-exception");
 const { timeout } = require("hono/timeout");
+const Koa = require("koa");
 const {
   admissionOf, Client, endWithResponse, fastifyLimit, honoLimit, Limit, limitStep, middleware, RateLimitStore,
   withLimit,
 } = require("weir-client");
 const { serve, UnlimitedClient } = require("weir-client/testing");
+const koaLimit = require("./testdata/koa-limit.cjs");
 
 const { node, relay } = JSON.parse(process.env.STAGE);
 const PREFLIGHT = { "Origin": "https://shop.example", "Access-Control-Request-Method": "POST" };
@@ -50,6 +52,31 @@ async function statuses(send, requests) {
     got.push(response.status);
   }
   return got;
+}
+
+/** Each of these makes twenty calls as GraphQL does for aliases, and returns how many ran the function they got. */
+const TWENTY_CALLS = [oneByOne, allAtOnce, overlapping];
+
+async function oneByOne(call) {
+  let ran = 0;
+  for (let i = 0; i < 20; i++) await call(async () => ran++, i);
+  return ran;
+}
+
+async function allAtOnce(call) {
+  let ran = 0;
+  await Promise.all(times(20, async () => ran++).map(call));
+  return ran;
+}
+
+/** Begins each call while the functions of the earlier ones are still running. */
+async function overlapping(call) {
+  const running = [];
+  for (let i = 0; i < 20; i++) {
+    await new Promise((decided) => call(() => new Promise((end) => decided(running.push(end)))).then(decided));
+  }
+  for (const end of running) end();
+  return running.length;
 }
 
 async function listen(t, handler) {
@@ -292,6 +319,64 @@ test("each call from a handler of Express, Hono or Fastify counts", async (t) =>
     await listen(t, (await withHooks.ready()).routing),
     new Hono().get("/", async (c) => c.json(await leftAfterFour(c, () => inHono(c, async () => {})))).request,
   ]) assert.equal(await (await send("/")).json(), 5);
+});
+
+test("a Koa limiter that a resolver calls twenty times lets five calls run", async (t) => {
+  // This is the middleware that the READMEs of v0.8.0 and v0.9.0 show, without its headers.
+  const withInChain = (weir, options) => {
+    const admit = limitStep(weir, options);
+    return async (ctx, next) => {
+      const step = await admit(ctx, { method: ctx.method, url: ctx.url, headers: ctx.headers, inChain: true });
+      endWithResponse(step, ctx.res);
+      if (step.verdict.allowed) await next();
+    };
+  };
+  for (const [make, mounts, want] of [[withInChain, 0, 5], [withInChain, 1, 4], [koaLimit, 0, 5], [koaLimit, 2, 5]]) {
+    for (const callAll of TWENTY_CALLS) {
+      const [app, limit] = [new Koa(), make(connect(), { rate: "5/h", clientIp })];
+      for (const mounted of times(mounts, limit)) app.use(mounted);
+      app.use(async (ctx) => Object.assign(ctx, { body: await callAll((run) => limit(ctx, run)), status: 200 }));
+      const response = await (await listen(t, app.callback()))("/");
+      assert.equal(await response.json(), want, `${make.name} with ${mounts} mounts, ${callAll.name}`);
+    }
+  }
+});
+
+test("a Koa limiter that is mounted around another one and within it takes one hit", async (t) => {
+  const [limit, other] = ["2/h", "9/h"].map((rate) => koaLimit(connect(), { rate }));
+  const send = await listen(t, new Koa().use(limit).use(other).use(limit).use((ctx) => (ctx.body = "")).callback());
+  assert.deepEqual(await statuses(send, times(3, "GET /")), [200, 200, 429]);
+});
+
+test("a limit applies if a handler of Express calls a router twenty times", async (t) => {
+  for (const make of [express, require("express4")]) {
+    const byRouter = (router) => (req, res, run, i) => new Promise((resolve) => {
+      Object.assign(req, { url: i % 2 ? "/a" : "/b", run: () => run().then(resolve), deny: resolve });
+      router(req, res, resolve);
+    });
+    const mounted = (limit) => byRouter(make.Router().use(limit, (req) => req.run()));
+    const routes = (limit) =>
+      byRouter(make.Router().get("/a", limit, (req) => req.run()).get("/b", limit, (req) => req.run()));
+    // The first call of the second route looks like a second mount, so it takes no hit.
+    for (const [layout, want] of [[mounted, 5], [routes, 6]]) {
+      const options = { rate: "5/h", name: "logins", denied: (req) => req.deny() };
+      const call = layout(middleware(connect(), options));
+      const send = await listen(t, make().use(middleware(connect(), { rate: "9/h" }), async (req, res) => {
+        const ran = await oneByOne((run, i) => call(req, res, run, i));
+        res.status(200).json(ran);
+      }));
+      assert.equal(await (await send("/")).json(), want, layout.name);
+    }
+  }
+});
+
+test("each call counts if a handler of Fastify passes a callback", async (t) => {
+  const hook = fastifyLimit(connect(), { rate: "9/h" });
+  const app = fastify().get("/", async function (request, reply) {
+    for (let i = 0; i < 4; i++) await hook.call(this, request, reply, () => {});
+    return admissionOf(request).verdict.remaining;
+  });
+  assert.equal(await (await (await listen(t, (await app.ready()).routing))("/")).json(), 5);
 });
 
 test("each function of withLimit that a handler calls counts", async () => {

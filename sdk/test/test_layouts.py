@@ -477,6 +477,29 @@ def test_calls_below_the_same_dependency_count(fresh: Fresh) -> None:
     assert (call(app), left) == (200, [7, 6, 5])
 
 
+def test_a_long_raw_path_keeps_its_segments(node: str) -> None:
+    long = "x" * 3000
+    with Client(node, domain="site", timeout=10) as weir:
+        for last, allowed in [("export", False), ("issues", True)]:
+            attributes = {"path": f"/projects/a/{long}/{last}", "weir.raw_path": f"/projects/a%2F{long}/{last}"}
+            assert weir.check(attributes).allowed == allowed
+
+
+def test_each_route_that_a_handler_calls_counts(fresh: Fresh) -> None:
+    app, limiter, served = FastAPI(), fastapi.Limiter(fresh(AsyncClient), "5/h"), list[bool]()
+    app.get("/login", dependencies=[Depends(limiter)])(lambda: served.append(True))
+
+    async def ignore(message: object) -> None:
+        pass
+
+    @app.get("/")
+    async def batch(request: Request) -> None:
+        for _ in range(20):
+            await app(dict(request.scope, path="/login"), request.receive, ignore)
+
+    assert (call(app), len(served)) == (200, 5)
+
+
 def test_one_limiter_on_an_application_and_its_mount_counts_once(fresh: Fresh) -> None:
     app, mounted, limiter = FastAPI(), FastAPI(), asgi.Limiter(fresh(AsyncClient), "4/h")
     mounted.get("/")(home)

@@ -140,6 +140,9 @@ export class Ticket implements Step {
   readonly limited: boolean;
   /** It is called if the client is closed while the request is served. */
   endAtClose: () => unknown = () => this.end(0);
+  /** The ticket of the last limiter before this one, if the caller of limitStep has named it. */
+  previous?: Ticket;
+  private continued = false; // a further call of the limiter has followed this one
   private readonly accounts: Account[];
   private readonly unanswered: boolean;
   private ending?: Promise<void>;
@@ -175,6 +178,14 @@ export class Ticket implements Step {
   /** Returns the ticket of a limiter that also stands further out. It holds nothing of its own. */
   static inside(outer: Ticket): Ticket {
     return new Ticket(outer.client, outer.terms, outer.limiter, outer.visit, [outer.verdict], [], 0, outer);
+  }
+
+  /** Returns the ticket that may cover a limiter's call which follows this one. Each call is followed only once. */
+  continueTo(terms: Terms): Ticket | undefined {
+    if (terms !== this.terms) return this.previous?.continueTo(terms);
+    if (this.continued) return undefined;
+    this.continued = true;
+    return this.outer ?? this;
   }
 
   /** Reports whether a further check on the way to the handler would count the request twice. */

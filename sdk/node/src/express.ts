@@ -1,5 +1,5 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { Admission, Visit } from "./admission.js";
+import { Admission, estimates, Visit } from "./admission.js";
 import type { BaseClient } from "./client.js";
 import { Gate, LimitOptions, Seen } from "./gate.js";
 import { originOf } from "./place.js";
@@ -99,6 +99,27 @@ function noticeErrors({ app }: ExpressRequest): void {
   };
 }
 
+const trackedLayers = new WeakSet<object>();
+const LAYER = Symbol("weir.layer");
+
+/**
+ * Returns the Layer of Express that is serving a request. Express offers no hook for that either. The result is undefined
+ * for the first call in a process, and without Express.
+ */
+function layerOf(req: ExpressRequest): unknown {
+  const layer = Object.getPrototypeOf((req.app?._router ?? req.app?.router)?.stack?.[0] ?? {});
+  const method = trackedLayers.has(layer) ? undefined : ["handleRequest", "handle_request"].find((name) => name in layer);
+  if (method) {
+    trackedLayers.add(layer);
+    const handle = layer[method];
+    layer[method] = function (request: Record<symbol, unknown>, res: unknown, next: unknown) {
+      request[LAYER] = this;
+      return handle.call(this, request, res, next);
+    };
+  }
+  return Reflect.get(req, LAYER);
+}
+
 const seen = (req: ExpressRequest, route: () => string, inChain: boolean): Seen => ({
   address: req.ip ?? req.socket.remoteAddress ?? "",
   method: req.method ?? "",
@@ -119,6 +140,7 @@ export function middleware<Req extends IncomingMessage = IncomingMessage, Res ex
   const { place } = origin;
   const callsInRoutes = new WeakMap<object, { route?: Route; calls: number }>();
   const lastRouters = new WeakMap<object, unknown>();
+  const enteredLayers = new WeakMap<object, unknown[]>();
 
   /** Tells the calls of Express from those of a handler, which all count. */
   function calledByRouter(req: ExpressRequest, next: unknown): boolean {
@@ -133,10 +155,18 @@ export function middleware<Req extends IncomingMessage = IncomingMessage, Res ex
     return calls <= layersOf(req).filter(({ handle }) => handle === limit).length;
   }
 
+  /** A request reaches each layer once on the way to its handler. Further calls come from a handler that calls a router. */
+  function isInNewLayer(req: ExpressRequest): boolean {
+    const [layer, entered] = [layerOf(req), enteredLayers.get(req) ?? []];
+    if (entered.includes(layer)) return false;
+    enteredLayers.set(req, [...entered, layer]);
+    return true;
+  }
+
   async function passes(req: Req, res: Res, next: unknown): Promise<boolean> {
     const visit = Visit.of(req);
     const route = () => routeOf(req, next, place, limit);
-    const inChain = calledByRouter(req, next);
+    const inChain = calledByRouter(req, next) && (estimates(options) || isInNewLayer(req));
     // The address of a client that has left is no longer known.
     const ticket = req.socket.destroyed ? undefined : await gate.admit([req, res], visit, seen(req, route, inChain));
     if (!ticket || req.socket.destroyed || res.writableEnded) { // as by a timeout of another middleware

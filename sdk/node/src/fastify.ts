@@ -43,6 +43,9 @@ function ignoresCase({ server }: FastifyRequestLike): boolean {
   return caseSensitive === false || routerOptions?.caseSensitive === false;
 }
 
+/** Fastify gives each hook its function next(error), also an async one. A handler may pass a callback of its own. */
+const isCallbackOfHook = (last: unknown) => typeof last === "function" && last.name === "next" && last.length > 0;
+
 /** Returns a hook for Fastify's onRequest or preHandler. Handlers get their Admission from admissionOf(request). */
 export function fastifyLimit<
   Req extends FastifyRequestLike = FastifyRequestLike, Reply extends FastifyReplyLike = FastifyReplyLike,
@@ -53,10 +56,10 @@ export function fastifyLimit<
     const { method, url, headers, ip: address, hostname: host } = request;
     gate.foldPaths = ignoresCase(request);
     const route = routeOf(request);
-    const byFastify = typeof rest[rest.length - 1] === "function"; // it gives each hook a callback, also an async one
+    const byFastify = isCallbackOfHook(rest[rest.length - 1]);
     // The application's own hooks may pass no callback. A cost must not be billed twice through them.
     const inChain = byFastify || estimates(options) || Visit.of(request).isFirstCall(gate.origin.identity);
-    const ticket = await admit(request, { method, url, headers, address, host, route, inChain }) as Ticket;
+    const ticket = await admit(request, { method, url, headers, address, host, route, inChain });
     endWithResponse(ticket, reply.raw as ServerResponse);
     for (const [name, value] of ticket.fields) {
       const earlier = name.startsWith("RateLimit") && reply.getHeader(name);

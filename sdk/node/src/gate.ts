@@ -58,6 +58,8 @@ export interface Seen {
   root: string;
   /** Whether the framework has called the limiter on the way to the handler. */
   inChain?: boolean;
+  /** The only ticket that may cover the call without inChain. */
+  outer?: Ticket;
 }
 
 /** Returns rates by their periods. */
@@ -118,7 +120,8 @@ export class Gate<A extends unknown[]> {
       const [attributes, sent] = options.rate ? [] : await this.attributes(args, seen, path);
       const subjects = attributes ? [attributes] : await this.limits(args, visit, seen, route);
       const hits = await options.hits?.(...args) ?? 1;
-      const outer = seen.inChain && visit.tickets.find((ticket) => ticket.covers(client, options, subjects, hits));
+      const outer = (seen.inChain ? visit.tickets : [seen.outer])
+        .find((ticket) => ticket?.covers(client, options, subjects, hits));
       if (outer) return Ticket.inside(outer);
       const verdicts = await this.decide(subjects, hits, reserves(options, seen.method), signal);
       if (attributes && sent && verdicts[0].allowed && verdicts[0].degradedReason !== "no_answer") {

@@ -1,4 +1,4 @@
-import { estimates, Ticket, Visit } from "./admission.js";
+import { estimates, Visit } from "./admission.js";
 import type { BaseClient } from "./client.js";
 import { Gate, LimitOptions } from "./gate.js";
 import { originOf } from "./place.js";
@@ -31,7 +31,7 @@ export function honoLimit<Context extends HonoContext = HonoContext>(
     const address = (c.env as Json | undefined)?.incoming?.socket?.remoteAddress;
     // One middleware of the application may wrap this one twice. A cost must not be billed twice then.
     const inChain = estimates(options) || Visit.of(c as object, method).isFirstCall(origin.identity, c.req.routeIndex);
-    const ticket = await admit(c, { method, url, headers, address, signal, inChain }) as Ticket;
+    const ticket = await admit(c, { method, url, headers, address, signal, inChain });
     if (!ticket.verdict.allowed) {
       const own = options.denied && ticket.limited ? options.denied(c, ticket.verdict) : undefined;
       void c.res; // once it has been read, Hono keeps the headers that earlier middleware has set

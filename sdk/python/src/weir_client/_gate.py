@@ -208,7 +208,7 @@ class Gate(Generic[R]):
         cost: int | None = await resolved(self.hits(request)) if self.hits else None
         hits = 1 if cost is None else cost
         for outer in visit.everyone if guarded is not None else ():
-            if outer._covers(self, subjects, hits, guarded):
+            if outer._covers(self, subjects, hits, guarded) and self._leads_to(outer, guarded):
                 outer._guarded.append(guarded)
                 return outer
         try:
@@ -224,6 +224,10 @@ class Gate(Generic[R]):
         if guarded is not None:
             admission._guarded.append(guarded)
         return admission
+
+    def _leads_to(self, outer: Admission, guarded: Any) -> bool:
+        """Reports whether an admission may lie on the way to what the limiter guards now."""
+        return True
 
     def count_name(self, visit: Visit, route: str, rate: Hashable, by_address: bool) -> str:
         """Returns the route, with a number if an earlier limiter of the request could have the same count.

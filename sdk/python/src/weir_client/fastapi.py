@@ -38,8 +38,15 @@ def _route(scope: Scope) -> str:
     return f"{route_of(scope.get('endpoint'))} {methods} {mounts or ''}{getattr(route, 'path', '')}"
 
 
-async def _new_token() -> object:
-    return object()
+class _Token:
+    """One call of a limiter by FastAPI. All dependencies of a route get the same request, and a subrequest has another."""
+
+    def __init__(self, request: HTTPConnection) -> None:
+        self.request = request
+
+
+async def _new_token(request: HTTPConnection) -> _Token:
+    return _Token(request)
 
 
 class Limiter(Gate[Any]):
@@ -84,6 +91,9 @@ class Limiter(Gate[Any]):
         finally:
             if not followed:
                 await visit.end()
+
+    def _leads_to(self, outer: Admission, guarded: _Token) -> bool:
+        return any(isinstance(token, _Token) and token.request is guarded.request for token in outer._guarded)
 
     async def _refusal(self, request: HTTPConnection, admission: Admission) -> Exception:
         if request.scope["type"] == "websocket":
