@@ -5,17 +5,25 @@
 package smallfile
 
 import (
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
+	"strings"
 )
 
 // maxBytes is the largest file. The certificates of all public authorities fit ten times.
 const maxBytes = 4 << 20
 
-// Read returns the bytes of a file, pipe or device, or an error if it has more than 4 MiB.
+// Read returns the bytes of a file, pipe or device, or an error if it has more than 4 MiB. A path with several lines or a PEM
+// block may be a secret that was given in place of its file, so the error hides it.
 func Read(path string) ([]byte, error) {
 	f, err := os.Open(path)
+	if err != nil && (strings.ContainsAny(path, "\r\n") || strings.Contains(path, "-----BEGIN")) {
+		hidden := &fs.PathError{Op: "open", Path: "[hidden]", Err: errors.Unwrap(err)}
+		return nil, fmt.Errorf("%w: the name looks like a file's content: write that to a file, and give the file's name", hidden)
+	}
 	if err != nil {
 		return nil, err
 	}

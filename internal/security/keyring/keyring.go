@@ -37,7 +37,7 @@ func (Key) Format(f fmt.State, _ rune) { _, _ = f.Write([]byte("[key]")) }
 // Read returns the keys of a file.
 func Read(path string) ([]Key, error) {
 	text, err := smallfile.Read(path)
-	if raw, _ := decode(path); len(raw) == len(Key{}) && errors.Is(err, fs.ErrNotExist) {
+	if err != nil && !errors.Is(err, fs.ErrPermission) && hasKey(path) {
 		return nil, errors.New("there is no such file, and its name looks like a key: write the key to a file, and give the file's name")
 	}
 	if err != nil {
@@ -48,6 +48,15 @@ func Read(path string) ([]Key, error) {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	return keys, nil
+}
+
+// hasKey reports whether a text has a key between quotes, separators or white space, or is one.
+func hasKey(text string) bool {
+	isSeparator := func(r rune) bool { return unicode.IsSpace(r) || strings.ContainsRune(`"',;[]\`, r) }
+	return slices.ContainsFunc(strings.FieldsFunc(text, isSeparator), func(word string) bool {
+		raw, err := decode(word)
+		return err == nil && len(raw) == len(Key{})
+	})
 }
 
 const remedy = "make one with `openssl rand -base64 32`"
