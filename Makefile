@@ -102,13 +102,15 @@ RACE_SKIP := TestSurface|TestHelp
 
 # Of the packages that take minutes with the race detector, race-short runs the tests in which most goroutines meet.
 RACE_SAMPLED := ./bucket ./node ./internal/test/integration
-RACE_SAMPLE  := Parallel|Touch|UnderLoad|Linearizable|OwnerKilled|AllFrontEnds|TwoNodes|RegionsCount|RolloutOn|OfRealNodes|ForgetErases
+RACE_SAMPLE  := Parallel|Touch|UnderLoad|Linearizable|OwnerKilled|AllFrontEnds|TwoNodes|RegionsCount|RolloutOn|OfRealNodes|ForgetErases|Stateless
 
 # Commands that list packages. RACE_ALL leaves out the pure ones, and RACE_SHORT also those in which no goroutine is started.
+# It keeps node/embedded, whose node is replaced under concurrent callers.
 NOT_PURE   = grep -vE "$$(awk '$$3 == "pure" || $$3 == "machine" { print "/" $$2 "$$" }' internal/test/repo/packages.txt | grep -v '/bucket')"
 RACE_ALL   = $(GO) list ./... | $(NOT_PURE) | grep -vxF "$$($(GO) list $(RACE_PROCESSES))" | grep -vE '$(RACE_NONE)'
 RACE_SHORT = $(RACE_ALL) | grep -vxF "$$($(GO) list $(RACE_SAMPLED) ./cmd/weir)" | \
-	grep -xF "$$(git grep -lE '^[[:space:]]+go |\.Go\(' -- '*.go' | sed 's|/[^/]*$$||; s|^|github.com/weir-io/weir/|')"
+	grep -xF -e github.com/weir-io/weir/node/embedded \
+	  -e "$$(git grep -lE '^[[:space:]]+go |\.Go\(' -- '*.go' | sed 's|/[^/]*$$||; s|^|github.com/weir-io/weir/|')"
 
 race race-short: export CGO_ENABLED = 1
 race race-short: export GOGC = 100
@@ -151,7 +153,7 @@ root-test: ## Tests: the tests of go test ./... that skip or do less without roo
 .PHONY: long
 long: export RAPID_SEED ?= 0
 long: ## Tests: the long runs of which CI has only a short one; run it after a change of the cluster, the ledger or a format
-	$(MAKE) -j1 race stalled stalled-slow fuzz sim mistakes lives crashes swarm-tours swarm fleets compat spellings spellings-upgrade
+	$(MAKE) -j1 race stalled stalled-slow fuzz sim mistakes lives crashes drills swarm-tours swarm fleets compat spellings spellings-upgrade
 	$(MAKE) swarm SWARM=21-25 HINTS=1
 
 # ahead-STEP downloads and compiles what a step of .ci/run needs, which runs these targets in idle processor time. The
@@ -274,7 +276,7 @@ compat: build ## Releases: hold this tree to the releases in internal/test/compa
 
 .PHONY: record-release
 record-release: ## Releases: make the testdata of a new release with its own binary: RELEASE=v1.2.3
-	$(GO) test -tags slow ./internal/test/compat -count=1 -run=TestRecord -args -slow-builds -record='$(RELEASE)'
+	$(GO) test -tags slow ./internal/test/compat -count=1 -timeout=40m -run=TestRecord -args -slow-builds -record='$(RELEASE)'
 
 .PHONY: generate
 generate: $(BUF) $(TOOLS)/protoc-gen-go $(TOOLS)/protoc-gen-go-grpc ## Source: generate the Go code of proto/
@@ -311,7 +313,7 @@ tidy: ## Source: tidy all module files
 	for dir in $(MODULES); do (cd $$dir && $(GO) mod tidy) || exit; done
 
 .PHONY: check
-check: ## Tests: what CI runs: the core, and the steps whose files have changed since the last release
+check: ## Tests: what CI runs: the core, and as many other steps as fit into 70 minutes
 	.ci/run
 
 TRIMPATH ?= -trimpath

@@ -34,8 +34,7 @@ swarm: ## Faults: random events against the books of the clients; SWARM=1-20 for
 	$(GO) test $(FLAGS) -tags slow ./cmd/weir -count=1 -v -run=TestSwarm -parallel=$(SWARMS_AT_ONCE) -timeout=0 -args \
 		-swarm=$(or $(SWARM),1-20) -events='$(EVENTS)' -old='$(abspath $(OLD))' $(if $(HINTS),-hints)
 
-# A clone without the last release's commit gets no binary, and then plays no upgrade.
-# The file is missing afterwards if this clone lacks the commit of the last release.
+# A clone without the last release's commit gets no binary, and then plays no upgrade. With CI=true, that is an error.
 .PHONY: dist/weir-released
 dist/weir-released:
 	rm -f $@

@@ -129,7 +129,7 @@ func cached(t *testing.T, name string, create func(path string)) string {
 	return path
 }
 
-// tree returns the folder with the source of the release. It skips the test if the history lacks that.
+// tree returns the folder with the source of the release. If the history lacks that, it skips the test, or fails it in CI.
 // The folder is the same in every run, because its path is a part of the keys of Go's build cache. -trimpath would
 // avoid that, but then no dependency would be shared with plain builds.
 func (r release) tree(t *testing.T) string {
@@ -147,7 +147,11 @@ func (r release) tree(t *testing.T) string {
 	commit := r.line()[1]
 	return cached(t, commit, func(dir string) {
 		if _, err := command(t, root, "git", "cat-file", "-e", commit+"^{commit}"); err != nil {
-			t.Skipf("this copy lacks the commit of release %s: use a full clone, or git fetch --unshallow (%v)", r, err)
+			end := t.Skipf
+			if os.Getenv("CI") == "true" {
+				end = t.Fatalf
+			}
+			end("this copy lacks the commit of release %s: use a full clone, or git fetch --unshallow (%v)", r, err)
 		}
 		extract(t, strings.NewReader(run(t, root, "git", "archive", commit)), dir)
 	})

@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -44,38 +45,57 @@ func TestStepsOfCINameFilesThatExist(t *testing.T) {
 	}
 }
 
-func TestPlainRunOfCIFollowsTheChanges(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "run"), []byte(read(t, ".ci/run")), 0o600); err != nil {
+const commitInBash = "commit() { git add .; " +
+	"GIT_COMMITTER_DATE=$1 git -c user.name=test -c user.email=test@example.com commit -qm change; }\n"
+
+// repositoryWith returns a new repository that has a script as .ci/run, and whose first commit is a release.
+func repositoryWith(t *testing.T, script string) (dir string) {
+	dir = t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "run"), []byte(script), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	const commit = "commit() { git add .; GIT_COMMITTER_DATE=$1 git -c user.name=test -c user.email=test@example.com commit -qm change; }\n"
-	runBash(t, dir, commit+`
+	runBash(t, dir, commitInBash+`
 		mkdir -p .ci internal/test/compat deploy/helm sdk/java proto
 		mv run .ci
 		git init -q
 		commit 2020-01-01T00:00:00
 		echo v1.0.0 $(git rev-parse HEAD) > internal/test/compat/releases.txt`)
-	const core = "format needs test docs sim race compat swarm lint"
-	for _, c := range []struct{ change, want string }{
-		{"touch README.md; commit 2020-01-02T00:00:00", core},
-		{"touch sdk/java/pom.xml; commit 2020-01-03T00:00:00", core + " java"},
-		{"touch deploy/helm/values.yaml; commit 2020-01-04T00:00:00", core + " helm java"},
-		{"echo edited > sdk/java/pom.xml", core + " java helm"},
-		{"rm sdk/java/pom.xml; commit 2020-01-05T00:00:00", core + " helm"},
-		{"touch Dockerfile", core + " compose release helm"},
+	return dir
+}
+
+func TestPlainRunOfCIHasAllStepsInTheOrderOfTheChanges(t *testing.T) {
+	t.Parallel()
+	dir := repositoryWith(t, read(t, ".ci/run"))
+	all := regexp.MustCompile(`(?m)^\w+`).FindAllString(runBash(t, dir, "bash .ci/run --list"), -1)
+	slices.Sort(all)
+	const core = "format needs test docs sim chaos race compat swarm lint"
+	for _, c := range []struct{ change, first string }{
+		{"touch README.md; commit 2020-01-02T00:00:00", core + " browser sdk"},
+		{"touch sdk/java/pom.xml; commit 2020-01-03T00:00:00", core + " java browser"},
+		{"touch deploy/helm/values.yaml; commit 2020-01-04T00:00:00", core + " helm java browser"},
+		{"echo edited > sdk/java/pom.xml", core + " java helm browser"},
+		{"rm sdk/java/pom.xml; commit 2020-01-05T00:00:00", core + " helm browser"},
+		{"touch Dockerfile", core + " compose release helm browser"},
+		{"echo v2.0.0 0123abc >> internal/test/compat/releases.txt", core + " browser sdk"}, // as in a shallow clone
 	} {
-		plan := runBash(t, dir, commit+c.change+"; bash .ci/run --plan")
-		skipped, run, _ := strings.Cut(plan, "run ")
-		if got := strings.TrimSpace(strings.ReplaceAll(run, "\nrun ", " ")); got != c.want {
-			t.Errorf("after %s: it runs %s, want %s", c.change, got, c.want)
-		}
-		if !strings.Contains(skipped, "skip browser: its files are as in v1.0.0\n") {
-			t.Errorf("after %s: the plan does not say why it skips browser:\n%s", c.change, plan)
+		plan := strings.Fields(strings.ReplaceAll(runBash(t, dir, commitInBash+c.change+"; bash .ci/run --plan"), "run ", ""))
+		if !strings.HasPrefix(strings.Join(plan, " "), c.first) || !slices.Equal(slices.Sorted(slices.Values(plan)), all) {
+			t.Errorf("after %s: it runs %s, want all steps, and first %s", c.change, plan, c.first)
 		}
 	}
-	if plan := runBash(t, dir, "echo v2.0.0 0123abc >> internal/test/compat/releases.txt; bash .ci/run --plan"); strings.Contains(plan, "skip") {
-		t.Errorf("without the release's commit, the plan is\n%s\nwant all steps", plan)
+}
+
+func TestCISaysWhichStepsItHasSkipped(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ name, minutes, step, want string }{
+		{"all steps fit", "68", "true", `^all +held +\d+s$`},
+		{"sdk may take 16 minutes, and the others 12", "15", "true", `^all +incomplete +\d+s  skipped: sdk$`},
+		{"a program is missing", "68", `[[ $2 != compose ]] || exit $skipped`, `^all +incomplete +\d+s  skipped: compose$`},
+	} {
+		script := strings.NewReplacer(`"step_$2"`, c.step, "68 * 60", c.minutes+" * 60").Replace(read(t, ".ci/run"))
+		lines := strings.Split(strings.TrimSpace(runBash(t, repositoryWith(t, script), "bash .ci/run")), "\n")
+		if last := lines[len(lines)-1]; !regexp.MustCompile(c.want).MatchString(last) {
+			t.Errorf("%s: the last line is %q, want %s", c.name, last, c.want)
+		}
 	}
 }
