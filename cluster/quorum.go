@@ -46,6 +46,16 @@ func (n *Node) Answers(id string) (ring.Boot, bool) {
 	return 0, false
 }
 
+// Hears reports whether a node responds to pings, or gossip has it as alive. A node that is too slow for pings still shows
+// in gossip from time to time.
+func (n *Node) Hears(id string) bool {
+	_, heard := n.Answers(id)
+	if g := n.gossip.Load(); !heard && g != nil {
+		_, heard = g.Find(id)
+	}
+	return heard
+}
+
 // WhyNoLeader says which voters are missing for an election, whether waiting will help, and what to do.
 func (n *Node) WhyNoLeader() string { return n.voters().NoLeader() }
 

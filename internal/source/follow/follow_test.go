@@ -35,6 +35,9 @@ type world struct {
 	refuse error // of ApplyFiles
 	tries  int   // calls of ApplyFiles
 
+	polls   int // calls of Gather
+	started int // stateless nodes so far
+
 	answerTime time.Duration // a question with less time than this is answered by no member
 }
 
@@ -43,6 +46,10 @@ type member struct {
 	dir  string
 	log  bytes.Buffer
 	away error // what a question to it ends in
+	// dead is set if its lease has ended, and it responds to no ping.
+	dead bool
+	// isOlder makes it respond as a stateless node of v0.9.0 does, and propose nothing.
+	isOlder bool
 }
 
 // newWorld returns n nodes that follow the domain shop at rate 1, which is in force.
@@ -99,9 +106,17 @@ func (w *world) State() *state.State { return w.st }
 func (w *world) Table() *ring.Table {
 	t := &ring.Table{}
 	for _, m := range w.nodes {
-		t.Members = append(t.Members, ring.Member{ID: m.cfg.NodeID})
+		listed := ring.Member{ID: m.cfg.NodeID, State: ring.Up}
+		if m.dead {
+			listed.State = ring.Silent
+		}
+		t.Members = append(t.Members, listed)
 	}
 	return t
+}
+
+func (w *world) Hears(id string) bool {
+	return slices.ContainsFunc(w.nodes, func(m *member) bool { return m.cfg.NodeID == id && !m.dead })
 }
 
 func (w *world) ApplyFiles(_ context.Context, path string, c policystore.Change) (policystore.Result, error) {
@@ -133,6 +148,7 @@ func (w *world) byHand(text string) {
 }
 
 func (w *world) Gather(ctx context.Context, _ string, question []byte) (map[string][]byte, map[string]error) {
+	w.polls++
 	answers, failed := map[string][]byte{}, map[string]error{}
 	for _, m := range w.nodes {
 		if m.away != nil {
@@ -145,18 +161,24 @@ func (w *world) Gather(ctx context.Context, _ string, question []byte) (map[stri
 		}
 		a, err := m.Answer(ctx, question)
 		w.must(err)
+		if m.isOlder {
+			a = bytes.Replace(a, []byte(`"domains"`), []byte(`"unknown"`), 1)
+		}
 		answers[m.cfg.NodeID] = a
 	}
 	return answers, failed
 }
 
-var errAway = errors.New("it does not answer pings")
+var (
+	errAway    = errors.New("it does not answer pings")
+	errInvalid = fmt.Errorf("a member is too old: %w", policystore.ErrInvalid)
+)
 
 func (w *world) rounds(n int) {
 	for range n {
 		for _, m := range w.nodes {
 			switch {
-			case m.away != nil:
+			case m.away != nil, m.isOlder:
 			case m.cfg.Follow:
 				m.follow(w.t.Context())
 			default:

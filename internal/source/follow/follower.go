@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -32,6 +33,12 @@ const (
 	maxRetryRounds = 60 // between two tries of a change that is refused
 )
 
+// Reasons for which files are not proposed.
+const (
+	waitForMembership = "this node is not a member yet"
+	waitForLog        = "the log of this node lags behind"
+)
+
 // A Store is the replicated log, as [policystore.Store] is.
 type Store interface {
 	State() *state.State
@@ -39,9 +46,12 @@ type Store interface {
 	ApplyFiles(ctx context.Context, path string, change policystore.Change) (policystore.Result, error)
 }
 
-// Members puts a question to all members and to this node, as the cluster does.
+// Members reaches the other nodes, as the cluster does.
 type Members interface {
+	// Gather puts a question to all members and to this node.
 	Gather(ctx context.Context, topic string, question []byte) (answers map[string][]byte, failed map[string]error)
+	// Hears reports whether there is a recent sign of life of a node.
+	Hears(id string) bool
 }
 
 // Config configures a [Follower].
@@ -68,6 +78,8 @@ type view struct {
 	inForce bool     // the log is equal to good
 	missing string   // the lists that good names and a stateless cluster lacks
 	errors  int      // invalid or refused states of the files so far
+	// outvoted is set once a stateless node has found that it cannot add its domains to the log.
+	outvoted bool
 }
 
 // A Follower is one node's part in following files.
@@ -89,6 +101,7 @@ type Follower struct {
 	retryIn  int                  // rounds until a refused diff is proposed again
 	backOff  int                  // the last value that retryIn was set to
 	warned   string               // the last warning, which is not repeated
+	vote     vote                 // of a stateless node
 }
 
 // New returns a Follower, which reads nothing before [Follower.Run].
@@ -125,11 +138,15 @@ func (f *Follower) Run(ctx context.Context) {
 	await.Loop(ctx, time.After, roundTime, func() { round(ctx) })
 }
 
-// Awaited returns an error while a cluster that never had a document waits for those of the followed files.
+// Awaited returns an error while a cluster that never had a document waits for those of the followed files. On a stateless
+// node it also does so while the node is about to add a domain.
 func (f *Follower) Awaited() error {
-	v := f.view.Load()
-	if !f.cfg.Follow || v.inForce || len(f.cfg.Store.State().Domains) > 0 {
+	v, st := f.view.Load(), f.cfg.Store.State()
+	if !f.cfg.Follow || v.inForce {
 		return nil
+	}
+	if len(st.Domains) > 0 {
+		return f.awaitedDomain(v, st)
 	}
 	text := "the cluster has no policies, and those of " + f.cfg.Path + " are not active yet"
 	switch err := errors.Join(v.invalid, v.refused); {
@@ -145,6 +162,9 @@ func (f *Follower) Awaited() error {
 func (f *Follower) follow(ctx context.Context) {
 	defer f.publish()
 	defer f.warnOfMissingLists()
+	if f.cfg.Stateless != nil {
+		f.vote.tick(f.cfg.Store.Table(), f.cfg.Members)
+	}
 	settled, fresh := f.read()
 	if fresh && f.now.invalid != nil {
 		f.reportInvalid()
@@ -154,7 +174,9 @@ func (f *Follower) follow(ctx context.Context) {
 	}
 	st := f.cfg.Store.State()
 	f.update(st)
-	if f.now.inForce = len(f.diff.docs) == 0; f.now.inForce {
+	f.now.inForce = f.isActive()
+	if len(f.diff.docs) == 0 {
+		f.vote.unheldSince = nil
 		return
 	}
 	if f.now.invalid = f.now.good.overwritten(st, f.diff.emptied); f.now.invalid != nil {
@@ -162,10 +184,20 @@ func (f *Follower) follow(ctx context.Context) {
 		return
 	}
 	f.publish() // this node answers its own question too
-	if t, ok := f.agreed(ctx, st); ok {
-		digest := f.now.good.digest
-		f.propose(ctx, st, fmt.Sprintf("files %s, at %d of %d nodes that follow", digest, len(t.holders(digest)), len(t)))
+	if f.cfg.Stateless != nil {
+		f.followDomains(ctx, st)
+	} else if t, ok := f.agreed(ctx, st); ok {
+		f.propose(ctx, st, f.diff, t.reason(f.now.good.digest))
 	}
+}
+
+// isActive reports whether the log has the documents of the files. The log of a stateless cluster may also have the domains
+// of other members.
+func (f *Follower) isActive() bool {
+	if f.cfg.Stateless == nil {
+		return len(f.diff.docs) == 0
+	}
+	return !slices.ContainsFunc(f.diff.docs, func(doc state.Document) bool { return f.now.good.digests[doc.Domain] != "" })
 }
 
 func (f *Follower) reportInvalid() {
@@ -204,13 +236,16 @@ func (f *Follower) update(st *state.State) {
 	if f.diff != nil && f.diffAt == st.Version {
 		return
 	}
-	news := f.diff == nil || len(f.diff.docs) > 0
+	news := f.diff == nil || !f.isActive()
 	f.diff, f.diffAt = new(f.now.good.differenceTo(st, f.now.equal)), st.Version
 	f.retryIn = 0
-	if len(f.diff.docs) > 0 {
+	if !f.isActive() {
 		return
 	}
-	f.now.equal, f.now.refused, f.now.waiting = f.now.good.versionsIn(st), nil, ""
+	if f.cfg.Stateless == nil { // a stateless cluster removes only the domains that files wrote
+		f.now.equal = f.now.good.versionsIn(st)
+	}
+	f.now.refused, f.now.waiting = nil, ""
 	f.wasEqual, f.waited, f.backOff, f.warned = true, 0, 0, ""
 	if news {
 		f.log.Info("policy files are active", "digest", f.now.good.digest, "policy_version", st.Version)
@@ -223,21 +258,19 @@ func (f *Follower) agreed(ctx context.Context, st *state.State) (tally, bool) {
 		return nil, false
 	}
 	if f.cfg.Store.Table().Find(f.cfg.NodeID) < 0 {
-		return nil, f.wait("this node is not a member yet")
+		return nil, f.wait(waitForMembership)
 	}
 	answers, silent := f.ask(ctx, nil)
 	t := count(answers, silent, f.idle)
 	switch {
 	case !t.agreesOn(f.now.good.digest):
-		return t, f.wait("most nodes that follow files must have the same ones: " + t.String())
+		return t, f.wait(t.disagreement())
 	case f.wasEqual && f.diff.byFiles(st):
 		// The nodes with the newer files may have left. After a revert, a node whose files went back proposes it.
 		return t, f.wait("newer files of other nodes have replaced these: update them, or restart this node to apply them")
 	}
-	for _, a := range answers {
-		if a.Version > st.Version { // the difference may lack a domain
-			return t, f.wait("the log of this node lags behind")
-		}
+	if lags(st, answers) {
+		return t, f.wait(waitForLog)
 	}
 	return t, true
 }
@@ -259,8 +292,8 @@ func (f *Follower) firstTime(warning string) bool {
 	return warning != before
 }
 
-// propose proposes the difference. If several nodes do, the version of st lets only one succeed.
-func (f *Follower) propose(ctx context.Context, st *state.State, reason string) {
+// propose proposes a difference. If several nodes do, the version of st lets only one succeed.
+func (f *Follower) propose(ctx context.Context, st *state.State, diff *difference, reason string) {
 	if f.retryIn--; f.retryIn > 0 {
 		return
 	}
@@ -268,21 +301,21 @@ func (f *Follower) propose(ctx context.Context, st *state.State, reason string) 
 	write, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	res, err := f.cfg.Store.ApplyFiles(write, f.cfg.Path, policystore.Change{
-		Origin: policystore.Origin{IfVersion: new(st.Version), Reason: reason}, Documents: f.diff.docs,
+		Origin: policystore.Origin{IfVersion: new(st.Version), Reason: reason}, Documents: diff.docs,
 	})
 	switch {
 	case err == nil:
 		f.log.Info("policies changed by their files",
-			"domains", some(f.diff.domains()), "policy_version", res.PolicyVersion)
-		if len(f.diff.emptied) > 0 {
+			"domains", some(diff.domains()), "policy_version", res.PolicyVersion)
+		if len(diff.emptied) > 0 {
 			f.log.Warn("domains have no policies in the files any more: their requests are not limited",
-				"domains", some(f.diff.emptied), trouble.Event)
+				"domains", some(diff.emptied), trouble.Event)
 		}
 		for _, w := range f.now.good.warnings {
 			f.log.Warn("the policy files are applied, but a policy may not do what is meant", "warning", w, trouble.Event)
 		}
 		f.update(f.cfg.Store.State())
-		f.now.inForce = len(f.diff.docs) == 0
+		f.now.inForce = f.isActive()
 	case ctx.Err() != nil, errors.Is(err, policystore.ErrStale):
 	case errors.Is(err, policystore.ErrInvalid), errors.Is(err, policystore.ErrRollout):
 		f.now.refused = err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/base/ask"
+	"github.com/weir-io/weir/policystore/state"
 )
 
 // Topic names the questions that [Follower.Answer] answers.
@@ -30,6 +31,8 @@ type answer struct {
 	Digest   string               `json:"digest,omitempty"`   // of their documents; "" = they are invalid or changing
 	Version  bucket.PolicyVersion `json:"version"`            // the newest in its log
 	Followed string               `json:"followed,omitempty"` // the first domain of the question that it follows
+	// Domains has a digest for each domain in the last valid files of a stateless node. Nodes of v0.9.0 leave it out.
+	Domains map[string]string `json:"domains,omitempty"`
 }
 
 // Answer answers a question of another Follower.
@@ -47,6 +50,9 @@ func (f *Follower) answer(domains []string) answer {
 	}
 	v := f.view.Load()
 	a.Path, a.Digest = f.cfg.Path, v.offered
+	if f.cfg.Stateless != nil {
+		a.Domains = v.good.digests
+	}
 	for _, domain := range domains {
 		if _, listed := v.good.docs[domain]; listed || fromFiles(st.Domain(domain), v.equal) {
 			a.Followed = domain
@@ -67,6 +73,16 @@ func (f *Follower) ask(ctx context.Context, domains []string) (answers map[strin
 	}
 	clear(got.Unsupported)
 	return got.Of, got.Missing()
+}
+
+// lags reports whether a member has a newer log than st. A difference to st may then lack a domain.
+func lags(st *state.State, answers map[string]answer) bool {
+	for _, a := range answers {
+		if a.Version > st.Version {
+			return true
+		}
+	}
+	return false
 }
 
 // Check returns an error that says why and what to do, if this node or a member that answers follows one of
@@ -100,6 +116,12 @@ func (a answer) refusal(id string) error {
 // A tally is what the members that follow files have: by id, a digest or why there is none.
 type tally map[string]string
 
+// Why a tally has no digest for a member.
+const (
+	invalidOrChanging = "invalid or changing"
+	noResponse        = "no response"
+)
+
 // count makes a tally. A silent member counts as following other files, unless its last answer was that it follows
 // none. idle has those members, and count keeps it up to date.
 func count(answers map[string]answer, silent []string, idle map[string]bool) tally {
@@ -110,14 +132,14 @@ func count(answers map[string]answer, silent []string, idle map[string]bool) tal
 		case a.Path == "":
 			idle[id] = true
 		case a.Digest == "":
-			t[id] = "invalid or changing"
+			t[id] = invalidOrChanging
 		default:
 			t[id] = a.Digest
 		}
 	}
 	for _, id := range silent {
 		if !idle[id] {
-			t[id] = "no response"
+			t[id] = noResponse
 		}
 	}
 	return t
@@ -130,6 +152,16 @@ func (t tally) holders(digest string) []string {
 
 // agreesOn reports whether more than half have a digest. Two digests cannot both have that.
 func (t tally) agreesOn(digest string) bool { return 2*len(t.holders(digest)) > len(t) }
+
+// reason returns the reason of a change to the files with a digest.
+func (t tally) reason(digest string) string {
+	return fmt.Sprintf("files %s, at %d of %d nodes that follow", digest, len(t.holders(digest)), len(t))
+}
+
+// disagreement says why files without a majority are not proposed.
+func (t tally) disagreement() string {
+	return "most nodes that follow files must have the same ones: " + t.String()
+}
 
 func (t tally) String() string {
 	var all []string

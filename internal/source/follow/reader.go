@@ -42,7 +42,7 @@ func (l listed) same(o listed) bool { return l.name == o.name && filepoll.Same(l
 // not have finished with the others.
 func (r *reader) look() {
 	if r.stateless != nil && r.stateless.texts != nil {
-		r.Steady, r.texts = settleRounds, r.stateless.texts
+		r.Steady, r.texts = r.Steady+1, r.stateless.texts
 		return
 	}
 	now, err := list(r.path)

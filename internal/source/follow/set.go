@@ -2,6 +2,7 @@ package follow
 
 import (
 	"crypto/sha256"
+	"encoding/hex"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -21,6 +22,7 @@ import (
 type set struct {
 	docs     map[string]state.Document // by domain; as in the log, one without policies has no text
 	digest   string                    // of the domains and texts; names of files do not count
+	digests  map[string]string         // of each domain's text
 	warnings []string
 	skipped  []string    // the names of files that are no policy documents
 	lists    []namedList // those that the policies name
@@ -58,7 +60,7 @@ func (r *reader) load() (*set, error) {
 			return nil, err
 		}
 	}
-	s := &set{docs: make(map[string]state.Document, len(parsed)), skipped: skipped}
+	s := &set{docs: make(map[string]state.Document, len(parsed)), digests: map[string]string{}, skipped: skipped}
 	if _, s.warnings, err = policy.Compile(nil, parsed, 1, policy.Secret{}); err != nil {
 		return nil, err
 	}
@@ -68,7 +70,7 @@ func (r *reader) load() (*set, error) {
 		if len(d.Policies) > 0 {
 			doc.Text = string(d.Text)
 		}
-		s.docs[d.Domain] = doc
+		s.docs[d.Domain], s.digests[d.Domain] = doc, digestOf(doc.Text)
 		for _, name := range d.Lists() {
 			s.lists = append(s.lists, namedList{d.Domain, name})
 		}
@@ -83,6 +85,12 @@ func (r *reader) load() (*set, error) {
 		r.stateless.last.Store(s)
 	}
 	return s, nil
+}
+
+// digestOf returns the digest of a domain's text. Members compare these, so all releases must compute the same.
+func digestOf(text string) string {
+	sum := sha256.Sum256([]byte(text))
+	return hex.EncodeToString(sum[:8])
 }
 
 // versions has, for some domains, the policy version of their newest text.

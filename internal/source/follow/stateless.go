@@ -68,7 +68,7 @@ func (f *Follower) seed(ctx context.Context) {
 			f.update(st)
 			f.now.inForce, f.retryIn = len(f.diff.docs) == 0, 0
 			if !f.now.inForce {
-				f.propose(ctx, st, "first policies of a stateless cluster")
+				f.propose(ctx, st, f.diff, "first policies of a stateless cluster")
 			}
 			f.publish()
 		}
