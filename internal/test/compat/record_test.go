@@ -65,6 +65,9 @@ func TestRecord(t *testing.T) {
 	if r.has("late") {
 		recordLateReports(t, r)
 	}
+	if r.has("routes") {
+		recordRoutes(t, r)
+	}
 	r.forScenes(t, scenes, func(t *testing.T, s scene) {
 		// Without a cold snapshot, counts can come back only from the local copies.
 		s.record(t, r, slices.Contains(surface, "setting snapshot") && (s.cold || !r.has("copies")))

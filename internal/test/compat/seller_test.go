@@ -22,9 +22,15 @@ import (
 // has no way to set its clock. A build with the tag faultinject has one, but would compile most of the release again.
 func (r release) clockedNode(t *testing.T) string {
 	t.Helper()
-	source, err := filepath.Abs("testdata/clockednode/main.go")
+	return r.program(t, "clockednode")
+}
+
+// program builds the command in a folder of testdata with the packages of the release, and returns its path.
+func (r release) program(t *testing.T, name string) string {
+	t.Helper()
+	source, err := filepath.Abs(filepath.Join("testdata", name, "main.go"))
 	must(t, err)
-	program := filepath.Join(t.TempDir(), "clockednode")
+	program := filepath.Join(t.TempDir(), name)
 	run(t, r.tree(t), "go", "build", "-ldflags=-s -w", "-o", program, source)
 	return program
 }
