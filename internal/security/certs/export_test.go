@@ -18,3 +18,6 @@ func SetHandshakeTime(of net.Listener, d time.Duration) {
 	defer l.mu.Unlock()
 	l.within = d
 }
+
+// DeriveCA returns the CA of a gossip key.
+var DeriveCA = deriveCA
