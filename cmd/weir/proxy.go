@@ -37,7 +37,7 @@ type proxyCmd struct {
 	AskOwner       bool             `help:"Send each check to the node that owns its key, which saves a trip between nodes. Give all nodes in --addr."`
 	Timeout        time.Duration    `default:"500ms" placeholder:"TIME" help:"How long to wait for a verdict (default ${default})."`
 	Attribute      []string         `sep:"none" placeholder:"NAME=VALUE" help:"An extra attribute: NAME=header:FIELD, NAME=bearer:FIELD (a key without its scheme), NAME=query:PARAMETER, NAME=cookie:COOKIE, NAME=jwt:CLAIM, NAME=form:FIELD or NAME=json:POINTER from the request, or NAME=VALUE for all requests. With client_ip=header:FIELD, trusted proxies name the client in that field. Repeatable."`
-	ReadBody       []string         `sep:"none" placeholder:"ROUTE" help:"Read attributes of form: and json: from the bodies of this route, such as 'POST /login'. Repeatable."`
+	ReadBody       []string         `sep:"none" placeholder:"ROUTE" help:"Read attributes of form: and json: from the bodies of this route, such as 'POST /login'. A whole segment {name} or :name matches any segment. Repeatable."`
 	TrustedProxies httpattr.Proxies `placeholder:"CIDR,…" help:"Proxies that are trusted to name the client in X-Forwarded-For, and whose forwarding fields reach the service; default: none."`
 	NoAnswer       string           `enum:"open,closed,local" default:"open" placeholder:"MODE" help:"While no node responds, serve requests (open), refuse them (closed), or go on limiting by the last verdicts and count them later (local) (default ${default}; local with --policies)."`
 	Async          bool             `help:"Let a request wait for a node only near its limit, and count the others afterwards. With several proxies, a client can slightly exceed its limit."`

@@ -21,7 +21,7 @@ type proxyTokens struct {
 	JWTKeys          string   `name:"jwt-keys" placeholder:"FILE|URL" help:"JSON Web Key Set that verifies the tokens."`
 	JWTSecretFile    string   `name:"jwt-secret-file" placeholder:"FILE" help:"Shared secret that verifies the tokens, in place of public keys."`
 	ExtraCA          string   `name:"extra-ca" placeholder:"FILE" help:"CA certificates trusted in addition to the system's, for an https:// service and the server of the keys."`
-	RequireToken     []string `sep:"none" placeholder:"ROUTE" help:"Respond with 401 to requests of this route without a valid token, such as /v1/** or 'POST /orders'. Repeatable."`
+	RequireToken     []string `sep:"none" placeholder:"ROUTE" help:"Respond with 401 to requests of this route without a valid token, such as /v1/** or 'POST /orders'. A whole segment {name} or :name matches any segment. Repeatable."`
 	TokenHeader      string   `placeholder:"NAME" help:"Header that may have the token in place of Authorization, such as X-Api-Key for Anthropic's clients."`
 }
 
