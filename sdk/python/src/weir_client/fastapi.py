@@ -39,7 +39,7 @@ def _route(scope: Scope) -> str:
 
 
 class _Token:
-    """One call of a limiter by FastAPI. All dependencies of a route get the same request, and a subrequest has another."""
+    """One call of a limiter by FastAPI. The dependencies of a route share a request, and a subrequest has another."""
 
     def __init__(self, request: HTTPConnection) -> None:
         self.request = request
