@@ -33,11 +33,11 @@ var (
 
 // AdviseMethod returns what to write if the results of [Split] have no standard method, or "" otherwise.
 func AdviseMethod(method, path string) string {
-	switch {
-	case method == "" || slices.Contains(standardMethods, method):
+	if method == "" || slices.Contains(standardMethods, method) {
 		return ""
-	case slices.Contains(anyMethod, method):
-		return quote(method) + " is not a standard method: leave it out to match every method, as in " + quote(path)
+	}
+	if globs := translate(path).globs; slices.Contains(anyMethod, method) && len(globs) > 0 {
+		return quote(method) + " is not a standard method: leave it out to match every method, as in " + suggest([]string{""}, globs)
 	}
 	return quote(method) + " is not a standard method: check its spelling, or leave it out to match every method"
 }

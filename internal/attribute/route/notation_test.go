@@ -95,6 +95,7 @@ func TestAdviceOfOneCaller(t *testing.T) {
 		{AdviseExpanded("/a//b/**"), `write "/a/b/**"`},
 		{AdviseExpanded("/a/./b"), `write "/a/b"`},
 		{AdviseMethod("ANY", "/x"), `leave it out to match every method, as in "/x"`},
+		{AdviseMethod("ALL", "/x/[id]"), `as in "/x/*"`},
 		{AdviseMethod("PSOT", "/x"), "check its spelling"},
 		{AdviseMethod("POST", "/x") + AdviseMethod("", "/x"), ""},
 		{AdviseTemplate("/users/:id/posts/{post}"), `write "/users/{name}/posts/{post}"`},
