@@ -20,7 +20,7 @@ import "embed"
 //go:embed api/openapi/openapi.yaml proto/weir/v1/*.proto sdk/*/README.md
 //go:embed deploy/README.md deploy/compose/*.yml deploy/prometheus/rules.yaml deploy/systemd/*.service deploy/systemd/*.yaml
 //go:embed deploy/examples/caddy deploy/examples/envoy deploy/examples/haproxy deploy/examples/nginx deploy/examples/traefik
-//go:embed docker-compose.yml docker-compose.secure.yml examples/http/main.go examples/http/*.yaml
+//go:embed docker-compose.yml docker-compose.secure.yml examples/http/main.go examples/http/*.yaml examples/site/main.go
 //go:embed examples/node/*.cjs examples/node/*.yaml examples/python/*.py examples/python/*.yaml
 //go:embed Dockerfile deploy/compose/policies deploy/grafana/dashboards deploy/prometheus/rules_test.yaml
 //go:embed deploy/release/build.sh deploy/release/nfpm.yaml deploy/bench/run.sh deploy/bench/single/gcra.lua

@@ -6,6 +6,10 @@ import (
 	"log"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
 
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/node/embedded"
@@ -44,13 +48,25 @@ var (
 	service = http.NotFoundHandler()
 )
 
-// The copies of this service find each other by the name shop, and share their limits.
+// The copies of this service find each other by the name shop, and share their limits. On SIGTERM, a copy finishes its
+// requests, and then hands its counts to the others.
 func ExampleStart() {
-	weir, err := embedded.Start(ctx, embedded.Config{Policies: policies, Join: []string{"shop:7946"}, Secret: secret})
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	weir, err := embedded.Start(ctx, embedded.Config{
+		Policies: policies, Join: []string{"shop:7946"}, Secret: os.Getenv("SECRET"),
+	})
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer func() { _ = weir.Close(ctx) }()
-	limit := client.Middleware(weir.Client(), client.HTTPRequest("shop", client.FromHTTP(nil)), client.MiddlewareOptions{})
-	log.Print(http.ListenAndServe(":8080", limit(service)))
+
+	request := client.HTTPRequest("shop", client.FromHTTP(nil))
+	limit := client.Middleware(weir.Client(), request, client.MiddlewareOptions{})
+	server := &http.Server{Addr: ":8080", Handler: limit(service)}
+	go func() { log.Print(server.ListenAndServe()); stop() }()
+	<-ctx.Done()
+	grace, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	defer cancel()
+	_ = server.Shutdown(grace)
 }
