@@ -46,9 +46,9 @@ func TestReadmeProgramKeepsItsCountsAfterSIGTERM(t *testing.T) {
 	exhaust(hosts[0])
 	second := launch(hosts[1])
 	hosts[0].stopNode(first)
-	// An instance without a quorum may deny everything, which would look like kept counts.
-	hosts[1].await(second, "curl -sSf --interface 127.0.0.3 127.0.0.1:8080")
-	exhaust(hosts[1])
+	// A replica keeps denying for a while even without a handover. A new instance is ready only once there is a quorum.
+	launch(hosts[0])
+	exhaust(hosts[0])
 	if most := burst + int(time.Since(began)/refill); allowed < burst || allowed > most {
 		t.Errorf("%d requests were allowed, want %d to %d", allowed, burst, most)
 	}
