@@ -7,6 +7,7 @@ const { once } = require("node:events");
 const http = require("node:http");
 const { test } = require("node:test");
 const { setTimeout: sleep } = require("node:timers/promises");
+const esbuild = require("esbuild");
 const express = require("express");
 const { rateLimit } = require("express-rate-limit");
 const fastify = require("fastify");
@@ -370,10 +371,37 @@ test("a limit applies if a handler of Express calls a router twenty times", asyn
   }
 });
 
+test("a request that passes two mounts of one router of Express takes one hit", async (t) => {
+  for (const make of [express, require("express4")]) {
+    const ok = (req, res) => res.end();
+    for (const [name, layout] of Object.entries({
+      "two prefixes": (guard) => make().use("/api", guard).use("/api/v1", guard, ok),
+      "two routers": (guard) => make().use("/api", make.Router().use(guard)).use("/api", make.Router().use(guard, ok)),
+      "two applications": (guard) => make().use(guard).use("/api", make().use(guard, ok)),
+      "a router within itself": (guard) => make().use("/api", guard.get("/a", ok).use("/v1", guard)),
+    })) {
+      const send = await listen(t, layout(make.Router().use(middleware(connect(), { rate: "2/h" }))));
+      assert.deepEqual(await statuses(send, times(3, "GET /api/v1/a")), [200, 200, 429], name);
+    }
+  }
+});
+
+test("a request that passes two hooks of a minified Fastify takes one hit", async (t) => {
+  const entry = require.resolve("fastify");
+  const options = { entryPoints: [entry], bundle: true, minify: true, platform: "node", write: false };
+  const bundle = { exports: {} };
+  new Function("module", "require", esbuild.buildSync(options).outputFiles[0].text)(bundle, require);
+  const hook = fastifyLimit(connect(), { rate: "2/h" });
+  const app = bundle.exports().addHook("onRequest", hook).addHook("preParsing", hook);
+  app.get("/", { preHandler: hook }, async () => "");
+  assert.deepEqual(await statuses(await listen(t, (await app.ready()).routing), times(3, "GET /")), [200, 200, 429]);
+});
+
 test("each call counts if a handler of Fastify passes a callback", async (t) => {
   const hook = fastifyLimit(connect(), { rate: "9/h" });
   const app = fastify().get("/", async function (request, reply) {
-    for (let i = 0; i < 4; i++) await hook.call(this, request, reply, () => {});
+    const callbacks = [() => {}, assert.ifError];
+    for (const done of [...callbacks, ...callbacks]) await hook.call(this, request, reply, done);
     return admissionOf(request).verdict.remaining;
   });
   assert.equal(await (await (await listen(t, (await app.ready()).routing))("/")).json(), 5);

@@ -120,6 +120,14 @@ function layerOf(req: ExpressRequest): unknown {
   return Reflect.get(req, LAYER);
 }
 
+/** Counts the ways from a router to a layer. A router that is mounted within itself is entered twice. */
+function waysTo(layer: unknown, router?: Router, above: Router[] = []): number {
+  if (!Array.isArray(router?.stack) || above.filter((one) => one === router).length > 1) return 0;
+  const path = [...above, router as Router];
+  const below = (one: { route?: unknown; handle?: Router }) => waysTo(layer, (one.route ?? one.handle) as Router, path);
+  return (router?.stack ?? []).reduce((ways, one) => ways + (one === layer ? 1 : below(one)), 0);
+}
+
 const seen = (req: ExpressRequest, route: () => string, inChain: boolean): Seen => ({
   address: req.ip ?? req.socket.remoteAddress ?? "",
   method: req.method ?? "",
@@ -140,7 +148,7 @@ export function middleware<Req extends IncomingMessage = IncomingMessage, Res ex
   const { place } = origin;
   const callsInRoutes = new WeakMap<object, { route?: Route; calls: number }>();
   const lastRouters = new WeakMap<object, unknown>();
-  const enteredLayers = new WeakMap<object, unknown[]>();
+  const enteredLayers = new WeakMap<object, { app: unknown; layer: unknown }[]>();
 
   /** Tells the calls of Express from those of a handler, which all count. */
   function calledByRouter(req: ExpressRequest, next: unknown): boolean {
@@ -155,18 +163,19 @@ export function middleware<Req extends IncomingMessage = IncomingMessage, Res ex
     return calls <= layersOf(req).filter(({ handle }) => handle === limit).length;
   }
 
-  /** A request reaches each layer once on the way to its handler. Further calls come from a handler that calls a router. */
-  function isInNewLayer(req: ExpressRequest): boolean {
-    const [layer, entered] = [layerOf(req), enteredLayers.get(req) ?? []];
-    if (entered.includes(layer)) return false;
-    enteredLayers.set(req, [...entered, layer]);
+  /** A request reaches a layer once for each mount of its router. Further calls come from a handler. */
+  function isInNewPlace(req: ExpressRequest): boolean {
+    const [{ app }, layer, entered] = [req, layerOf(req), enteredLayers.get(req) ?? []];
+    const earlier = entered.filter((one) => one.app === app && one.layer === layer).length;
+    if (earlier > 0 && earlier >= waysTo(layer, app?._router ?? app?.router)) return false;
+    enteredLayers.set(req, [...entered, { app, layer }]);
     return true;
   }
 
   async function passes(req: Req, res: Res, next: unknown): Promise<boolean> {
     const visit = Visit.of(req);
     const route = () => routeOf(req, next, place, limit);
-    const inChain = calledByRouter(req, next) && (estimates(options) || isInNewLayer(req));
+    const inChain = calledByRouter(req, next) && (estimates(options) || isInNewPlace(req));
     // The address of a client that has left is no longer known.
     const ticket = req.socket.destroyed ? undefined : await gate.admit([req, res], visit, seen(req, route, inChain));
     if (!ticket || req.socket.destroyed || res.writableEnded) { // as by a timeout of another middleware

@@ -43,8 +43,14 @@ function ignoresCase({ server }: FastifyRequestLike): boolean {
   return caseSensitive === false || routerOptions?.caseSensitive === false;
 }
 
-/** Fastify gives each hook its function next(error), also an async one. A handler may pass a callback of its own. */
-const isCallbackOfHook = (last: unknown) => typeof last === "function" && last.name === "next" && last.length > 0;
+/**
+ * Fastify gives each hook its function next(error), also an async one. A handler may pass a callback of its own.
+ * A minifier renames next, but keeps the properties by which it finds the last hook and awaits a result.
+ */
+function isCallbackOfHook(last: unknown): boolean {
+  if (typeof last !== "function" || last.length === 0) return false;
+  return last.name === "next" || /\.length\b.*\.then\b/s.test(String(last));
+}
 
 /** Returns a hook for Fastify's onRequest or preHandler. Handlers get their Admission from admissionOf(request). */
 export function fastifyLimit<
