@@ -171,6 +171,9 @@ func (c *simulateCmd) simulateWithin(ctx context.Context, s *console.Streams, in
 		for name, value := range rec.Attributes() {
 			attrs = append(attrs, policy.Attribute{Key: name, Value: value})
 		}
+		for name, value := range rec.Request.Ends() {
+			attrs = append(attrs, policy.Attribute{Key: name, Value: value})
+		}
 		if raw, _ := urlpath.Raw(rec.Request.Target); raw != "" {
 			attrs = append(attrs, policy.Attribute{Key: urlpath.RawAttribute, Value: httpattr.PathValue(raw)})
 			if name, ends, ok := httpattr.Ends(urlpath.RawAttribute, raw); ok {

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/cmd/weir/internal/demo"
+	"github.com/weir-io/weir/internal/test/longpath"
 	"github.com/weir-io/weir/simulate"
 )
 
@@ -67,6 +68,17 @@ func TestSimulate(t *testing.T) {
 `
 	busy := twice + strings.ReplaceAll(twice, "10:07", "11:07") + strings.ReplaceAll(twice, "10:07", "12:07")
 	weirIn(t.Context(), simLog+busy, "simulate", "-f", policies, "-", "--top", "1").want(t, exitOK, "busiest keys of per-client", "most denied keys of per-client")
+}
+
+func TestSimulateCountsLongPathsWithAnEscapedSlash(t *testing.T) {
+	policies := file(t, "p.yaml", longpath.Policies)
+	for _, c := range longpath.Cases() {
+		log := `10.0.0.1 - - [17/May/2015:10:05:03 +0000] "GET ` + c.Target + ` HTTP/1.1" 200 1` + "\n"
+		r := decode[simReport](t, weirIn(t.Context(), log, "simulate", "-f", policies, "-", "-o", "json").want(t, exitOK))
+		if r.Records != 1 || (r.Denied == 0) != c.Allowed {
+			t.Errorf("%s: %d of %d requests denied, want one request with allowed = %v", c.Name, r.Denied, r.Records, c.Allowed)
+		}
+	}
 }
 
 func gzipped(t *testing.T, text string) []byte {
