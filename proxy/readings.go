@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -31,7 +32,7 @@ func (c requiringReadings) Check(ctx context.Context, r client.Request) (client.
 			return client.Verdict{}, refusalError(cause)
 		}
 	}
-	cause := urlpath.RefusalWithoutReadings(raw)
+	cause := urlpath.RefusalWithoutReadings(strings.ReplaceAll(raw, "?", "%3F")) // a long path has been decoded
 	if cause == "" {
 		return c.Checker.Check(ctx, r)
 	}

@@ -75,7 +75,8 @@ func testReadingsNeedANodeThatCountsThem(t *testing.T) {
 		"/a%0a":         "the path ends with a line feed",
 		"/a%2Fb":        "",
 
-		"/a%2F" + strings.Repeat("x", 2048): "",
+		"/a%2F" + strings.Repeat("x", 2048):         "",
+		"/a%0a%3F/b%2F" + strings.Repeat("x", 2048): "",
 	} {
 		if resp, body := s.get(t, target); (resp.StatusCode == 400) != (cause != "") || !strings.Contains(body, cause) {
 			t.Errorf("%s: status %d with %s, want the cause %q", target, resp.StatusCode, body, cause)
