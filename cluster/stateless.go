@@ -72,9 +72,11 @@ func (n *Node) statelessView() stateless.View {
 		Date: n.clock.Now(), Survey: n.gossip.Load().TakeSurvey(), Cluster: n.cfg.Founder.ClusterID(),
 		HasLeader: n.leader() != "", Serves: n.cfg.Stateless.Serves(),
 	}
-	v.HearsLeader = slices.ContainsFunc(n.alive(), func(other nodeinfo.Info) bool {
+	alive := n.alive()
+	v.HearsLeader = slices.ContainsFunc(alive, func(other nodeinfo.Info) bool {
 		return other.HasLeader && other.ID != n.cfg.Self.ID
 	})
+	v.HasLowestID = !slices.ContainsFunc(alive, func(other nodeinfo.Info) bool { return other.ID < n.cfg.Self.ID })
 	for _, m := range n.Table().Members {
 		if m.State == ring.Up {
 			v.Members++

@@ -58,6 +58,8 @@ type Config struct {
 	// InlineLimits allows requests that bring their limit along. Clients then choose what
 	// they are held to, and how many buckets there are.
 	InlineLimits bool
+	// InlineMode is the partition mode of inline limits. The zero value means balanced.
+	InlineMode bucket.PartitionMode
 	// Metrics is where the metrics are registered; nil = nowhere.
 	Metrics prometheus.Registerer
 	// Logger is warned of checks in domains without policies, and of attributes that are ignored; nil discards.
@@ -126,7 +128,7 @@ func New(cfg Config) *Limiter {
 		l.clock = clock.NewSystem()
 	}
 	l.metrics.shed, l.greeted, l.namer = cfg.Shed, cfg.GreetedProtocol, cfg.Namer
-	l.editedSince = cfg.EditedSince
+	l.editedSince, l.inline.mode = cfg.EditedSince, cfg.InlineMode
 	l.now, l.members.protocol, l.greetedMembers.protocol = l.clock.Now, cfg.Protocol, cfg.GreetedProtocol
 	l.unknownLog.log, l.overriddenLog.log = cfg.Logger, cfg.Logger
 	return l

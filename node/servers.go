@@ -96,7 +96,7 @@ func (n *instance) makeLimiter() {
 		Decider: m.Cluster, Keys: m.Cluster, Protocol: m.Cluster.Protocol, Distance: m.Cluster.CheckTime,
 		CheckTimeout: c.CheckTimeout, InlineLimits: c.InlineLimits, Recorder: n.security.Recorder, Regions: n.regions.Links,
 		Clock: c.Clock, Metrics: n.metrics, Logger: n.log, Shed: &n.shed, GreetedProtocol: m.Cluster.GreetedProtocol,
-		EditedSince: n.editedSince,
+		EditedSince: n.editedSince, InlineMode: c.inlineMode(),
 	}))
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/base/stateless"
 	"github.com/weir-io/weir/internal/base/trouble"
@@ -22,8 +23,8 @@ import (
 )
 
 const (
-	// abortTime is how long the calls in flight may take when a stateless node starts over.
-	abortTime = time.Second
+	// abortTime is how long the calls in flight may take when a stateless node starts over. It is a check's default deadline.
+	abortTime = 500 * time.Millisecond
 	// restartPause is the time between two attempts to start the next instance.
 	restartPause = time.Second
 	// startOverNoteTime is how long the doctor notes that a node has started over.
@@ -86,6 +87,14 @@ func randomID() string {
 		host = "node"
 	}
 	return fmt.Sprintf("%.57s-%s", host, strings.ToLower(rand.Text()[:6]))
+}
+
+// inlineMode returns the partition mode of limits in code, which is the default of the node's policies.
+func (c *Config) inlineMode() (mode bucket.PartitionMode) {
+	if c.Stateless {
+		mode = bucket.PartitionOpen
+	}
+	return mode
 }
 
 // statelessHooks returns what the cluster needs of a stateless node, or nil for any other node.

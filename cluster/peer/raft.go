@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -45,7 +46,16 @@ func (l raftLayer) Addr() net.Addr { return l.advertise }
 // a server that comes back gets the request at once.
 func (l raftLayer) Dial(server raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
 	defer cancel()
+	watcher.Go(func() { // a host that has vanished refuses no connection
+		select {
+		case <-l.stop:
+			cancel()
+		case <-ctx.Done():
+		}
+	})
 	id, addr, named := strings.Cut(string(server), "@")
 	if !named { // of a log that was written before addresses had names
 		id, addr = "", string(server)
@@ -60,7 +70,6 @@ func (l raftLayer) Dial(server raft.ServerAddress, timeout time.Duration) (net.C
 		select {
 		case <-again.C:
 			continue
-		case <-l.stop:
 		case <-ctx.Done():
 		}
 		return nil, fmt.Errorf("open a connection of raft: %w", err)

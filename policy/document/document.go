@@ -93,6 +93,9 @@ type Policy struct {
 	Global        bool           // the hits of all regions count
 	// By is what its denials say in by: "emergency:NAME" for a policy of an emergency, else nothing.
 	By string
+
+	// namesPartitionMode is set if the document gives partition_mode.
+	namesPartitionMode bool
 	// Shares is set if another policy of the document has the same ID. Their limits of one name then have one count.
 	Shares bool
 

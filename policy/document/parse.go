@@ -287,6 +287,7 @@ func (r *reader) unique(d *Document) {
 // changes the default of fail_mode, and refuses values that would admit more.
 func (r *reader) faultModes(p *Policy, fields map[string]*strictyaml.Field) {
 	p.PartitionMode = bucket.PartitionMode(r.word(fields["partition_mode"], partitionModeNames[:], int(bucket.PartitionBalanced)))
+	p.namesPartitionMode = fields["partition_mode"] != nil && !strictyaml.Blank(fields["partition_mode"].Value)
 	strict := p.PartitionMode == bucket.PartitionStrict
 	fail := bucket.FailLocal
 	if strict {

@@ -83,7 +83,7 @@ func (cp *Compiler) dryRunEmergency(was *Set, st *state.State, change *state.Cha
 		change.Plan = append(change.Plan, "~ "+target+": bypassed")
 	}
 	probe := &weirv1.StoredEmergency{Emergency: &weirv1.Emergency{Name: c.GetName(), Bypass: c.GetBypass()}, Documents: c.GetDocuments()}
-	docs, err := overlay(was.Docs, []*weirv1.StoredEmergency{probe})
+	docs, err := overlay(was.Docs, []*weirv1.StoredEmergency{probe}, cp.cfg.Stateless)
 	for _, stored := range c.GetDocuments() {
 		err = cmp.Or(err, cp.checkStored(stored))
 	}
@@ -117,7 +117,7 @@ func running(st *state.State, now int64) (active []*weirv1.StoredEmergency, next
 
 // overlay returns documents with emergencies on top: their policies are added, in groups of
 // their own, and those to be bypassed deny nothing. Documents that no emergency names are the same.
-func overlay(docs []*document.Document, active []*weirv1.StoredEmergency) ([]*document.Document, error) {
+func overlay(docs []*document.Document, active []*weirv1.StoredEmergency, stateless bool) ([]*document.Document, error) {
 	if len(active) == 0 {
 		return docs, nil
 	}
@@ -132,6 +132,9 @@ func overlay(docs []*document.Document, active []*weirv1.StoredEmergency) ([]*do
 			extra, err := parse(stored.GetFile(), []byte(text))
 			if err != nil {
 				return nil, err
+			}
+			if stateless {
+				extra.UseStatelessDefaults()
 			}
 			for i := range extra.Policies {
 				p := &extra.Policies[i]

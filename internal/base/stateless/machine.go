@@ -52,6 +52,8 @@ type View struct {
 	HasLeader, HearsLeader bool
 	// Serves is set if the node returns verdicts.
 	Serves bool
+	// HasLowestID is set if no other live member has a lower id.
+	HasLowestID bool
 }
 
 // Effects says what a node must do after a step. At most one of Found, Join and Restart is set.
@@ -81,7 +83,11 @@ type Machine struct {
 	clear int
 	// served is set once the node has returned verdicts.
 	served bool
-	waits  string
+	// isFounder is set if the node is to found the next cluster, should this one stay without a leader.
+	isFounder bool
+	// seesLeader is set if the latest survey has shown a cluster with a leader.
+	seesLeader bool
+	waits      string
 }
 
 // New returns the machine of a fresh node.
@@ -135,7 +141,7 @@ func (m *Machine) stepFresh(v View) Effects {
 			m.waits = waitSearching
 		}
 	}
-	if m.cfg.HasSeeds && (m.age < searchTime || m.clear < clearSurveys) {
+	if m.cfg.HasSeeds && !m.cfg.Previous.Founds && (m.age < searchTime || m.clear < clearSurveys) {
 		return Effects{Waits: m.waits}
 	}
 	m.status = Status{Boot: m.cfg.Self, Phase: Entering, Founded: v.Date}
@@ -182,8 +188,15 @@ func (m *Machine) stepMember(elapsed time.Duration, v View) Effects {
 	if v.HasLeader || v.HearsLeader {
 		m.leaderless = 0
 	}
+	if m.leaderless <= leaderlessTime-searchTime { // later, the survivor with the lowest id may have left
+		m.isFounder = v.HasLowestID
+	}
+	if v.Survey != nil {
+		_, m.seesLeader = v.Survey.best(func(Status) bool { return true })
+	}
 	if m.leaderless >= leaderlessTime || (!m.served && m.leaderless >= stalledTime) {
-		return Effects{Restart: &Restart{Reason: NoLeader, Cluster: m.status.Cluster}}
+		founds := m.served && m.isFounder && !m.seesLeader
+		return Effects{Restart: &Restart{Reason: NoLeader, Cluster: m.status.Cluster, Founds: founds}}
 	}
 	if v.Survey == nil || m.status.LeaderFor < stableTime {
 		return Effects{}

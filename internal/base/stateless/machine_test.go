@@ -105,6 +105,29 @@ func TestMemberStartsOverWithoutALeader(t *testing.T) {
 	}
 }
 
+func TestOneSurvivorFoundsAtOnce(t *testing.T) {
+	lowest, other := View{Cluster: "own", HasLowestID: true}, View{Cluster: "own"}
+	seesLeader := View{Cluster: "own", HasLowestID: true, Survey: survey(led("new", 1))}
+	for name, tt := range map[string]struct {
+		first, last View // for 28 s, and then
+		want        bool
+	}{
+		"it has the lowest id":                 {lowest, lowest, true},
+		"another has the lowest id":            {other, other, false},
+		"that other has started over already":  {other, lowest, false},
+		"a seed has a leader":                  {lowest, seesLeader, false},
+		"a seed had a leader, and has lost it": {seesLeader, View{Cluster: "own", Survey: survey()}, true},
+	} {
+		r := member()
+		r.until(28*time.Second, tt.first)
+		e, _ := r.until(time.Minute, tt.last)
+		next := New(Config{Self: self, HasSeeds: true, Previous: *e.Restart})
+		if got := next.Step(0, View{}).Found; got != tt.want {
+			t.Errorf("%s: Found = %v at the first step, want %v", name, got, tt.want)
+		}
+	}
+}
+
 func TestPauseOfTheProcessDoesNotCount(t *testing.T) {
 	r := member()
 	r.until(10*time.Second, View{Cluster: "own"})
@@ -132,7 +155,7 @@ func TestMerge(t *testing.T) {
 		if (e.Restart != nil) != tt.want {
 			t.Errorf("%s: Restart = %+v, want one: %v", name, e.Restart, tt.want)
 		}
-		if want := (Restart{Merge, "own", "other:7946"}); e.Restart != nil && (*e.Restart != want || took < 9*time.Second) {
+		if want := (Restart{Reason: Merge, Cluster: "own", Join: "other:7946"}); e.Restart != nil && (*e.Restart != want || took < 9*time.Second) {
 			t.Errorf("%s: Restart = %+v after %v, want %+v once it has had a leader for 10s", name, e.Restart, took, want)
 		}
 	}

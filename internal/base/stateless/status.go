@@ -101,6 +101,8 @@ type Restart struct {
 	Cluster string
 	// Join is the gossip address of a member of the better cluster, after a merge.
 	Join string
+	// Founds is set at one survivor of a cluster without a leader. It founds the next cluster without searching for one.
+	Founds bool
 }
 
 // Hooks connects the cluster of one boot to the process, which outlasts it.
