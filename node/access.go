@@ -58,7 +58,7 @@ func (c *Config) plaintext() bool {
 		_, lacksKeys := c.exposedWithoutKeys()
 		return lacksKeys || (flag != "" && c.TLSCert == "" && c.PublicCert == "")
 	}
-	return flag != "" && (c.TLSCert == "" || c.GossipKeys == "")
+	return flag != "" && (c.TLSCert == "" || !c.setsGossipKeys())
 }
 
 // unguarded reports whether other machines can call the node without credentials.
@@ -74,7 +74,7 @@ func (c *Config) lacks() (flags []string) {
 		set  bool
 	}{
 		{"--tls-ca", c.TLSCA != ""}, {"--tls-cert", c.TLSCert != ""}, {"--tls-key", c.TLSKey != ""},
-		{"--gossip-keys", c.GossipKeys != ""}, {"--auth on", c.authOn()},
+		{"--gossip-keys", c.setsGossipKeys()}, {"--auth on", c.authOn()},
 	} {
 		if !s.set {
 			flags = append(flags, s.flag)
@@ -87,6 +87,11 @@ func (c *Config) lacks() (flags []string) {
 func (c *Config) validateAccess(bad func(flag, format string, args ...any)) {
 	if c.Auth != "" && c.Auth != authOn && c.Auth != authOff {
 		bad("auth", "%.32q is not on or off", c.Auth)
+	}
+	if c.GossipKeys != "" && c.GossipKeysText != "" {
+		bad("gossip-keys", "WEIR_GOSSIP_KEYS_TEXT gives the keys too: remove one of them")
+	} else if _, err := c.parseGossipKeys(); err != nil {
+		bad("gossip-keys", "in WEIR_GOSSIP_KEYS_TEXT, %v", err)
 	}
 	if c.Insecure || (!c.plaintext() && !c.unguarded()) {
 		return

@@ -35,6 +35,7 @@ func (n *instance) sharedSettings() map[string]string {
 	}
 	// For these, the effect counts and not the spelling: a default, or the content of a file.
 	all["auth"] = strconv.FormatBool(n.cfg.authOn())
+	all["gossip_keys"] = strconv.FormatBool(n.cfg.setsGossipKeys())
 	all["data_key"] = n.storage.Keys.First()
 	all["notify"], all["feeds"] = n.watching.Receivers(), n.sources.Feeds()
 	all["watch_attributes"], all["watch_secrets"] = n.watching.Names()

@@ -3,6 +3,7 @@ package node
 import (
 	"log/slog"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -12,6 +13,7 @@ import (
 	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/base/inprocess"
 	"github.com/weir-io/weir/internal/security/audit"
+	"github.com/weir-io/weir/internal/security/keyring"
 )
 
 // MinBucketMemory is the least a node accepts as Config.BucketMemory.
@@ -215,6 +217,9 @@ type Config struct {
 	// SeedDocument is the text of one policy document that seeds an empty cluster, as Policies does. If it is
 	// invalid, Start fails and names the line. A cluster that has policies keeps them.
 	SeedDocument string `yaml:"-"`
+	// GossipKeysText has the keys themselves, in place of the file of GossipKeys. They are separated by line breaks or commas.
+	// The node never prints them, and cannot rotate them.
+	GossipKeysText string `yaml:"-"`
 	// InProcess is for package embedded and weir proxy, whose client runs in the node's process. Other programs leave it nil.
 	InProcess *inprocess.Options `yaml:"-"`
 	// Version is the version of weir that it tells others and its metrics; "" = that of the build.
@@ -252,7 +257,18 @@ func (c *Config) expect() int {
 
 // hasGossipKeys reports whether gossip is encrypted.
 func (c *Config) hasGossipKeys() bool {
-	return c.GossipKeys != "" || (c.InProcess != nil && c.InProcess.GossipKey != nil)
+	return c.setsGossipKeys() || (c.InProcess != nil && c.InProcess.GossipKey != nil)
+}
+
+// setsGossipKeys reports whether the settings have gossip keys, as a file or as text.
+func (c *Config) setsGossipKeys() bool { return c.GossipKeys != "" || c.GossipKeysText != "" }
+
+// parseGossipKeys returns the keys of GossipKeysText, or nil if that is empty.
+func (c *Config) parseGossipKeys() ([]keyring.Key, error) {
+	if c.GossipKeysText == "" {
+		return nil, nil
+	}
+	return keyring.Parse([]byte(strings.ReplaceAll(c.GossipKeysText, ",", "\n")))
 }
 
 // A listener is an address to bind, with the flag that sets it.

@@ -28,5 +28,8 @@ func (c *Config) reported() map[string]string {
 			all[name] = "(set)"
 		}
 	}
+	if c.setsGossipKeys() {
+		all["gossip_keys"] = "(set)"
+	}
 	return all
 }

@@ -113,6 +113,10 @@ func (n *instance) serve() error {
 		n.log.Warn("this node has a certificate, but other machines can call it without credentials: give --oidc-issuer, "+
 			"or --auth off if that is meant", trouble.UntilRestart)
 	}
+	if _, lacksKeys := n.cfg.exposedWithoutKeys(); lacksKeys {
+		n.log.Warn("this stateless cluster has no secret, so it merges with any other that it meets: "+
+			"give each service and environment its own --gossip-keys", trouble.UntilRestart, trouble.Note)
+	}
 	n.log.Info("node started", "node", n.ID(), "boot", n.member.Self.Boot,
 		"grpc", n.addr.GRPC, "http", n.addr.HTTP, "peers", n.addr.Peer, "gossip", n.addr.Gossip)
 	return nil

@@ -8,7 +8,6 @@ import (
 	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/cluster"
 	"github.com/weir-io/weir/internal/security/certs"
-	"github.com/weir-io/weir/internal/security/keyring"
 	"github.com/weir-io/weir/internal/security/login"
 	"github.com/weir-io/weir/internal/source/follow"
 	"github.com/weir-io/weir/internal/storage/statefile"
@@ -48,8 +47,8 @@ func (n *instance) sourcesConfig() sources.Config {
 func (n *instance) securityConfig() security.Config {
 	c := &n.cfg
 	auditFile, accessFile := c.auditFiles()
-	var knownKeys []keyring.Key
-	if n.kept != nil {
+	knownKeys, _ := c.parseGossipKeys() // Validate has reported any error
+	if n.kept != nil && knownKeys == nil {
 		knownKeys = n.kept.gossipKeys
 	}
 	return security.Config{
@@ -83,7 +82,7 @@ func (n *instance) storageConfig() storage.Config {
 func (n *instance) watchingConfig(id string) watching.Config {
 	c := &n.cfg
 	return watching.Config{
-		Env: n.env(), NodeID: id, On: c.Watch, Prices: c.Prices, Shed: &n.shed,
+		Env: n.env(), NodeID: id, On: c.Watch, Prices: c.Prices, Shed: &n.shed, Stateless: c.Stateless,
 		Rate: cmp.Or(c.WatchRate, defaultWatchRate), Memory: cmp.Or(c.WatchMemory, defaultWatchMemory),
 		Names:   c.labels(),
 		DataDir: c.DataDir, DataKeys: n.storage.Keys,

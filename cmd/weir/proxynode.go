@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"slices"
 	"strings"
 
@@ -22,11 +23,11 @@ import (
 )
 
 // proxyNode has the flags with which a proxy runs its own node. They do not read the environment, which may be meant for
-// another node on the machine.
+// another node on the machine. Only [gossipKeysText] is read, if the node has peers and no file of keys.
 type proxyNode struct {
 	Policies   string   `placeholder:"PATH" help:"File or folder of policies. The proxy then runs its own node, and follows the files. The node's other settings come from --config."`
 	Join       []string `placeholder:"HOST:PORT" help:"With --policies, gossip addresses of the proxies that share their limits with this one, as for weir serve."`
-	GossipKeys string   `placeholder:"FILE" help:"With --join, the file of keys that all those proxies have."`
+	GossipKeys string   `placeholder:"FILE" help:"With --join, the file of keys that all those proxies have. WEIR_GOSSIP_KEYS_TEXT gives the keys without a file."`
 
 	// hasDomain is set if the files have a document for the proxy's domain, and not only one for all domains.
 	hasDomain bool
@@ -131,6 +132,9 @@ func (c *proxyCmd) nodeConfig(parsed *kong.Context, file *settings.File, log *sl
 	if cfg.Stateless && !hasPeers {
 		cfg.PeerAddr, cfg.GossipAddr = netstack.Unbound, netstack.Unbound
 	}
+	if hasPeers && cfg.GossipKeys == "" {
+		cfg.GossipKeysText = os.Getenv(gossipKeysText)
+	}
 	cfg.Logger, cfg.Version, cfg.InProcess = log, version(), &inprocess.Options{Link: new(inprocess.Link)}
 	cfg.InProcess.Attributes = c.attributeNames()
 	if c.Node.hasDomain {
@@ -139,7 +143,8 @@ func (c *proxyCmd) nodeConfig(parsed *kong.Context, file *settings.File, log *sl
 	if !settings.IsGiven(given, "log-level") || !slices.Contains([]string{"debug", "info"}, serve.LogLevel) {
 		cfg.Logger = inprocess.Warnings(log)
 	}
-	if len(cfg.Join) > 0 && cfg.Stateless && cfg.GossipKeys == "" && !cfg.Insecure && !settings.IsGiven(given, "peer-addr") {
+	hasKeys := cfg.GossipKeys != "" || cfg.GossipKeysText != ""
+	if len(cfg.Join) > 0 && cfg.Stateless && !hasKeys && !cfg.Insecure && !settings.IsGiven(given, "peer-addr") {
 		return cfg, console.Usage("--join needs --gossip-keys: give all proxies the same file, which weir cert key makes")
 	}
 	if err := errors.Join(serve.validateListeners(), cfg.Validate()); err != nil {

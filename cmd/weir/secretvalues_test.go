@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/hex"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -47,5 +48,57 @@ func TestKeyInPlaceOfItsFileIsNotPrinted(t *testing.T) {
 		}
 		missing := filepath.Join(dir, inHex, "gossip.keys") // as below a container's id
 		weir(t, "serve", "--stateless", "--gossip-keys", missing).want(t, exitError, missing)
+	})
+}
+
+// A node and a proxy get the same key in a variable, and share a limit.
+func TestGossipKeysAsText(t *testing.T) {
+	key, other := strings.TrimSpace(string(keyring.Text(keyring.New()))), string(keyring.Text(keyring.New()))
+	policies := file(t, "shop.yaml", shopWith(twoPerDay))
+	wantHidden := func(got result) {
+		t.Helper()
+		if printed := got.out + got.err; strings.Contains(printed, key[:20]) {
+			t.Errorf("the key is in %s", printed)
+		}
+	}
+	bubble.Run(t, func(t *testing.T) {
+		t.Setenv(gossipKeysText, key[:40])
+		cut := weir(t, "serve", "--stateless")
+		cut.want(t, exitUsage, "in WEIR_GOSSIP_KEYS_TEXT, the key in line 1 has 30 bytes")
+		wantHidden(cut)
+
+		t.Setenv(gossipKeysText, key+"\n")
+		weir(t, "serve", "--gossip-keys", file(t, "gossip.keys", other)).want(t, exitUsage, "remove one of them")
+		weir(t, "serve", "--data-dir", t.TempDir(), "--check").want(t, exitOK)
+		n := serve(t, "--stateless", "--policies", policies, "--gossip-addr", "127.0.0.1:7000")
+		n.ready(t)
+
+		t.Setenv(gossipKeysText, key+","+other)
+		config := file(t, "weir.yaml", "peer_addr: 127.0.0.1:7001\ngossip_addr: 127.0.0.1:7002\n")
+		get := runProxy(t, "127.0.0.1:8000", "--policies", policies, "--join", "127.0.0.1:7000", "--config", config)
+		weir(t, "cluster", "wait", "--members", "2", "--addr", n.grpc).want(t, exitOK)
+		weir(t, "check", "shop", "--addr", n.grpc).want(t, exitOK)
+		if got := fmt.Sprint(get(), get()); got != "200 429" {
+			t.Errorf("statuses %s, want 200 429", got)
+		}
+		rotated := weir(t, "cluster", "keys", "rotate", "--addr", n.grpc)
+		rotated.want(t, exitError, "WEIR_GOSSIP_KEYS_TEXT")
+		bundle := filepath.Join(t.TempDir(), "bundle.json")
+		doctor := weir(t, "doctor", "--addr", n.grpc, "--bundle", bundle)
+		text, err := os.ReadFile(bundle)
+		if err != nil || strings.Contains(doctor.out, "unknown variable") || strings.Contains(doctor.out, "no secret") {
+			t.Errorf("the doctor prints %s, and its bundle gives %v", doctor.out, err)
+		}
+		for _, got := range []result{rotated, doctor, {out: string(text)}} {
+			wantHidden(got)
+		}
+	})
+}
+
+func TestDoctorNotesAClusterWithoutASecret(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		n := serve(t, "--stateless", "--insecure", "--gossip-addr", "10.0.0.1:7946", "--peer-addr", "10.0.0.1:7071")
+		n.ready(t)
+		weir(t, "doctor", "--addr", n.grpc).want(t, exitOK, "has no secret")
 	})
 }

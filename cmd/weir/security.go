@@ -6,6 +6,9 @@ import (
 	"github.com/weir-io/weir/node"
 )
 
+// gossipKeysText is the variable with the gossip keys themselves. It has no flag, because command lines are public.
+const gossipKeysText = "WEIR_GOSSIP_KEYS_TEXT"
+
 // securitySettings say how a node protects its connections, its calls and its data.
 type securitySettings struct {
 	Insecure    bool   `group:"encryption" env:"WEIR_INSECURE" help:"Allow listeners beyond loopback without TLS, gossip keys or credentials (${env})."`
@@ -15,7 +18,7 @@ type securitySettings struct {
 	TLSClientCA string `group:"encryption" name:"tls-client-ca" env:"WEIR_TLS_CLIENT_CA" placeholder:"FILE" help:"CA certificates that verify clients' certificates; default: --tls-ca (${env})."`
 	PublicCert  string `group:"encryption" env:"WEIR_PUBLIC_CERT" placeholder:"FILE" help:"Certificate that clients see; default: --tls-cert (${env})."`
 	PublicKey   string `group:"encryption" env:"WEIR_PUBLIC_KEY" placeholder:"FILE" help:"Private key of --public-cert (${env})."`
-	GossipKeys  string `group:"encryption" env:"WEIR_GOSSIP_KEYS" placeholder:"FILE" help:"Keys in base64: the first encrypts gossip, all decrypt it (${env})."`
+	GossipKeys  string `group:"encryption" env:"WEIR_GOSSIP_KEYS" placeholder:"FILE" help:"Keys in base64: the first encrypts gossip, all decrypt it (${env}). WEIR_GOSSIP_KEYS_TEXT gives the keys without a file."`
 	DataKey     string `group:"encryption" env:"WEIR_DATA_KEY" placeholder:"FILE" help:"Keys in base64: the first encrypts what the node stores, all decrypt it (${env})."`
 
 	SPIFFENodes   string `group:"encryption" name:"spiffe-nodes" env:"WEIR_SPIFFE_NODES" placeholder:"ID" help:"SPIFFE id prefix of node certificates, such as spiffe://example.org/weir (${env})."`

@@ -144,6 +144,7 @@ A settings file:
 func (c *serveCmd) Run(ctx context.Context, s *console.Streams, env *environment, parsed *kong.Context) error {
 	c.applyStatelessDefaults(parsed)
 	cfg := c.config()
+	cfg.GossipKeysText = os.Getenv(gossipKeysText)
 	stdout, stderr := s.Out, s.Err
 	if systemd.IsJournal(os.Stderr) { // main has marked all of s.Err as errors
 		stderr = os.Stderr

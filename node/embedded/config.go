@@ -31,8 +31,8 @@ const (
 
 // Config has the settings of an embedded node. With the zero value, the node is alone and serves only limits in code.
 type Config struct {
-	// Policies is the text of the policy documents, separated by lines of ---. The cluster uses the policies that most of
-	// its copies have, so a new release of the service brings its own.
+	// Policies is the text of the policy documents, separated by lines of ---. Of the copies that have a domain, most decide
+	// its document, so a new release of the service brings its own.
 	Policies string
 	// PoliciesPath is a file or folder of policy documents, in place of Policies. The node follows its changes.
 	PoliciesPath string
@@ -41,7 +41,7 @@ type Config struct {
 	// all its addresses, and is looked up repeatedly. It should list copies that are not ready too.
 	Join []string
 	// Secret is shared by all copies, and is needed with Join. It must have at least 16 bytes, and should be random. It
-	// secures all traffic between the copies, and whoever has it controls the cluster.
+	// secures all traffic between the copies, and whoever has it controls the cluster. Each service and environment needs its own.
 	Secret string
 	// GossipAddr and PeerAddr are where the other copies connect, as host:port. The defaults are the ports 7946 and 7071 of
 	// the machine's private address. Without Join, neither is bound.

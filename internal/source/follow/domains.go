@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/policystore/state"
 	"github.com/weir-io/weir/ring"
 )
@@ -115,6 +116,7 @@ func (f *Follower) poll(ctx context.Context, st *state.State) {
 	answers, silent := f.ask(ctx, nil)
 	silent = slices.DeleteFunc(silent, f.vote.isGone)
 	all, digest := count(answers, silent, f.idle), f.now.good.digest
+	f.noteOtherServices(answers)
 	f.now.waiting, f.retryIn = "", 0 // the pauses between polls are the back-off
 	switch hasOlder := f.vote.hasOlder(answers, silent); {
 	case lags(st, answers):
@@ -129,6 +131,27 @@ func (f *Follower) poll(ctx context.Context, st *state.State) {
 		f.propose(ctx, st, f.diff, all.reason(digest))
 	default:
 		f.now.outvoted = true
+	}
+}
+
+// noteOtherServices logs the members that have none of this node's domains. Services with the same secret form one cluster
+// if a stale DNS response makes them meet.
+func (f *Follower) noteOtherServices(answers map[string]answer) {
+	var others []string
+	for id, a := range answers {
+		isShared := func(domain string) bool { return f.now.good.digests[domain] != "" }
+		if a.Domains != nil && !slices.ContainsFunc(slices.Collect(maps.Keys(a.Domains)), isShared) {
+			others = append(others, id)
+		}
+	}
+	wasMixed := f.now.isMixed
+	f.now.isMixed = len(others) > 0
+	if f.now.isMixed && !wasMixed {
+		slices.Sort(others)
+		f.publish()
+		f.log.Warn("members have no domain in common with this node: unless a deployment is renaming its domains, "+
+			"they belong to another service, which needs its own secret",
+			"members", some(others), trouble.While(func() bool { return f.view.Load().isMixed }), trouble.Note)
 	}
 }
 

@@ -99,6 +99,7 @@ func TestANodeWaitsUntilItsNewDomainIsActive(t *testing.T) {
 	w.logged(3, "most nodes that have the domain shop", 1)
 	w.metrics(3, 0, 1, 0)
 	w.logged(0, "are not active", 0) // the others lack only a domain that is not theirs
+	w.logged(0, "no domain in common", 0)
 	w.metrics(0, 0, 0, 0)
 }
 
@@ -169,6 +170,11 @@ func TestMembersWithOtherDomainsSeldomPoll(t *testing.T) {
 	w.rounds(160)
 	if w.polls > 40 {
 		t.Errorf("four nodes polled %d times in 80 s, want each at most every 8 s", w.polls)
+	}
+	w.logged(0, "no domain in common", 1)
+	w.leave(w.nodes[2:]...)
+	if w.want(3, "shop=1"); w.nodes[0].view.Load().isMixed {
+		t.Error("the note outlasts the other service's nodes")
 	}
 }
 

@@ -80,6 +80,8 @@ type view struct {
 	errors  int      // invalid or refused states of the files so far
 	// outvoted is set once a stateless node has found that it cannot add its domains to the log.
 	outvoted bool
+	// isMixed is set while a member has none of the domains of this stateless node.
+	isMixed bool
 }
 
 // A Follower is one node's part in following files.
@@ -176,7 +178,7 @@ func (f *Follower) follow(ctx context.Context) {
 	f.update(st)
 	f.now.inForce = f.isActive()
 	if len(f.diff.docs) == 0 {
-		f.vote.unheldSince = nil
+		f.vote.unheldSince, f.now.isMixed = nil, false
 		return
 	}
 	if f.now.invalid = f.now.good.overwritten(st, f.diff.emptied); f.now.invalid != nil {

@@ -54,7 +54,8 @@ func (s *Security) cannotRotate() error {
 	case s.gossipKeys == nil:
 		return errors.New("gossip is not encrypted: start all nodes with --gossip-keys")
 	case s.cfg.GossipKeys == "":
-		return errors.New("the key comes from the secret of an embedded node, and not from a file: deploy the service with another secret")
+		return errors.New("the keys come from WEIR_GOSSIP_KEYS_TEXT or from the secret of an embedded node, and not from a file: " +
+			"deploy the nodes with other keys")
 	case s.Certs == nil:
 		return errors.New("the new key would travel in the clear: start all nodes with --tls-cert, or rotate by editing the files of --gossip-keys")
 	}

@@ -47,6 +47,8 @@ type Config struct {
 	Memory int64
 	Names  label.Config
 	Prices []string
+	// Stateless is that of [alert.Config].
+	Stateless bool
 
 	DataDir  string
 	DataKeys *seal.Keys
@@ -116,7 +118,7 @@ func (w *Watching) Attach(m *member.Member, changes *audit.Recorder) error {
 		NodeID: w.cfg.NodeID, Members: m.Cluster, Table: w.alertMembers, Cluster: m.Store.ClusterName, Receivers: w.receivers, Transport: w.transport(),
 		Leader: func() string { id, _ := m.Store.Leader(); return id },
 		Dir:    statefile.Dir{Path: w.cfg.DataDir, Keys: w.cfg.DataKeys, Logger: w.cfg.Log},
-		Notes:  w.cfg.Notes, Registry: w.cfg.Metrics, Clock: w.cfg.Clock, Logger: w.cfg.Log,
+		Notes:  w.cfg.Notes, Registry: w.cfg.Metrics, Clock: w.cfg.Clock, Logger: w.cfg.Log, Stateless: w.cfg.Stateless,
 	})
 	w.ledger = ledger.New(ledger.Config{
 		Calendars: func(domain string) terms.Calendars { return m.Store.State().Calendars(domain) },

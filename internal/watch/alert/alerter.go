@@ -33,6 +33,8 @@ type Config struct {
 	Registry  Registry
 	Clock     clock.Clock
 	Logger    *slog.Logger
+	// Stateless says that a dead member cannot return, and has no data directory.
+	Stateless bool
 }
 
 // A Registry takes the metrics of notifications, and provides those that the rules read.

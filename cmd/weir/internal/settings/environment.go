@@ -30,7 +30,7 @@ func (v Unknown) String() string {
 // UnknownVariables returns the variables of an environment (as os.Environ has it) that
 // look like settings of weir and are none.
 func UnknownVariables(environ []string, model *kong.Node) []Unknown {
-	known := []string{"WEIR_KEY"}                                        // no flag takes a key: command lines are public
+	known := []string{"WEIR_KEY", "WEIR_GOSSIP_KEYS_TEXT"}               // no flag takes a key: command lines are public
 	_ = kong.Visit(model, func(n kong.Visitable, next kong.Next) error { // the visitor fails never
 		if flag, ok := n.(*kong.Flag); ok {
 			known = append(known, flag.Envs...)
