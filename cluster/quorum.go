@@ -11,7 +11,7 @@ import (
 
 // voters returns the voters of this node's log as pings and gossip show them. It does not wait.
 func (n *Node) voters() *quorum.Voters {
-	var v quorum.Voters
+	v := quorum.Voters{Stateless: n.cfg.Stateless != nil}
 	servers, _ := n.cfg.Quorum.Servers() // none if raft is down
 	for _, s := range servers {
 		if s.Voter {

@@ -19,8 +19,8 @@ const forgetStatelessAfter = 3 * time.Second
 // it has lost its partitions.
 const replaceAfter = 5 * time.Second
 
-// shrinkAfter is how long two of five voters may fail to answer before they lose their votes without successors. It outlasts
-// a restart of the process.
+// shrinkAfter is how long two of five voters, or a stateless one, may fail to answer before they lose their votes without
+// successors. It outlasts a restart of the process.
 const shrinkAfter = 30 * time.Second
 
 // leaderLeavesAfter is how long a leader that is being drained keeps its vote. A node transfers the lead before its drain, so this

@@ -63,7 +63,8 @@ func (s *Servers) count(now time.Duration, v *View) (c census) {
 //
 // A dead voter loses its vote before its successor gets one. The successor may have died a moment ago, and the quorum would
 // depend on it if both had a vote. Without a successor, a dead voter is still wanted back, unless two of five are
-// dead: the other three then survive one more failure by themselves.
+// dead: the other three then survive one more failure by themselves. A stateless voter is not wanted back, since its process
+// cannot return. Two stateless members then have one voter, so that the cluster survives the failure of the other.
 //
 // A voter that is being drained may be killed at any moment, so it is replaced at once. Its successor gets a vote first.
 func (s *Servers) nextVoter(now time.Duration, v *View) (Change, bool) {
@@ -72,6 +73,9 @@ func (s *Servers) nextVoter(now time.Duration, v *View) (Change, bool) {
 	even, hasSuccessor := c.voters%2 == 0, len(c.ready) > 0
 	grows := c.voters < s.Voters && hasSuccessor
 	shrinks := c.voters > s.Voters || (c.voters == 5 && c.longDead == 2)
+	if self := v.find(v.Self); self != nil && self.Stateless {
+		shrinks = shrinks || c.longDead > 0 || (c.voters == 2 && !hasSuccessor)
+	}
 	// The only voter of a cluster that should have more keeps its vote until it stops. Otherwise the drain would make the
 	// quorum depend on a single other member.
 	replacesLeaving := len(c.leaving) > 0 && hasSuccessor && (c.voters > 1 || s.Voters == 1)

@@ -67,6 +67,7 @@ func (i *Identity) secureAccepted(raw net.Conn) (c net.Conn, certified string, e
 		if writeMessage(&answer, nil, &weirv1.HelloResponse{Refused: needsTLS}) == nil {
 			certs.TurnAway(raw, answer.Bytes())
 		}
+	case i.TLS.IsDerived() && isAlert(err): // the other end has expected an earlier process at this address
 	case !broken(err):
 		i.log().Warn("connection of another node refused", "addr", host(raw), "reason", err, trouble.Repeats)
 	}
@@ -87,20 +88,31 @@ func (i *Identity) logHello(c net.Conn, head []byte) {
 }
 
 // logTLS logs the failure of a connection that this node has dialled, if an operator must mend its TLS.
+//
+// Derived certificates have nothing to configure. Their handshake fails if the peer has stopped, or if another process has
+// its address. A live peer that cannot be dialled is reported by the cluster.
 func (i *Identity) logTLS(to event.Process, addr string, err error) {
 	var reason string
-	switch op, _ := errors.AsType[*net.OpError](err); {
+	switch {
+	case i.TLS.IsDerived():
+		return
 	case errors.Is(err, errNeedsTLS):
 		reason = needsTLS
 	case errors.Is(err, certs.ErrRefused), errors.Is(err, errHungUp):
 		reason = err.Error()
-	case op != nil && op.Op == "remote error": // an alert of TLS
+	case isAlert(err):
 		reason = "the peer refuses this node's certificate: compare their --tls-ca: " + err.Error()
 	default:
 		return
 	}
 	i.log().Warn("no connection to another node", "peer", to.ID, "addr", addr, "reason", reason,
 		trouble.Repeats, trouble.Alert("PeerUnreachable"))
+}
+
+// isAlert reports whether err is an alert that the other end of a TLS connection has sent.
+func isAlert(err error) bool {
+	op, _ := errors.AsType[*net.OpError](err)
+	return op != nil && op.Op == "remote error"
 }
 
 // errHungUp is how a node without TLS answers a handshake. A node that stops, or a proxy before one that is down, does the same.

@@ -452,7 +452,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "one more failure would lose the quorum"
-          description: "A cluster needs three voters with data directories to survive the loss of one."
+          description: "A cluster needs three voters to survive the loss of one."
           runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirquorumatrisk
 
       - alert: WeirNotReady

@@ -14,6 +14,8 @@ type Voters struct {
 	Unreachable []string
 	Emptied     []string // they answer, but have lost their log and give no vote
 	Resigned    []string // they answer, but their own log, which is newer, says that they have passed their vote on
+	// Stateless is set if the voters have no disks, so that a dead one cannot return.
+	Stateless bool
 }
 
 // A Sight is what a node sees of one voter. The zero Sight is a voter that answers and votes.
@@ -55,6 +57,8 @@ func (v *Voters) NoLeader() string {
 	case missing <= 0:
 		return v.absent() + "enough voters respond, and an election takes seconds: try again; " +
 			"if this lasts, check the links between the voters and their logs"
+	case v.Stateless:
+		return v.absent() + "unless they respond again, the nodes start over with empty counts after 30 s without a leader"
 	case missing > len(gone):
 		return v.absent() + "too few voters are left, so waiting will not help: restore their data directories, or " + recoverIt
 	}
@@ -78,6 +82,8 @@ func (v *Voters) Risk() string {
 		return "one more failure would lose the quorum: the cluster has one voter, " + list(v.Answering, "and")
 	case len(v.Answering) == v.count():
 		return "one more failure would lose the quorum: it needs both voters, " + list(v.Answering, "and")
+	case v.Stateless:
+		return "one more failure would lose the quorum: " + v.absent() + "start a new node"
 	}
 	return "one more failure would lose the quorum: " + v.absent() +
 		"start what is missing, or add a node and forget the lost one with weir cluster remove"

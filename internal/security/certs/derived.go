@@ -27,6 +27,9 @@ const derivationLabel = "weir stateless node CA v1"
 // derivedValidity never ends in practice. A derived certificate becomes invalid when its gossip key is removed.
 var derivedValidity = Validity{time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC), time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)}
 
+// IsDerived reports whether the certificates of nodes are derived from gossip keys. s may be nil.
+func (s *Store) IsDerived() bool { return s != nil && s.gossipKeys != nil }
+
 // OpenDerived returns a Store without files for the certificates of nodes. It derives one CA from each gossip key, and trusts
 // them all. The CA of the first key issues this node's certificate. When the keys change, so do the CAs.
 //

@@ -18,6 +18,8 @@ var criticalRules = []rule{
 			atOnce: true, detail: riskDetail, explains: "PeerUnreachable Degraded NodesDisagree ReplicasLag ForwardsSlow SlowNode NodeMissing QuorumAtRisk",
 			effect: "Replicas decide for its keys while most voters are up. Each further failure may lose counts.",
 			next:   "If it has stopped, read the end of its log and start it again. If it runs, give its address to `weir doctor`.",
+			statelessNext: "If it has stopped, read the end of its log, and start a new node in its place. If it runs, give its " +
+				"address to `weir doctor`.",
 		},
 	},
 	{
@@ -48,6 +50,8 @@ var criticalRules = []rule{
 			cause:  "there is no leader",
 			effect: "Checks go on, but are degraded. Policies cannot be changed. A node that has yet to join serves no checks.",
 			next: "Start the missing voters. If they run, give their addresses to `weir doctor`: they may have a leader. " +
+				"At a node that has yet to join, check `--join` first.",
+			statelessNext: "Wait until the nodes have started over. If the missing voters run, repair the network to them. " +
 				"At a node that has yet to join, check `--join` first.",
 		},
 	},
@@ -109,8 +113,9 @@ var criticalRules = []rule{
 			"start it again.",
 		remedy: remedy{
 			atOnce: true, explains: "NotReady",
-			effect: "The verdict of a check depends on the node that receives it.",
-			next:   "`weir healthcheck` warns at the nodes in the minority. Start each with an empty data directory.",
+			effect:        "The verdict of a check depends on the node that receives it.",
+			next:          "`weir healthcheck` warns at the nodes in the minority. Start each with an empty data directory.",
+			statelessNext: "`weir healthcheck` warns at the nodes in the minority. Restart those.",
 		},
 	},
 	{

@@ -53,7 +53,7 @@ func (a *Alerter) Diagnose(ctx context.Context, facts func() Facts) (*weirv1.Dia
 			r.notes[id], leader = said.Notes, cmp.Or(leader, said.Notes.Leader) // the leader may not reach this node
 		}
 	}
-	r.led = leader != ""
+	r.led, r.stateless = leader != "", a.cfg.Stateless
 	s.Roll.next(r, a.cfg.Table())
 	problems, pending := r.problems(s.Verdict)
 	notes := slices.DeleteFunc(slices.Clone(problems), func(p *weirv1.ClusterProblem) bool { return !isNote(p) })
@@ -149,6 +149,9 @@ func (r *round) problems(last verdict) (all, pending []*weirv1.ClusterProblem) {
 			p := &weirv1.ClusterProblem{
 				Name: rl.name, Severity: rl.severity, Labels: pairs, Cause: expand(rl.summary, pairs, values[l]),
 				Effect: rl.remedy.effect, Next: expand(rl.remedy.next, pairs, values[l]), RunbookUrl: rl.runbook(),
+			}
+			if r.stateless && rl.remedy.statelessNext != "" {
+				p.Next = rl.remedy.statelessNext
 			}
 			if rl.remedy.cause != "" {
 				p.Cause = rl.remedy.cause

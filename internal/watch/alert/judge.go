@@ -16,7 +16,7 @@ func (a *Alerter) judge(ctx context.Context) {
 	if ctx.Err() != nil {
 		return // members have failed because this node stops
 	}
-	r := &round{now: a.now(), readings: map[string]readings{}, led: leads || a.cfg.Leader() != ""}
+	r := &round{now: a.now(), readings: map[string]readings{}, led: leads || a.cfg.Leader() != "", stateless: a.cfg.Stateless}
 	outranked := false
 	for id, said := range answers {
 		r.readings[id] = said.Readings

@@ -102,6 +102,7 @@ var promiseRules = []rule{
 			effect: "None yet. The cluster has less room for another failure.",
 			next: "Read the end of its log and start it again. If it is gone for good, add a node and run " +
 				"`weir cluster remove {{ $labels.member }}`.",
+			statelessNext: "Read the end of its log, and start a new node in its place.",
 		},
 	},
 	{
@@ -110,12 +111,13 @@ var promiseRules = []rule{
 		promQL:      `min by (job) (weir_spare_voters{job="weir"}) < 1`,
 		condition:   "one more failure would lose the quorum, for 15 min",
 		summary:     "one more failure would lose the quorum",
-		description: "A cluster needs three voters with data directories to survive the loss of one.",
+		description: "A cluster needs three voters to survive the loss of one.",
 		remedy: remedy{
 			atOnce: true, detail: votersDetail,
 			effect: "None yet. After that failure, checks are degraded and policies cannot be changed.",
 			next: "Run three nodes with data directories; `weir cluster members` shows who votes. To accept the risk, give all " +
 				"nodes the setting voters: 1.",
+			statelessNext: "Run at least three nodes. To accept the risk, give all nodes the setting voters: 1.",
 		},
 	},
 	{

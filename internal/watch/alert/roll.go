@@ -21,7 +21,7 @@ const (
 	patience = 30 * time.Second
 	// The cluster gives a dead member up after ten minutes. One that leaves the table before givenUp was removed or replaced.
 	givenUp = 9 * time.Minute
-	// lostFor is how long a member that was given up is down, unless another takes its place.
+	// lostFor is how long a member that was given up is down, unless another takes its place or the cluster is stateless.
 	lostFor = 24 * time.Hour
 )
 
@@ -47,9 +47,11 @@ func (before roll) next(r *round, members []Member) roll {
 			size++
 		}
 	}
-	for _, id := range before.stillLost(r.now, members, size) {
-		after.Down[id] = before.Down[id]
-		size++
+	if !r.stateless {
+		for _, id := range before.stillLost(r.now, members, size) {
+			after.Down[id] = before.Down[id]
+			size++
+		}
 	}
 	for _, m := range members {
 		if _, answered := r.readings[m.ID]; answered {

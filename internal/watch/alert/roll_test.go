@@ -35,3 +35,15 @@ func TestEachNewMemberEndsOneAlert(t *testing.T) {
 		}
 	}
 }
+
+func TestTheAlertForAStatelessNodeEndsWithItsMembership(t *testing.T) {
+	var last roll
+	r := &round{stateless: true}
+	all := []Member{{ID: "a", Alive: true}, {ID: "b"}}
+	for _, members := range [][]Member{all, all, all[:1]} {
+		r.now = r.now.Add(5 * time.Minute)
+		if last = last.next(r, members); len(r.down) != len(members)-1 {
+			t.Errorf("with the members %v, %q are down", members, r.down)
+		}
+	}
+}

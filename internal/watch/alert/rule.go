@@ -57,6 +57,8 @@ type remedy struct {
 	cause string
 	// effect is what users notice, and next is what the operator does first.
 	effect, next string
+	// statelessNext, unless it is empty, replaces next in a stateless cluster.
+	statelessNext string
 	// atOnce is set if the condition names a cause, which is a problem before its alert fires. Other conditions are
 	// symptoms, or also hold for a moment in a healthy cluster.
 	atOnce bool

@@ -17,6 +17,8 @@ type round struct {
 	led      bool                // there is a leader
 	partial  bool                // readings are missing that may come back at once: nothing is resolved
 	marks    map[string]mark     // those of the verdict
+	// stateless is [Config.Stateless].
+	stateless bool
 
 	// facts, notes and receivers are set only for a diagnosis. Nodes of v0.5.0 and earlier have no notes.
 	notes     map[string]*Notes

@@ -193,9 +193,10 @@ var warningRules = []rule{
 		description: "Their keys start as their cold_start says. If no node will return with the counts, `weir cluster " +
 			"warm` ends this.",
 		remedy: remedy{
-			atOnce: true,
-			effect: "Their keys start as cold_start says, so they may be denied early.",
-			next:   "Start the node that has the counts. If none will return, run `weir cluster warm`.",
+			atOnce:        true,
+			effect:        "Their keys start as cold_start says, so they may be denied early.",
+			next:          "Start the node that has the counts. If none will return, run `weir cluster warm`.",
+			statelessNext: "Run `weir cluster warm`, unless a node that has the counts is only cut off.",
 		},
 	},
 	{
@@ -251,6 +252,8 @@ var warningRules = []rule{
 			atOnce: true, explains: "PolicyFilesDiffer",
 			effect: "The last good policies stay active, so the change does not apply.",
 			next:   "Run `weir policy validate` on its files, or read its log.",
+
+			statelessNext: "Run `weir policy validate` on its files, or read its log. No new node starts with these files.",
 		},
 	},
 	{
