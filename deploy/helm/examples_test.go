@@ -77,6 +77,9 @@ func TestStatelessGuide(t *testing.T) {
 	if seeds.Spec.ClusterIP != "None" || !seeds.Spec.PublishNotReadyAddresses {
 		t.Errorf("%s does not list the addresses of unready pods: %v", seeds.Name, seeds.Spec)
 	}
+	if len(seeds.Spec.Ports) != 2 || spec.Template.Spec.Containers[0].Lifecycle.PreStop.Sleep == nil {
+		t.Errorf("want both ports of the nodes in %s, and a delay before the stop", seeds.Name)
+	}
 	if args := spec.Template.Spec.Containers[0].Args; !slices.Contains(args, "--join="+seeds.Name+":7946") {
 		t.Errorf("%q does not join %s", args, seeds.Name)
 	}
