@@ -31,6 +31,8 @@ var (
 		`:\w+(?:[*+]|\(\.[*+]\))`,         // Express
 		`\*[A-Za-z]\w*(?:\(\.:format\))?`, // Gin, Rails
 	}, "|") + `)(/|$)`)
+	// catchAll matches the parameter of Gin's or Rails' "/files/*name".
+	catchAll = regexp.MustCompile(`/\*[a-z]\w*(/|$)`)
 	// parameter matches a parameter within a segment. Its groups are the text before the parameter.
 	parameter = regexp.MustCompile(strings.Join([]string{
 		`\$?\{\{\w+\}\}`,
@@ -103,17 +105,13 @@ func translate(path string) translation {
 	return t
 }
 
-// isPlain reports whether a path lacks every sign of another notation. That spares most paths the regular expressions.
+// isPlain reports whether a path lacks every sign of another notation. That spares most paths the translation.
 func isPlain(path string) bool {
 	if strings.ContainsAny(path, `^$\{<:|[]+,`) || strings.Contains(path, ".*") {
 		return false
 	}
-	for segment := range strings.SplitSeq(path, "/") {
-		if len(segment) > 1 && segment[0] == '*' && segment[1] != '*' && segment[1] != '.' {
-			return false
-		}
-	}
-	return true
+	// Globs such as "/*Service/*" and "/**/*login" select a suffix on purpose.
+	return strings.Count(path, "*") != 1 || !catchAll.MatchString(path)
 }
 
 // withoutParameters replaces the parameters of a route template by variables and **.

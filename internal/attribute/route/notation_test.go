@@ -60,6 +60,7 @@ func TestOtherNotations(t *testing.T) {
 		"/files/:path*":               `"/files/**"`,
 		"/files/*name":                `"/files/**"`,
 		"/users/{id}/*rest":           `"/users/*/**"`,
+		"/books/*section/:title":      `"/books/**/*"`,
 		"/users/{id}/.*":              `"/users/*/**"`,
 		"/users/[0-9]+":               `"/users/*"`,
 		"/years/[0-9]{4}":             `"/years/*"`,
@@ -81,6 +82,7 @@ func TestGlobsGetNoAdvice(t *testing.T) {
 	for _, path := range []string{
 		"/", "/**", "/v1/*", "/v1/*/", "/**/*.php", "/*.json", "/*-admin", "/login**", "/login.**", "/**admin", "/.*", "/**/.*",
 		"/index.*", "/v1/users:batchGet", "/v1/*:cancel", "/$metadata", "/Go_(game)", "/c++", "/a,b", "/@me", "/pkg.Service/*",
+		"/*Service/*", "/api/*Service/**", "/v1/*Batch", "/api/*service/**", "/**/*login",
 	} {
 		if why := AdvisePath(path) + AdviseExpanded(path); why != "" {
 			t.Errorf("%s: got %q, want no advice", path, why)
