@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"context"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -77,6 +78,27 @@ func TestSimulateCountsLongPathsWithAnEscapedSlash(t *testing.T) {
 		r := decode[simReport](t, weirIn(t.Context(), log, "simulate", "-f", policies, "-", "-o", "json").want(t, exitOK))
 		if r.Records != 1 || (r.Denied == 0) != c.Allowed {
 			t.Errorf("%s: %d of %d requests denied, want one request with allowed = %v", c.Name, r.Denied, r.Records, c.Allowed)
+		}
+	}
+}
+
+func TestSimulateMatchesGlobsAgainstLongValues(t *testing.T) {
+	long := strings.Repeat("x", 3000)
+	for _, tt := range []struct {
+		match, path, referer, agent string
+		wantDenied                  bool
+	}{
+		{"path: /img/*.jpg", "/img/" + long + ".jpg", "-", "-", true},
+		{"path: /img/*.jpg", "/img/" + long + ".png", "-", "-", false},
+		{"referer: 'https://ads.example/**'", "/", "https://ads.example/" + long, "-", true},
+		{"user_agent: 'bot*'", "/", "-", "bot" + long, true},
+	} {
+		policies := file(t, "p.yaml", "domain: site\npolicies:\n"+
+			"  - {name: closed, match: {"+tt.match+"}, key: [], limits: [{algorithm: token_bucket, rate: 0/s}]}\n")
+		log := fmt.Sprintf(`10.0.0.1 - - [17/May/2015:10:05:03 +0000] "GET %s HTTP/1.1" 200 1 %q %q`+"\n", tt.path, tt.referer, tt.agent)
+		r := decode[simReport](t, weirIn(t.Context(), log, "simulate", "-f", policies, "-", "-o", "json").want(t, exitOK))
+		if r.Records != 1 || (r.Denied == 1) != tt.wantDenied {
+			t.Errorf("%s: %d of %d requests denied, want one request with denied = %v", tt.match, r.Denied, r.Records, tt.wantDenied)
 		}
 	}
 }
