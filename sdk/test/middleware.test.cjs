@@ -400,8 +400,8 @@ test("a request that passes two hooks of a minified Fastify takes one hit", asyn
 test("each call counts if a handler of Fastify passes a callback", async (t) => {
   const hook = fastifyLimit(connect(), { rate: "9/h" });
   const app = fastify().get("/", async function (request, reply) {
-    const callbacks = [() => {}, assert.ifError];
-    for (const done of [...callbacks, ...callbacks]) await hook.call(this, request, reply, done);
+    const next = (error) => assert.ifError(error);
+    for (const done of [next, next, () => {}, assert.ifError]) await hook.call(this, request, reply, done);
     return admissionOf(request).verdict.remaining;
   });
   assert.equal(await (await (await listen(t, (await app.ready()).routing))("/")).json(), 5);

@@ -45,11 +45,12 @@ function ignoresCase({ server }: FastifyRequestLike): boolean {
 
 /**
  * Fastify gives each hook its function next(error), also an async one. A handler may pass a callback of its own.
- * A minifier renames next, but keeps the properties by which it finds the last hook and awaits a result.
+ * That may be named next too, and a minifier renames Fastify's. So this looks for the properties by which Fastify's
+ * function finds the last hook and awaits a result.
  */
 function isCallbackOfHook(last: unknown): boolean {
   if (typeof last !== "function" || last.length === 0) return false;
-  return last.name === "next" || /\.length\b.*\.then\b/s.test(String(last));
+  return /\.length\b.*\.then\b/s.test(String(last));
 }
 
 /** Returns a hook for Fastify's onRequest or preHandler. Handlers get their Admission from admissionOf(request). */
