@@ -17,7 +17,7 @@ type metrics struct {
 	queueItems, breakerState               *prometheus.Desc
 	epoch, members, buckets, bytes, rights *prometheus.Desc
 	policyConflicts, skew, cancelsIgnored  *prometheus.Desc
-	protocol, repeated                     *prometheus.Desc
+	protocol, repeated, alone              *prometheus.Desc
 }
 
 var _ prometheus.Collector = (*metrics)(nil)
@@ -48,6 +48,7 @@ func newMetrics(n *Node) *metrics {
 		cancelsIgnored:  desc("weir_cancels_ignored_total", "Cancellations from other nodes that were ignored because they were repeated or came too late."),
 		protocol:        desc("weir_peer_protocol", "Newest version of the peer protocol that all members speak."),
 		repeated:        desc("weir_denials_repeated_total", "Checks that this node denied without asking their owner, which had just denied the same check."),
+		alone:           desc("weir_alone", "1 while this stateless node is a cluster by itself, and its seeds fail."),
 		epoch:           desc("weir_table_epoch", "Epoch of the newest applied table."),
 		members:         desc("weir_members", "Members in the table's list, by state.", "state"),
 		buckets:         desc("weir_buckets", "Buckets in the partitions that this node owns."),
@@ -65,7 +66,7 @@ func (m *metrics) Describe(ch chan<- *prometheus.Desc) {
 	m.batchItems.Describe(ch)
 	m.refundsUnsure.Describe(ch)
 	m.unreplicated.Describe(ch)
-	for _, d := range []*prometheus.Desc{m.queueItems, m.breakerState, m.epoch, m.members, m.buckets, m.bytes, m.rights, m.policyConflicts, m.skew, m.cancelsIgnored, m.protocol, m.repeated} {
+	for _, d := range []*prometheus.Desc{m.queueItems, m.breakerState, m.epoch, m.members, m.buckets, m.bytes, m.rights, m.policyConflicts, m.skew, m.cancelsIgnored, m.protocol, m.repeated, m.alone} {
 		ch <- d
 	}
 }
@@ -98,6 +99,13 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	others, _ := n.conflicting()
 	gauge(m.policyConflicts, float64(len(others)))
 	gauge(m.protocol, float64(n.Protocol()))
+	if n.cfg.Stateless != nil {
+		alone := 0.0
+		if n.isAlone.Load() {
+			alone = 1
+		}
+		gauge(m.alone, alone)
+	}
 	t := n.Table()
 	states := map[ring.MemberState]int{}
 	for i := range t.Members {

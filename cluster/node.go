@@ -94,6 +94,8 @@ type Node struct {
 
 	// sendsMerge is set once this node has begun to tell the members that they have lost a merge.
 	sendsMerge atomic.Bool
+	// isAlone is set while this stateless node is a cluster by itself, and its seeds fail.
+	isAlone atomic.Bool
 
 	view   atomic.Pointer[view] // stored under mu
 	tables broadcast.Broadcast  // a newer view is stored

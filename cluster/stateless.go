@@ -10,6 +10,7 @@ import (
 	"github.com/weir-io/weir/cluster/nodeinfo"
 	"github.com/weir-io/weir/internal/base/ask"
 	"github.com/weir-io/weir/internal/base/stateless"
+	"github.com/weir-io/weir/internal/base/trouble"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 )
@@ -32,6 +33,7 @@ func (n *Node) runStateless(ctx context.Context) {
 	for ctx.Err() == nil {
 		news := n.changes.Next()
 		e := machine.Step(time.Since(began), n.statelessView())
+		n.setAlone(e.Alone)
 		switch {
 		case e.Restart != nil:
 			n.startOver(ctx, *e.Restart)
@@ -59,6 +61,15 @@ func (n *Node) runStateless(ctx context.Context) {
 	}
 }
 
+// setAlone records [stateless.Effects.Alone], and logs when that state begins.
+func (n *Node) setAlone(cause error) {
+	wasAlone := n.isAlone.Swap(cause != nil)
+	if cause != nil && !wasAlone {
+		n.log.Warn("this node is alone, because its seeds fail: each such node admits the whole limit",
+			"join", n.cfg.Join, "err", cause, trouble.While(n.isAlone.Load), trouble.Alert("NodeAlone"))
+	}
+}
+
 // seeds returns Config.Join, and the address that a merge has named.
 func (n *Node) seeds() []string {
 	if s := n.cfg.Stateless; s != nil && s.Previous.Join != "" {
@@ -77,6 +88,7 @@ func (n *Node) statelessView() stateless.View {
 		return other.HasLeader && other.ID != n.cfg.Self.ID
 	})
 	v.HasLowestID = !slices.ContainsFunc(alive, func(other nodeinfo.Info) bool { return other.ID < n.cfg.Self.ID })
+	v.HasPeers = slices.ContainsFunc(alive, func(other nodeinfo.Info) bool { return other.ID != n.cfg.Self.ID })
 	for _, m := range n.Table().Members {
 		if m.State == ring.Up {
 			v.Members++

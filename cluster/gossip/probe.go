@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
@@ -53,7 +54,11 @@ type probing struct {
 	callers map[string]time.Time
 	// survey is the latest survey, until TakeSurvey has returned it.
 	survey *stateless.Survey
+	// wrongAddresses counts, for each node that advertises an unusable address, the surveys in a row that have found that.
+	wrongAddresses map[string]int
 }
+
+var errNoSeeds = errors.New("--join lists no address")
 
 var errOtherMode = errors.New("stateless nodes and nodes with disks never form a cluster: " +
 	"give --stateless to all nodes or to none, or correct --join")
@@ -96,7 +101,7 @@ func (g *Gossip) TakeSurvey() *stateless.Survey {
 // probeAll is rejoin for a stateless node. It probes the missing seeds, the missing members and the callers. It joins the
 // nodes of its own cluster, and makes a survey of the others. Another cluster may have the address of a lost member by now,
 // so such an address adds nothing to the survey.
-func (g *Gossip) probeAll() error {
+func (g *Gossip) probeAll() {
 	missing, lookupErr := g.absent()
 	g.mu.Lock()
 	maps.DeleteFunc(g.callers, func(_ string, at time.Time) bool { return time.Since(at) > callerMemory })
@@ -106,45 +111,52 @@ func (g *Gossip) probeAll() error {
 	slices.Sort(addrs)
 
 	var mu sync.Mutex // guards survey
-	survey := &stateless.Survey{Resolved: len(seeds) > 0}
+	survey := &stateless.Survey{Resolved: len(seeds) > 0, Failures: map[string]error{}}
+	if lookupErr != nil || (len(g.cfg.Join) > 0 && !survey.Resolved) {
+		survey.Failures[""] = cmp.Or(lookupErr, errNoSeeds)
+	}
 	var probes errgroup.Group
 	probes.SetLimit(rejoinAtOnce)
 	for _, addr := range slices.Compact(addrs) {
 		probes.Go(func() error {
 			other, err := g.probe(addr, seeds[addr])
-			if err != nil || other.Addr == g.own {
-				return err
+			if err == nil && seeds[addr] {
+				err = g.checkAdvertised(other, addr)
 			}
+			isPeer := err == nil && other.Addr != g.own
 			_, isCaller := callers[addr]
-			if seeds[addr] || isCaller {
-				mu.Lock()
+			mu.Lock()
+			if err != nil && seeds[addr] {
+				survey.Failures[addr] = err
+			} else if isPeer && (seeds[addr] || isCaller) {
 				survey.Nodes = append(survey.Nodes, *other)
-				mu.Unlock()
 			}
-			return g.joinIfOwnCluster(other)
+			mu.Unlock()
+			if isPeer {
+				g.joinIfOwnCluster(other)
+			}
+			return nil
 		})
 	}
-	err := probes.Wait()
+	_ = probes.Wait() // the failures are in the survey
+	g.reportWrongAddresses(survey)
 	g.mu.Lock()
 	g.survey = survey
 	g.mu.Unlock()
 	g.cfg.Changed()
-	if err != nil {
-		return err
-	}
-	return lookupErr
 }
 
-func (g *Gossip) joinIfOwnCluster(other *stateless.Status) error {
+func (g *Gossip) joinIfOwnCluster(other *stateless.Status) {
 	g.mu.Lock()
 	isOwn := other.Cluster != "" && other.Cluster == clusterOf(&g.self)
 	isNew := !g.seesAddrLocked(other.Addr)
 	g.mu.Unlock()
 	if !isOwn || !isNew {
-		return nil
+		return
 	}
-	_, err := g.list.Join([]string{other.Addr})
-	return err
+	if _, err := g.list.Join([]string{other.Addr}); err != nil { // the next survey tries again
+		g.log.Debug("join a member of this stateless cluster", "gossip_addr", other.Addr, "err", err)
+	}
 }
 
 func (g *Gossip) seesAddrLocked(addr string) bool {

@@ -185,13 +185,14 @@ func (g *Gossip) isAlone() bool {
 }
 
 // rejoin joins each missing node once. It returns the first error of a join, or else that of a seed
-// that cannot be resolved.
+// that cannot be resolved. A stateless node has those errors in its survey instead.
 func (g *Gossip) rejoin() error {
 	if g.hasLeft() {
 		return nil
 	}
 	if g.cfg.Self.Stateless {
-		return g.probeAll()
+		g.probeAll()
+		return nil
 	}
 	addrs, err := g.absent()
 	var foreign, own atomic.Bool // where seeds have led

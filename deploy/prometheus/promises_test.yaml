@@ -35,6 +35,17 @@ tests:
         expr: count by (instance) (ALERTS{alertname="WeirNotReady", alertstate="firing"})
         exp_samples: [{labels: '{instance="n2"}', value: 1}]
 
+  - name: the peers of n1 start late, and the seeds of n2 fail for good
+    interval: 15s
+    input_series:
+      - {series: 'weir_alone{job="weir", instance="n1"}', values: 1x2 0x5}
+      - {series: 'weir_alone{job="weir", instance="n2"}', values: 1x8}
+    promql_expr_test:
+      - {eval_time: 45s, expr: 'count by (instance) (ALERTS{alertname="WeirNodeAlone", alertstate="firing"})'}
+      - eval_time: 1m
+        expr: count by (instance) (ALERTS{alertname="WeirNodeAlone", alertstate="firing"})
+        exp_samples: [{labels: '{instance="n2"}', value: 1}]
+
   - name: the provider of users' tokens fails for a moment at n1, and for good at n2
     interval: 1m
     input_series:

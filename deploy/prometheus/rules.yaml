@@ -455,6 +455,15 @@ groups:
           description: "A cluster needs three voters to survive the loss of one."
           runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirquorumatrisk
 
+      - alert: WeirNodeAlone
+        expr: weir_alone{job="weir"} > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is alone, and its seeds fail"
+          description: "Each such node admits the whole limit. Its log says why the seeds fail."
+          runbook_url: https://github.com/weir-io/weir/blob/main/docs/runbooks.md#weirnodealone
+
       - alert: WeirNotReady
         expr: weir_ready{job="weir"} == 0
         for: 5m

@@ -1,6 +1,10 @@
 package stateless
 
-import "time"
+import (
+	"maps"
+	"slices"
+	"time"
+)
 
 const (
 	// StepEvery is the longest time that should pass between two steps of a machine.
@@ -27,6 +31,9 @@ const (
 	stableTime = 10 * time.Second
 	// matureAge is the age at which a cluster becomes better than all younger ones.
 	matureAge = 10 * time.Minute
+
+	// aloneTime is how long a node leads alone while its seeds fail, before it says so. Its peers may start a little later.
+	aloneTime = 5 * time.Second
 )
 
 // A Config describes the boot that a machine belongs to.
@@ -52,8 +59,8 @@ type View struct {
 	HasLeader, HearsLeader bool
 	// Serves is set if the node returns verdicts.
 	Serves bool
-	// HasLowestID is set if no other live member has a lower id.
-	HasLowestID bool
+	// HasLowestID is set if no other live member has a lower id. HasPeers is set if there is any other live member.
+	HasLowestID, HasPeers bool
 }
 
 // Effects says what a node must do after a step. At most one of Found, Join and Restart is set.
@@ -68,6 +75,9 @@ type Effects struct {
 	Restart *Restart
 	// Waits says, for an operator, what a fresh node is waiting for.
 	Waits string
+	// Alone is a failure of the seeds, while the node is a cluster by itself and so admits the whole of each limit. It is nil
+	// if the seeds list no other node.
+	Alone error
 }
 
 // A Machine applies the rules for one boot of a node. It is not safe for concurrent use.
@@ -87,7 +97,10 @@ type Machine struct {
 	isFounder bool
 	// seesLeader is set if the latest survey has shown a cluster with a leader.
 	seesLeader bool
-	waits      string
+	// seedsFailure is from the latest survey. aloneFor is how long the node has led alone while there was one.
+	seedsFailure error
+	aloneFor     time.Duration
+	waits        string
 }
 
 // New returns the machine of a fresh node.
@@ -111,8 +124,29 @@ func (m *Machine) Step(now time.Duration, v View) Effects {
 	} else {
 		e = m.stepMember(elapsed, v)
 	}
-	e.Status = m.status
+	e.Status, e.Alone = m.status, m.stepAlone(elapsed, v)
 	return e
+}
+
+// stepAlone returns [Effects.Alone].
+func (m *Machine) stepAlone(elapsed time.Duration, v View) error {
+	if v.Survey != nil {
+		m.seedsFailure = nil
+		for _, addr := range slices.Sorted(maps.Keys(v.Survey.Failures)) {
+			if addr == "" || addr != m.cfg.Previous.Join { // the address of a merge is none of the operator's seeds
+				m.seedsFailure = v.Survey.Failures[addr]
+				break
+			}
+		}
+	}
+	m.aloneFor += elapsed
+	if m.seedsFailure == nil || v.HasPeers || !v.HasLeader {
+		m.aloneFor = 0
+	}
+	if m.aloneFor < aloneTime {
+		return nil
+	}
+	return m.seedsFailure
 }
 
 // What a fresh node waits for.

@@ -1,6 +1,7 @@
 package stateless
 
 import (
+	"errors"
 	"testing"
 	"time"
 )
@@ -157,6 +158,30 @@ func TestMerge(t *testing.T) {
 		}
 		if want := (Restart{Reason: Merge, Cluster: "own", Join: "other:7946"}); e.Restart != nil && (*e.Restart != want || took < 9*time.Second) {
 			t.Errorf("%s: Restart = %+v after %v, want %+v once it has had a leader for 10s", name, e.Restart, took, want)
+		}
+	}
+}
+
+func TestWhenANodeSaysThatItIsAlone(t *testing.T) {
+	refused := errors.New("connection refused")
+	failing := func(addr string) *Survey { return &Survey{Resolved: true, Failures: map[string]error{addr: refused}} }
+	for name, tt := range map[string]struct {
+		view View
+		want error
+	}{
+		"a seed fails":                  {View{HasLeader: true, Survey: failing("b:7946")}, refused},
+		"the lookup fails":              {View{HasLeader: true, Survey: failing("")}, refused},
+		"the seeds list only this node": {View{HasLeader: true, Survey: survey()}, nil},
+		"only a merge's address fails":  {View{HasLeader: true, Survey: failing("merged:7946")}, nil},
+		"the node has a peer":           {View{HasLeader: true, HasPeers: true, Survey: failing("b:7946")}, nil},
+		"the node has no leader":        {View{Survey: failing("b:7946")}, nil},
+	} {
+		r := run{Machine: New(Config{Self: self, Previous: Restart{Reason: Merge, Join: "merged:7946"}})}
+		r.until(time.Second, View{}) // it founds a cluster
+		early, _ := r.until(4*time.Second, tt.view)
+		late, _ := r.until(2*time.Second, tt.view)
+		if early.Alone != nil || !errors.Is(late.Alone, tt.want) {
+			t.Errorf("%s: Alone is %v after 4 s and %v after 6 s, want nil and %v", name, early.Alone, late.Alone, tt.want)
 		}
 	}
 }

@@ -73,6 +73,8 @@ type Survey struct {
 	Resolved bool
 	// Nodes has the status of each other node that responded.
 	Nodes []Status
+	// Failures says for each address of a seed why it led to no usable node. The key "" is for the lookup of the seeds.
+	Failures map[string]error
 }
 
 // best returns the node with the best cluster among those that a function accepts.
@@ -92,6 +94,8 @@ type Reason string
 const (
 	NoLeader Reason = "no_leader"
 	Merge    Reason = "merge"
+	// Address is the reason of a node that had guessed its own address wrongly.
+	Address Reason = "address"
 )
 
 // A Restart is what one boot passes on to the next.

@@ -121,6 +121,20 @@ var promiseRules = []rule{
 		},
 	},
 	{
+		name: "WeirNodeAlone", severity: warning, hold: minute,
+		when:        metric("weir_alone").max(instance).above(0),
+		promQL:      `weir_alone{job="weir"} > 0`,
+		condition:   "a stateless node is alone, and its seeds fail, for 1 min",
+		summary:     "{{ $labels.instance }} is alone, and its seeds fail",
+		description: "Each such node admits the whole limit. Its log says why the seeds fail.",
+		remedy: remedy{
+			atOnce: true,
+			effect: "Each such node admits the whole limit, so three of them admit three times as much.",
+			next: "Check that `--join` lists the nodes themselves, that all have the same keys, and that each reaches the others at " +
+				"their advertised addresses.",
+		},
+	},
+	{
 		name: "WeirNotReady", severity: warning, hold: 5 * minute,
 		when:        metric("weir_ready").min(instance).below(1),
 		promQL:      `weir_ready{job="weir"} == 0`,
