@@ -7,12 +7,18 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/weir-io/weir/internal/base/advertise"
+	"github.com/weir-io/weir/internal/base/await"
+	"github.com/weir-io/weir/internal/base/stateless"
 	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/listen"
 	"github.com/weir-io/weir/ring"
 )
+
+// chooseAgainEvery is the time between two lookups of a stateless node that has guessed its address.
+const chooseAgainEvery = 500 * time.Millisecond
 
 // advertise chooses the host for the listeners that bind all addresses, and sets the addresses that others dial in self.
 func (n *instance) advertise(ctx context.Context, self *ring.Member) error {
@@ -25,7 +31,10 @@ func (n *instance) advertise(ctx context.Context, self *ring.Member) error {
 		if err != nil {
 			return fmt.Errorf("a listener binds every address, but %w: give --advertise with the host that others dial", err)
 		}
-		n.host = choice.Addr.String()
+		if choice.Guessed && n.kept != nil && n.kept.routedHost.IsValid() { // the seeds may list only ready nodes
+			choice.Addr, choice.Reason = n.kept.routedHost, "it had the route to the seeds before this node started over"
+		}
+		n.host, n.choice = choice.Addr.String(), choice
 		const chosen = "chose the address to advertise; set --advertise to use another"
 		if choice.Guessed {
 			n.log.Warn(chosen, "host", n.host, "reason", choice.Reason, trouble.Event)
@@ -35,6 +44,51 @@ func (n *instance) advertise(ctx context.Context, self *ring.Member) error {
 	}
 	self.PeerAddr, self.GRPCAddr, self.HTTPAddr = n.advertised(n.addr.Peer), n.advertised(n.addr.GRPC), n.advertised(n.addr.HTTP)
 	return nil
+}
+
+// guessedHost returns the address that this stateless node has guessed, or the zero address if it has not had to guess.
+func (n *instance) guessedHost() netip.Addr {
+	switch own := n.cfg.InProcess; {
+	case n.kept == nil || n.cfg.Advertise != "":
+		return netip.Addr{}
+	case own != nil && own.GuessedHost.IsValid() && own.GuessedHost == boundIP(n.cfg.GossipAddr):
+		return own.GuessedHost
+	case n.choice.Guessed:
+		return n.choice.Addr
+	}
+	return netip.Addr{}
+}
+
+// correctGuess chooses the address again until the seeds decide. If they decide against the guess while the node is the only
+// member, the node starts over with their address.
+func (n *instance) correctGuess(ctx context.Context, guess netip.Addr) {
+	for await.Sleep(ctx, chooseAgainEvery) == nil {
+		choice, err := advertise.Choose(ctx, advertise.Node{Seeds: n.cfg.Join})
+		if err != nil || choice.Guessed {
+			continue
+		}
+		n.choice = advertise.Choice{Addr: guess}
+		if choice.Addr != guess && len(n.member.Cluster.Table().Members) <= 1 {
+			n.choice = choice
+			n.statelessHooks().StartOver(stateless.Restart{Reason: stateless.Address})
+		}
+		return
+	}
+}
+
+// keepChoice passes an address that was no guess on to the next instance. Listeners that were bound to a guess move to it.
+func (n *instance) keepChoice(next *Config) {
+	if !n.choice.Addr.IsValid() || n.choice.Guessed {
+		return
+	}
+	n.kept.routedHost = n.choice.Addr
+	if own := next.InProcess; own != nil && own.GuessedHost.IsValid() {
+		for _, addr := range []*string{&next.GossipAddr, &next.PeerAddr} {
+			if bound, err := netip.ParseAddrPort(*addr); err == nil && bound.Addr() == own.GuessedHost {
+				*addr = netip.AddrPortFrom(n.choice.Addr, bound.Port()).String()
+			}
+		}
+	}
 }
 
 // advertised returns the host:port that others dial for a listener. It returns "" for a listener that is off or on a Unix

@@ -10,6 +10,7 @@ import (
 	"github.com/weir-io/weir/api/admin"
 	"github.com/weir-io/weir/api/grpcapi"
 	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/base/advertise"
 	"github.com/weir-io/weir/internal/base/connections"
 	"github.com/weir-io/weir/internal/base/noverdict"
 	"github.com/weir-io/weir/internal/base/shed"
@@ -40,6 +41,8 @@ type instance struct {
 	addr Addresses
 	// host is the host that others dial for the listeners that bind all addresses.
 	host string
+	// choice is the address that the node has chosen, if any. It belongs to correctGuess while that runs.
+	choice advertise.Choice
 
 	// metrics stands for cfg.Registry. All parts of the node register their collectors through it.
 	metrics *registry
@@ -103,6 +106,9 @@ func startInstance(ctx context.Context, cfg Config, kept *statelessState, fail f
 	}
 	n.serveInProcess(run)
 	n.wg.Go(func() { n.member.Run(run) })
+	if guess := n.guessedHost(); guess.IsValid() {
+		n.wg.Go(func() { n.correctGuess(run, guess) })
+	}
 	n.wg.Go(func() { n.storage.Run(run) })
 	n.wg.Go(func() { n.security.Run(run) })
 	n.wg.Go(func() { n.watching.Run(run) })

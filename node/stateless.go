@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"strings"
 	"time"
 
@@ -39,6 +40,8 @@ type statelessState struct {
 	policies *follow.Stateless
 	// gossipKeys are the last valid keys. If it is nil, an instance reads them from their file.
 	gossipKeys []keyring.Key
+	// routedHost is the address that an earlier instance has chosen without a guess, if any. Later instances guess it.
+	routedHost netip.Addr
 	// previous says why the previous instance has ended.
 	previous stateless.Restart
 	// totals has the final counters of the earlier instances.
@@ -60,6 +63,7 @@ func openStateless(cfg *Config) (kept *statelessState, err error) {
 	}, []string{"reason"})
 	kept.startOvers.WithLabelValues(string(stateless.NoLeader))
 	kept.startOvers.WithLabelValues(string(stateless.Merge))
+	kept.startOvers.WithLabelValues(string(stateless.Address))
 	if cfg.Policies != "" {
 		if kept.policies, err = follow.OpenStateless(cfg.Policies, nil); err != nil {
 			return nil, fmt.Errorf("--policies: %w", err)
@@ -130,6 +134,7 @@ func (n *Node) restartOnRequest(ctx context.Context, cfg Config, kept *stateless
 		if keys := old.security.GossipKeys(); keys != nil {
 			kept.gossipKeys = keys()
 		}
+		old.keepChoice(&cfg)
 		old.troubles.DropSince(kept.began)
 		kept.startOvers.WithLabelValues(string(kept.previous.Reason)).Inc()
 		logStartOver(&cfg, kept.previous)
@@ -138,9 +143,14 @@ func (n *Node) restartOnRequest(ctx context.Context, cfg Config, kept *stateless
 }
 
 func logStartOver(cfg *Config, why stateless.Restart) {
-	cause := "its cluster had no leader"
-	if why.Reason == stateless.Merge {
+	var cause string
+	switch why.Reason {
+	case stateless.NoLeader:
+		cause = "its cluster had no leader"
+	case stateless.Merge:
 		cause = "its cluster has met a better one at " + why.Join
+	case stateless.Address:
+		cause = "it had guessed its address, and another one has the route to the seeds"
 	}
 	at := time.Now()
 	cfg.Logger.Warn("this stateless node has started over, and has dropped its counts, permits, reservations and manual changes",

@@ -14,6 +14,7 @@ import (
 	"github.com/weir-io/weir/internal/base/advertise"
 	"github.com/weir-io/weir/internal/base/inprocess"
 	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/node"
 )
 
@@ -77,7 +78,7 @@ func (c *Config) nodeConfig(ctx context.Context) (cfg node.Config, err error) {
 		cfg.InProcess.GossipKey = (*[32]byte)(key)
 	}
 	if len(c.Join) > 0 {
-		if cfg.GossipAddr, cfg.PeerAddr, err = c.addresses(ctx); err != nil {
+		if err := c.setAddresses(ctx, &cfg); err != nil {
 			return cfg, err
 		}
 	}
@@ -101,18 +102,25 @@ func (c *Config) validate() error {
 	return nil
 }
 
-// addresses returns the addresses for the other copies. If only one is given, the other has the same host.
-func (c *Config) addresses(ctx context.Context) (gossip, peer string, err error) {
+// setAddresses sets the addresses for the other copies. If only one is given, the other has the same host.
+func (c *Config) setAddresses(ctx context.Context, cfg *node.Config) error {
 	given := cmp.Or(c.GossipAddr, c.PeerAddr)
 	host, _, _ := net.SplitHostPort(given) // the node reports a malformed address
 	if given == "" {
 		choice, err := advertise.Choose(ctx, advertise.Node{Seeds: c.Join})
 		if err != nil {
-			return "", "", settingError{fmt.Errorf("%w: give Config.GossipAddr with the address that other copies dial", err)}
+			return settingError{fmt.Errorf("%w: give Config.GossipAddr with the address that other copies dial", err)}
 		}
 		host = choice.Addr.String()
+		if choice.Guessed {
+			cfg.InProcess.GuessedHost = choice.Addr
+			cfg.Logger.Warn("guessed the address for the other copies until Config.Join resolves; set Config.GossipAddr to use another",
+				"host", host, trouble.Event)
+		}
 	}
-	return cmp.Or(c.GossipAddr, net.JoinHostPort(host, "7946")), cmp.Or(c.PeerAddr, net.JoinHostPort(host, "7071")), nil
+	cfg.GossipAddr = cmp.Or(c.GossipAddr, net.JoinHostPort(host, "7946"))
+	cfg.PeerAddr = cmp.Or(c.PeerAddr, net.JoinHostPort(host, "7071"))
+	return nil
 }
 
 // fieldNames replaces the flags that a node names in its errors.

@@ -20,7 +20,7 @@ import (
 // lookupTimeout bounds the lookups of all seeds together.
 const lookupTimeout = 5 * time.Second
 
-// ErrNoAddress is returned by [Choose] if the machine has no private address and no route to a seed.
+// ErrNoAddress is returned by [Choose] if the machine has no private address. A node with seeds takes any global address.
 var ErrNoAddress = errors.New("this machine has no private address, and no route to an address of --join")
 
 // A Node has the settings that the choice depends on.
@@ -81,6 +81,9 @@ func choose(n Node, own []netip.Addr, sourcesToSeeds func() []netip.Addr) (Choic
 	}
 	if first.IsValid() {
 		return Choice{Addr: first, Reason: "it is the first private address, and no route to a seed is known", Guessed: len(n.Seeds) > 0}, nil
+	}
+	if len(own) > 0 && len(n.Seeds) > 0 { // such as a pod in 100.64.0.0/10, whose name lists only ready pods
+		return Choice{Addr: own[0], Reason: "it is the first address, and no route to a seed is known", Guessed: len(own) > 1}, nil
 	}
 	return Choice{}, ErrNoAddress
 }

@@ -62,6 +62,15 @@ func TestSeedsThatDoNotResolveMakeTheChoiceAGuess(t *testing.T) {
 	}
 }
 
+func TestANodeWithSeedsNeedsNoPrivateAddress(t *testing.T) {
+	for own, wantGuess := range map[string]bool{"100.64.0.2": false, "100.64.0.2 2001:db8::2": true} {
+		got, err := choose(Node{Seeds: []string{"weir:7946"}}, addrs(own), func() []netip.Addr { return nil })
+		if err != nil || got.Addr.String() != "100.64.0.2" || got.Guessed != wantGuess {
+			t.Errorf("with the addresses %q: got %+v and %v, want 100.64.0.2 and Guessed %t", own, got, err, wantGuess)
+		}
+	}
+}
+
 func TestOneAddressNeedsNoLookup(t *testing.T) {
 	_, err := choose(Node{}, addrs("10.0.0.2"), func() []netip.Addr {
 		t.Error("the seeds were looked up")

@@ -6,6 +6,7 @@ package inprocess
 import (
 	"context"
 	"net"
+	"net/netip"
 	"sync/atomic"
 
 	"google.golang.org/grpc"
@@ -38,6 +39,9 @@ type Options struct {
 	Attributes []string
 	// GossipKey replaces the file of gossip keys, unless it is nil.
 	GossipKey *[32]byte
+	// GuessedHost is set if the gossip and peer addresses have this host only because the seeds did not resolve. The node
+	// then moves them once the seeds decide for another address.
+	GuessedHost netip.Addr
 }
 
 // A CheckFunc decides a check in the caller's goroutine. Its errors have a gRPC status. Unavailable means that the check

@@ -1,0 +1,119 @@
+package repo
+
+import (
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/process"
+)
+
+const (
+	statelessServe = "weir serve --stateless --join shop:7946 --policies limits.yaml --gossip-keys gossip.keys"
+	statelessProxy = "weir proxy --upstream http://127.0.0.1:8080 --join shop:7946 --policies limits.yaml --gossip-keys gossip.keys"
+)
+
+// newPlatform returns three hosts with the files of statelessServe. The name of their seeds does not resolve yet.
+func newPlatform(t *testing.T, l layout) []*host {
+	hosts := newNetwork(t, l, "a", "b", "c")
+	keys := hosts[0].run("weir cert key gossip.keys > /dev/null; cat gossip.keys")
+	for _, h := range hosts {
+		h.write("gossip.keys", keys)
+		h.write("limits.yaml", strings.Replace(fivePerDay, "site", "shop", 1))
+	}
+	return hosts
+}
+
+// The seeds resolve only once all nodes are ready, so each node must choose its address without them.
+func TestFirstDeploymentOnThreeHosts(t *testing.T) {
+	t.Parallel()
+	swarm := layout{prefix: "10.0.0.", bits: "/24", isolated: "10.255.0.2/16"}
+	fly := layout{prefix: "fdaa::", bits: "/64 nodad", isolated: "172.19.0.2/29"}
+	for name, c := range map[string]struct {
+		layout
+		command string
+	}{
+		"serve on Swarm":      {swarm, statelessServe},
+		"proxy on Fly.io":     {fly, statelessProxy},
+		"embedded on Swarm":   {swarm, ""},
+		"embedded on Fly.io":  {fly, ""},
+		"serve in 100.64.0.0": {layout{prefix: "100.64.0.", bits: "/10"}, statelessServe},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			hosts := newPlatform(t, c.layout)
+			if c.command == "" {
+				testFirstEmbeddedDeployment(t, hosts)
+				return
+			}
+			nodes := startAll(hosts, func(*host) string { return c.command })
+			listAll(hosts, "shop")
+			hosts[0].await(nodes[0], "weir cluster wait --members 3")
+			wantOneCluster(t, hosts, "ann")
+		})
+	}
+}
+
+func testFirstEmbeddedDeployment(t *testing.T, hosts []*host) {
+	program := filepath.Join(t.TempDir(), "shop")
+	if _, err := process.Output(exec.Command("go", "build", "-o", program, "./examples/embedded")); err != nil {
+		t.Fatal(err)
+	}
+	const get = "curl -sSf -o /dev/null -H 'X-User: user-%d' -D - 127.0.0.1:8080"
+	var copies []*process.Process
+	for _, h := range hosts {
+		copies = append(copies, h.launch("SECRET=the-secret-of-this-test exec "+program))
+	}
+	for i, h := range hosts {
+		h.await(copies[i], fmt.Sprintf(get, 0))
+	}
+	listAll(hosts, "shop")
+	user := 0
+	poll.Eventually(t, "one count at all copies", func() (err error) {
+		user++
+		var got string
+		for _, h := range hosts {
+			if got, err = h.try(fmt.Sprintf(get, user)); err != nil {
+				return err
+			}
+		}
+		if !strings.Contains(got, ";r=97;") {
+			return fmt.Errorf("after three requests: %s", got)
+		}
+		return nil
+	})
+	for _, h := range hosts {
+		if sockets := h.run("ss -Hlntu '( sport = 7946 or sport = 7071 )'"); strings.Count(sockets, h.addr) != 3 {
+			t.Errorf("%s should bind three sockets to %s, and has:\n%s", h.name, h.addr, sockets)
+		}
+	}
+}
+
+// Each node advertises an address that only its own host reaches, as in a container behind Docker's default bridge.
+func TestContainersOnThreeHostsSayThatTheyAreAlone(t *testing.T) {
+	t.Parallel()
+	for want, lastBytes := range map[string][]int{
+		"a peer advertises this node's own address": {2, 2, 2},
+		"this node hears a peer but cannot dial it": {2, 3, 4},
+	} {
+		t.Run(want, func(t *testing.T) {
+			t.Parallel()
+			hosts := newPlatform(t, ipv4)
+			listAll(hosts, "shop")
+			for i, h := range hosts {
+				h.run(fmt.Sprintf("ip link add docker0 type bridge; ip address add 172.17.0.%d/16 dev docker0", lastBytes[i]))
+				h.run(fmt.Sprintf("ip link set docker0 up; echo 172.17.0.%d > address", lastBytes[i]))
+			}
+			nodes := startAll(hosts, func(*host) string { return statelessServe + " --advertise $(< address)" })
+			for i, h := range hosts {
+				h.await(nodes[i], "weir doctor > report || code=$?; cat report; ((code == 3)) && grep -q 'admits the whole limit' report")
+				if report := h.run("weir healthcheck; cat report"); !strings.Contains(report, want) {
+					t.Errorf("at %s, the doctor prints:\n%s", h.name, report)
+				}
+			}
+		})
+	}
+}
