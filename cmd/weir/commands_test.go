@@ -263,6 +263,23 @@ func testReplayGoesThroughAllNodes(t *testing.T) {
 	weirIn(t.Context(), log, "replay", "-", "--addr", a.addr).want(t, exitUsage, "--domain", "weir policy apply")
 }
 
+func TestReplayMatchesPathsAsAProxyDoes(t *testing.T) {
+	policies := file(t, "site.yaml", "domain: site\npolicies:\n"+
+		"  - {name: closed, match: {path: /img/*.jpg}, key: [], limits: [{algorithm: token_bucket, rate: 0/s}]}\n")
+	var log string
+	for _, name := range []string{"a%2Fb.jpg", strings.Repeat("x", 3000) + ".jpg", "a.png"} {
+		log += `10.0.0.1 - - [17/May/2015:10:05:03 +0000] "GET /img/` + name + ` HTTP/1.1" 200 1` + "\n"
+	}
+	bubble.Run(t, func(t *testing.T) {
+		n := serve(t, "--stateless", "--policies", policies)
+		n.ready(t)
+		r := decode[replay.Summary](t, weirIn(t.Context(), log, "replay", "-", "-o", "json", "--addr", n.grpc).want(t, exitOK))
+		if r.Denied != 2 || r.Allowed != 1 {
+			t.Errorf("got %+v, want 2 denied and 1 allowed", r)
+		}
+	})
+}
+
 func TestReplayKeepsPace(t *testing.T) { bubble.Run(t, testReplayKeepsPace) }
 
 func testReplayKeepsPace(t *testing.T) {

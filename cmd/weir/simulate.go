@@ -12,13 +12,10 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/accesslog"
-	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/input"
 	"github.com/weir-io/weir/cmd/weir/internal/logfiles"
 	"github.com/weir-io/weir/cmd/weir/internal/settings"
-	"github.com/weir-io/weir/httpattr"
-	"github.com/weir-io/weir/internal/attribute/urlpath"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/files"
@@ -168,7 +165,7 @@ func (c *simulateCmd) simulateWithin(ctx context.Context, s *console.Streams, in
 		}
 		r.Add(rec)
 		r.To = rec.Time
-		attrs = appendAttributes(attrs[:0], rec)
+		attrs = logfiles.AppendAttributes(attrs[:0], rec)
 		request := simulate.Request{Domain: domain, Attributes: attrs, Time: rec.Time.UnixNano()}
 		if rec.Seconds {
 			request.Stamp = rec.Time.Truncate(time.Second).UnixNano()
@@ -193,34 +190,6 @@ func (c *simulateCmd) simulateWithin(ctx context.Context, s *console.Streams, in
 		return t.Mode == document.Off.String() || t.Domain != domain && t.Domain != document.Global
 	})
 	return r, r.Readable()
-}
-
-// appendAttributes appends the attributes of a record's check. The ends of long values, which globs need, are added as far
-// as a check has room for them.
-func appendAttributes(attrs []policy.Attribute, rec *accesslog.Record) []policy.Attribute {
-	for name, value := range rec.Attributes() {
-		attrs = append(attrs, policy.Attribute{Key: name, Value: value})
-	}
-	raw, _ := urlpath.Raw(rec.Request.Target)
-	if raw != "" {
-		attrs = append(attrs, policy.Attribute{Key: urlpath.RawAttribute, Value: httpattr.PathValue(raw)})
-	}
-	add := func(name, ends string, ok bool) {
-		if ok && len(attrs) < bounds.MaxAttributes {
-			attrs = append(attrs, policy.Attribute{Key: name, Value: ends})
-		}
-	}
-	for name, ends := range rec.Request.Ends() {
-		add(name, ends, true)
-	}
-	add(httpattr.Ends(urlpath.RawAttribute, raw))
-	add(httpattr.Ends(httpattr.NameUserAgent, rec.UserAgent))
-	add(httpattr.Ends(httpattr.NameReferer, rec.Referer))
-	add(httpattr.Ends("user", rec.User))
-	for _, a := range rec.More {
-		add(httpattr.Ends(a.Name, a.Value))
-	}
-	return attrs
 }
 
 // simulations returns that of the documents, and with --against its comparison with others.

@@ -176,8 +176,8 @@ func (r *replay) send(ctx context.Context, log *logfiles.Input, read *logfiles.S
 			return err
 		}
 		req := &weirv1.CheckRequest{Domain: r.domain}
-		for name, value := range rec.Attributes() {
-			req.Attributes = append(req.Attributes, &weirv1.Attribute{Key: name, Value: value})
+		for _, a := range logfiles.AppendAttributes(nil, rec) {
+			req.Attributes = append(req.Attributes, &weirv1.Attribute{Key: a.Key, Value: a.Value})
 		}
 		read.Add(rec)
 		p.Say("  %s%s requests, log time %s", p.Left(log.Share()), console.Grouped(read.Records), rec.Time.Format(time.DateTime))
