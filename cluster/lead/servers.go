@@ -76,8 +76,7 @@ func (s *Servers) Next(now time.Duration, v *View) (Change, bool) {
 // isGoneForGood reports whether raft can forget a server that the table does not list. A stateless node does not return
 // under its id, so it is forgotten soon, unless it may be one of the nodes that are still joining.
 func (s *Servers) isGoneForGood(now time.Duration, v *View, id string) bool {
-	self := v.find(v.Self)
-	if since, isGone := s.gone[id]; isGone && self != nil && self.Stateless && v.Others == 0 {
+	if since, isGone := s.gone[id]; isGone && v.isStateless() && v.Others == 0 {
 		return now-since >= forgetStatelessAfter
 	}
 	return s.gone.givenUp(now, id)

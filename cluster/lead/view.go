@@ -109,3 +109,9 @@ func (a absences) givenUp(now time.Duration, id string) bool {
 	since, gone := a[id]
 	return gone && now-since >= forgetAfter
 }
+
+// isStateless reports whether the leader is stateless. All other members then are too.
+func (v *View) isStateless() bool {
+	self := v.find(v.Self)
+	return self != nil && self.Stateless
+}

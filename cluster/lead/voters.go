@@ -15,7 +15,7 @@ type census struct {
 	staying   []ring.Server // those of them that are not being drained
 	leaving   []ring.Server // those of them that are being drained, and should lose their votes now
 	dead      []ring.Server // the voters that do not answer, and have lost their partitions
-	longDead  int           // how many of those have been silent for shrinkAfter
+	longDead  int           // how many of those have been silent for shrinkAfter, or are stateless and have left
 	ready     []ring.Server // the non-voters that can vote
 }
 
@@ -44,10 +44,11 @@ func (s *Servers) count(now time.Duration, v *View) (c census) {
 		}
 		place := v.Table.Find(server.ID)
 		partitionsMoved := place >= 0 && v.Table.Members[place].State == ring.Silent
-		if partitionsMoved || now-since >= replaceAfter {
+		hasLeftForGood := place < 0 && v.isStateless()
+		if partitionsMoved || hasLeftForGood || now-since >= replaceAfter {
 			c.dead = append(c.dead, server)
 		}
-		if now-since >= shrinkAfter {
+		if hasLeftForGood || now-since >= shrinkAfter {
 			c.longDead++
 		}
 	}
@@ -73,7 +74,7 @@ func (s *Servers) nextVoter(now time.Duration, v *View) (Change, bool) {
 	even, hasSuccessor := c.voters%2 == 0, len(c.ready) > 0
 	grows := c.voters < s.Voters && hasSuccessor
 	shrinks := c.voters > s.Voters || (c.voters == 5 && c.longDead == 2)
-	if self := v.find(v.Self); self != nil && self.Stateless {
+	if v.isStateless() {
 		shrinks = shrinks || c.longDead > 0 || (c.voters == 2 && !hasSuccessor)
 	}
 	// The only voter of a cluster that should have more keeps its vote until it stops. Otherwise the drain would make the

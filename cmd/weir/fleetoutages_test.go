@@ -166,7 +166,7 @@ func TestFleetStatelessTakesTheVoteOfANodeThatHasLeft(t *testing.T) {
 			time.Sleep(5 * time.Second)
 			f.remove(old)
 		}
-		time.Sleep(45 * time.Second)
+		time.Sleep(5 * time.Second)
 		if problems := f.problems(); strings.Contains(problems, "WeirNodeMissing") {
 			t.Errorf("the doctor finds %s", problems)
 		}
@@ -206,9 +206,8 @@ func TestFleetStatelessWaitsForNoDeadNode(t *testing.T) {
 		}
 		voters, _ := f.voters()
 		f.remove(voters[2])
-		wantProblem("WeirNodeMissing")
-		time.Sleep(45 * time.Second)
-		wantProblem("WeirQuorumAtRisk")
+		time.Sleep(5 * time.Second)
+		wantProblem("one more failure would lose the quorum")
 		voters, _ = f.voters()
 		f.kill(voters...)
 		wantProblem("WeirNoLeader")
