@@ -170,13 +170,11 @@ func TestProxiesShareTheirLimits(t *testing.T) {
 		if got := fmt.Sprint(gets[0](), gets[1](), gets[0](), gets[1]()); got != "200 200 429 429" {
 			t.Errorf("statuses %s, want 200 200 429 429", got)
 		}
-		ctx, stop := context.WithTimeout(t.Context(), 2*usualStatelessStart)
-		defer stop()
 		blog := file(t, "blog.yaml", strings.Replace(shopWith(twoPerDay), "shop", "blog", 1))
-		other := weirIn(ctx, "", "proxy", "--upstream", "http://127.0.0.1:1", "--policies", blog, "--join", "127.0.1.1:7946",
-			"--gossip-keys", keys, "--config", file(t, "weir.yaml", "peer_addr: 127.0.1.3:7071\ngossip_addr: 127.0.1.3:7946\n"))
-		if other.want(t, exitOK, "no policies for domain blog"); strings.Contains(other.out+other.err, "proxy started") {
-			t.Errorf("a proxy has listened although its cluster lacks its domain:\n%s", other.out)
+		getBlog := runProxy(t, "127.0.1.3:8000", "--policies", blog, "--join", "127.0.1.1:7946", "--gossip-keys", keys,
+			"--config", file(t, "weir.yaml", "peer_addr: 127.0.1.3:7071\ngossip_addr: 127.0.1.3:7946\n"))
+		if got := fmt.Sprint(getBlog(), getBlog(), getBlog(), gets[0]()); got != "200 200 429 429" {
+			t.Errorf("with a proxy of another domain: statuses %s, want 200 200 429 429", got)
 		}
 	})
 }

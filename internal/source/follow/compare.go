@@ -27,7 +27,7 @@ func (f *Follower) compare(context.Context) {
 	if f.diff != nil && f.diffAt == st.Version {
 		return
 	}
-	f.diff, f.diffAt = new(f.now.good.differenceTo(st, nil)), st.Version
+	f.diff, f.diffAt = new(f.now.good.differenceTo(st, nil, f.withoutFiles)), st.Version
 	var domains []string
 	unapplied := false
 	for _, doc := range f.diff.docs {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/policystore"
 	"github.com/weir-io/weir/policystore/state"
 	"github.com/weir-io/weir/ring"
 )
@@ -46,10 +47,16 @@ type pollInputs struct {
 // tick begins a round.
 func (v *vote) tick(table *ring.Table, members Members) {
 	v.round++
-	heardAt := make(map[string]int, len(table.Members))
+	heardAt, newestAt := make(map[string]int, len(table.Members)), map[string]ring.Boot{}
+	for _, m := range table.Members {
+		newestAt[m.PeerAddr] = max(newestAt[m.PeerAddr], m.Boot)
+	}
 	for _, m := range table.Members {
 		last, known := v.heardAt[m.ID]
-		if !known || m.State == ring.Up || members.Hears(m.ID) {
+		switch {
+		case m.State != ring.Up && m.Boot < newestAt[m.PeerAddr]: // a later process has its address, as in a crash loop
+			last = v.round - goneRounds
+		case !known || m.State == ring.Up || members.Hears(m.ID):
 			last = v.round
 		}
 		heardAt[m.ID] = last
@@ -123,6 +130,7 @@ func (f *Follower) poll(ctx context.Context, st *state.State) {
 		f.now.waiting = waitForLog
 	case !hasOlder:
 		if agreed := f.agreedDomains(st, all, answers); len(agreed.docs) > 0 {
+			agreed.postponeRollouts(st)
 			f.propose(ctx, st, &agreed, "files of the nodes that have these domains")
 		}
 	case !all.agreesOn(digest):
@@ -189,6 +197,38 @@ func (f *Follower) agreedDomains(st *state.State, all tally, answers map[string]
 	}
 	f.vote.unheldSince = unheldSince
 	return agreed
+}
+
+// postponeRollouts removes the domains that have a running rollout, unless no other would remain. The log refuses a change
+// as a whole if it has such a domain.
+func (d *difference) postponeRollouts(st *state.State) {
+	inRollout := map[string]bool{}
+	for _, r := range st.Running() {
+		inRollout[r.GetRollout().GetDomain()] = true
+	}
+	others := slices.DeleteFunc(slices.Clone(d.docs), func(doc state.Document) bool { return inRollout[doc.Domain] })
+	if len(others) > 0 {
+		d.docs, d.emptied = others, slices.DeleteFunc(d.emptied, func(domain string) bool { return inRollout[domain] })
+	}
+}
+
+// withoutFiles returns the document that a domain is to have if no files have it. That is an empty one, but a stateless
+// cluster restores the manual document that files have replaced, so that an aborted release does not remove it.
+func (f *Follower) withoutFiles(d *state.Domain) state.Document {
+	if f.cfg.Stateless == nil {
+		return state.Document{Domain: d.Name}
+	}
+	for _, v := range slices.Backward(d.Texts) {
+		if v.Text.Empty() {
+			break
+		}
+		if !policystore.ByFiles(v.Actor) {
+			if text, err := v.Text.Unpack(); err == nil {
+				return state.Document{Domain: d.Name, File: v.File, Text: text}
+			}
+		}
+	}
+	return state.Document{Domain: d.Name}
 }
 
 // ofDomain returns the tally of the members that have a domain, and of those that did not respond.

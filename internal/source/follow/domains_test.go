@@ -11,7 +11,9 @@ import (
 
 	"github.com/weir-io/weir/internal/test/slow"
 	"github.com/weir-io/weir/policy/document"
+	"github.com/weir-io/weir/policystore"
 	"github.com/weir-io/weir/policystore/state"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
 // rollbackRounds is the 30 s within which the files of the running nodes are active.
@@ -85,6 +87,43 @@ func TestAnAbortedReleaseIsUndone(t *testing.T) {
 			w.wantAfter(rollbackRounds, "manual=9 shop=1")
 		})
 	}
+}
+
+func TestAnAbortedReleaseRestoresAManualDocument(t *testing.T) {
+	w := newStatelessWorld(t, 2)
+	w.byHand(doc("manual", 9))
+	for range 2 {
+		canary := w.deploy(1, release{"shop": 1, "manual": 8})
+		w.wantAfter(2, "manual=8 shop=1")
+		w.leave(canary...)
+		w.wantAfter(rollbackRounds, "manual=9 shop=1")
+		w.must(w.nodes[0].Check(t.Context(), []string{"manual"}))
+	}
+}
+
+func TestARolloutHoldsUpOnlyItsOwnDomain(t *testing.T) {
+	w := newStatelessWorld(t, 1)
+	w.byHand(doc("manual", 9))
+	_, err := w.apply(policystore.Change{
+		Origin: policystore.Origin{Actor: "ann"}, Documents: []state.Document{{Text: doc("manual", 7)}},
+		Rollout: &weirv1.RolloutTerms{Stages: []uint32{25, 100}},
+	})
+	w.must(err)
+	w.deploy(2, release{"shop": 2, "manual": 8, "store": 1})
+	w.wantAfter(4, "manual=9 shop=2 store=1")
+	w.logged(1, "the cluster refuses", 1)
+}
+
+func TestAMemberLosesItsSayOnceAnotherHasItsAddress(t *testing.T) {
+	w := newStatelessWorld(t, 1)
+	crashed := w.deploy(2, release{"shop": 1})
+	w.rounds(1)
+	w.kill(crashed...)
+	for _, m := range append(crashed, w.deploy(1, release{"shop": 2})...) {
+		m.addr = "10.0.0.2:7071"
+	}
+	w.deploy(1, release{"shop": 2})
+	w.wantAfter(2, "shop=2")
 }
 
 func TestANodeWaitsUntilItsNewDomainIsActive(t *testing.T) {

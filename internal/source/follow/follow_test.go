@@ -2,6 +2,7 @@ package follow
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,6 +44,7 @@ type world struct {
 
 type member struct {
 	*Follower
+	addr string // for peers; "" = one of its own
 	dir  string
 	log  bytes.Buffer
 	away error // what a question to it ends in
@@ -105,8 +107,8 @@ func (w *world) State() *state.State { return w.st }
 
 func (w *world) Table() *ring.Table {
 	t := &ring.Table{}
-	for _, m := range w.nodes {
-		listed := ring.Member{ID: m.cfg.NodeID, State: ring.Up}
+	for i, m := range w.nodes {
+		listed := ring.Member{ID: m.cfg.NodeID, Boot: ring.Boot(i), PeerAddr: cmp.Or(m.addr, m.cfg.NodeID), State: ring.Up}
 		if m.dead {
 			listed.State = ring.Silent
 		}

@@ -239,7 +239,7 @@ func (f *Follower) update(st *state.State) {
 		return
 	}
 	news := f.diff == nil || !f.isActive()
-	f.diff, f.diffAt = new(f.now.good.differenceTo(st, f.now.equal)), st.Version
+	f.diff, f.diffAt = new(f.now.good.differenceTo(st, f.now.equal, f.withoutFiles)), st.Version
 	f.retryIn = 0
 	if !f.isActive() {
 		return

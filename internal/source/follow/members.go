@@ -54,7 +54,9 @@ func (f *Follower) answer(domains []string) answer {
 		a.Domains = v.good.digests
 	}
 	for _, domain := range domains {
-		if _, listed := v.good.docs[domain]; listed || fromFiles(st.Domain(domain), v.equal) {
+		_, listed := v.good.docs[domain]
+		d := st.Domain(domain)
+		if listed || (fromFiles(d, v.equal) && !has(st, new(f.withoutFiles(d)))) {
 			a.Followed = domain
 			break
 		}

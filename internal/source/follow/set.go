@@ -121,12 +121,12 @@ type difference struct {
 	emptied []string         // domains among them that lose all their policies
 }
 
-// differenceTo compares the set with a state. Domains that are from files and not in the set are emptied.
-func (s *set) differenceTo(st *state.State, equal versions) (diff difference) {
+// differenceTo compares the set with a state. Domains that are from files and not in the set get the document of unlisted.
+func (s *set) differenceTo(st *state.State, equal versions, unlisted func(*state.Domain) state.Document) (diff difference) {
 	want := maps.Clone(s.docs)
 	for _, d := range st.Domains {
 		if _, listed := want[d.Name]; !listed && fromFiles(d, equal) {
-			want[d.Name] = state.Document{Domain: d.Name}
+			want[d.Name] = unlisted(d)
 		}
 	}
 	for _, domain := range slices.Sorted(maps.Keys(want)) {

@@ -253,7 +253,7 @@ var warningRules = []rule{
 			effect: "The last good policies stay active, so the change does not apply.",
 			next:   "Run `weir policy validate` on its files, or read its log.",
 
-			statelessNext: "Run `weir policy validate` on its files, or read its log. No new node starts with these files.",
+			statelessNext: "Run `weir policy validate` on its files, or read its log. No new node starts with invalid files.",
 		},
 	},
 	{
