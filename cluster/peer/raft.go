@@ -49,10 +49,11 @@ func (l raftLayer) Dial(server raft.ServerAddress, timeout time.Duration) (net.C
 	var watcher sync.WaitGroup
 	defer watcher.Wait()
 	defer cancel()
-	watcher.Go(func() { // a host that has vanished refuses no connection
+	watcher.Go(func() { // a host that has vanished refuses no connection, so a stop ends the attempt after a moment
 		select {
 		case <-l.stop:
-			cancel()
+			defer time.AfterFunc(redialRaft, cancel).Stop()
+			<-ctx.Done()
 		case <-ctx.Done():
 		}
 	})
@@ -70,6 +71,7 @@ func (l raftLayer) Dial(server raft.ServerAddress, timeout time.Duration) (net.C
 		select {
 		case <-again.C:
 			continue
+		case <-l.stop:
 		case <-ctx.Done():
 		}
 		return nil, fmt.Errorf("open a connection of raft: %w", err)
