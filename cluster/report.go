@@ -50,7 +50,9 @@ func (n *Node) report(ctx context.Context) {
 		tables, changes := n.tables.Next(), n.changes.Next()
 		now := time.Now()
 		r.follow(now, n.Table())
-		r.hear(n.silent)
+		if n.cfg.Stateless == nil || r.table.Find(r.self) >= 0 { // a new stateless node replays tables of nodes that have left
+			r.hear(n.silent)
+		}
 		r.compare(n.survey())
 		r.lead(now, n.leader())
 		n.tellResigned()
