@@ -268,7 +268,14 @@ func (c *Config) parseGossipKeys() ([]keyring.Key, error) {
 	if c.GossipKeysText == "" {
 		return nil, nil
 	}
-	return keyring.Parse([]byte(strings.ReplaceAll(c.GossipKeysText, ",", "\n")))
+	var text []byte
+	for line := range strings.Lines(c.GossipKeysText) {
+		if !strings.HasPrefix(strings.TrimSpace(line), "#") {
+			line = strings.ReplaceAll(line, ",", "\n")
+		}
+		text = append(text, line...)
+	}
+	return keyring.Parse(text)
 }
 
 // A listener is an address to bind, with the flag that sets it.

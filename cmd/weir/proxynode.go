@@ -145,7 +145,8 @@ func (c *proxyCmd) nodeConfig(parsed *kong.Context, file *settings.File, log *sl
 	}
 	hasKeys := cfg.GossipKeys != "" || cfg.GossipKeysText != ""
 	if len(cfg.Join) > 0 && cfg.Stateless && !hasKeys && !cfg.Insecure && !settings.IsGiven(given, "peer-addr") {
-		return cfg, console.Usage("--join needs --gossip-keys: give all proxies the same file, which weir cert key makes")
+		return cfg, console.Usage("--join needs --gossip-keys: give all proxies the same file, which weir cert key makes, "+
+			"or its text in %s", gossipKeysText)
 	}
 	if err := errors.Join(serve.validateListeners(), cfg.Validate()); err != nil {
 		return cfg, console.Usage("%w\n%s", err, inConfigFile)

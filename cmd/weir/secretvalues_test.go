@@ -67,7 +67,7 @@ func TestGossipKeysAsText(t *testing.T) {
 		cut.want(t, exitUsage, "in WEIR_GOSSIP_KEYS_TEXT, the key in line 1 has 30 bytes")
 		wantHidden(cut)
 
-		t.Setenv(gossipKeysText, key+"\n")
+		t.Setenv(gossipKeysText, "# production, since March\n"+key+"\n")
 		weir(t, "serve", "--gossip-keys", file(t, "gossip.keys", other)).want(t, exitUsage, "remove one of them")
 		weir(t, "serve", "--data-dir", t.TempDir(), "--check").want(t, exitOK)
 		n := serve(t, "--stateless", "--policies", policies, "--gossip-addr", "127.0.0.1:7000")
