@@ -27,10 +27,13 @@ type Client struct {
 	noAnswer *FailMode // nil: an error
 	// late is cancelLate, bound once.
 	late transport.LateHandler
-	// owed counts the settlements that deliver has begun and not ended.
-	owed   atomic.Int64
-	hidden warning // of errors that noAnswer turns into verdicts
+	// running counts the calls that inBackground has begun and not ended.
+	running atomic.Int64
+	hidden  warning // of errors that noAnswer turns into verdicts
+	// readsContexts is set if functions of the program see the context of a call, and so may need its values.
+	readsContexts bool
 
+	outbox  outbox
 	memory  *memory
 	backlog backlog
 	// unreported and overflowed warn of requests that nodes refused to count later, and that the backlog had no room for.
@@ -81,6 +84,7 @@ type settings struct {
 
 	tls          func() *tls.Config                    // nil: plaintext
 	key          func(context.Context) (string, error) // nil: none
+	keyIsFunc    bool                                  // key is the program's own function
 	keyErr       error                                 // why the key of WithKey cannot be sent
 	plaintextKey bool
 }
@@ -180,6 +184,7 @@ func New(addrs []string, opts ...Option) (*Client, error) {
 	ctx, stop := context.WithCancel(context.Background())
 	c := &Client{timeout: s.timeout, noAnswer: s.noAnswer, life: &life{ctx: ctx, stop: stop}}
 	c.late, c.memory, c.backlog.latest = c.cancelLate, newMemory(), map[string]*lateReport{}
+	c.readsContexts = len(s.grpc) > 0 || s.keyIsFunc
 	c.memory.startsClosed = s.atStart == FailClosed
 	var err error
 	c.nodes, err = transport.New(transport.Config{
@@ -208,12 +213,13 @@ func DialContext(ctx context.Context, addrs []string, opts ...Option) (*Client, 
 }
 
 // Close closes the connections and waits for the client's goroutines. Calls under way fail.
-// It first makes one more attempt to report what [FailLocal] has admitted.
+// It first makes one more attempt to send kept settlements, and to report what [FailLocal] has admitted.
 // A second Close waits for the first, and returns nil.
 func (c *Client) Close() error {
 	var err error
 	c.closing.Do(func() {
 		c.life.end()
+		c.flushOutbox()
 		c.flushBacklog()
 		err = c.nodes.Close()
 	})

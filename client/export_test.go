@@ -19,9 +19,11 @@ func SetCallAge(t *testing.T, age time.Duration) {
 // SetAskTimeout changes how long the requests of an Async wait for a node. None may be under way.
 func SetAskTimeout(a *Async, d time.Duration) { a.askTimeout = d }
 
-// Deliver sends a settlement in the background, as middleware does.
-func Deliver(c *Client, send func(context.Context) error, end func(error)) (started bool) {
-	return c.deliver(send, end)
+// KeptBytes returns the size of the settlements and cancels that wait for a node.
+func KeptBytes(c *Client) int {
+	c.outbox.mu.Lock()
+	defer c.outbox.mu.Unlock()
+	return c.outbox.size
 }
 
 // Recovered returns an error while a Client or an Async has late reports, or has not heard from a node again.

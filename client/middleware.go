@@ -76,9 +76,13 @@ type MiddlewareOptions struct {
 	// attributes, or "" for the request's hits. Without the field, the cost stays as it was checked, except that
 	// an answer with a status 4xx gives the estimate back, and a request that a further Middleware refuses is free.
 	// If no node has answered the check, the reported cost is counted afterwards.
-	// Up to 10,000 settlements are kept until a node responds or the client is closed, so OnError may be called after
+	// Up to 64 MiB of settlements are kept until a node responds or the client is closed, so OnError may be called after
 	// the request has ended.
 	CostFields map[string]string
+	// OnSettleError is told, in place of OnError, why a settlement was given up. A kept settlement then takes a few hundred
+	// bytes, and is repeated without the values of its request's context. If OnSettleError is nil, and the program has an
+	// OnError, [WithGRPC] or [WithKeyFunc], each one keeps its request, and counts as 4 KiB more.
+	OnSettleError func(error)
 	// Costs returns what a request has cost, with the keys and by the rules of CostFields, for costs that are in no field.
 	// It is called when the handler has ended, also by a panic. A field of CostFields overrules it.
 	Costs func(*http.Request) map[string]float64
@@ -119,11 +123,11 @@ func Middleware(c Checker, request func(*http.Request) Request, opts MiddlewareO
 	if opts.OnDenied == nil {
 		opts.OnDenied = func(*http.Request, Verdict) {}
 	}
-	if opts.OnError == nil {
-		log := logErrors()
-		opts.OnError = func(_ *http.Request, err error) { log(err) }
-	}
 	m := &middleware{checker: c, request: request, opts: opts}
+	if opts.OnError == nil {
+		m.logError = logErrors()
+		m.opts.OnError = func(_ *http.Request, err error) { m.logError(err) }
+	}
 	return func(next http.Handler) http.Handler {
 		next = keepFields(next)
 		var handlers []*http.Handler
@@ -148,6 +152,8 @@ type middleware struct {
 	checker Checker
 	request func(*http.Request) Request
 	opts    MiddlewareOptions
+	// logError is nil if the program has its own OnError.
+	logError func(error)
 
 	paths    pathWatch
 	start    startWatch

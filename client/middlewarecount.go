@@ -182,19 +182,35 @@ func (m *middleware) settle(r *http.Request, a *admission, costs map[string]floa
 		m.opts.OnError(r, errNotReserved)
 		return
 	}
-	ctx, done := context.WithoutCancel(r.Context()), make(chan struct{})
-	send := a.settlement(costs)
-	end := func(err error) {
-		defer close(done)
-		if err != nil {
-			m.opts.OnError(r, err)
-		}
+	in := settlement(a.verdict.reservation, costs)
+	if local := a.verdict.admission; local != nil {
+		c.settleLocally(local, in)
+		return
 	}
-	started := c.deliver(func(context.Context) error { return send(ctx) }, end)
-	if !started {
-		attempt, cancel := context.WithTimeout(ctx, c.timeout)
-		defer cancel()
-		end(send(attempt))
+	var check *weirv1.CheckRequest
+	if a.unanswered {
+		check = emptyReservation(a.request)
+	}
+	d, err := newDelivery(check, in)
+	ctx, done := context.WithoutCancel(r.Context()), make(chan struct{})
+	switch {
+	case m.opts.OnSettleError != nil:
+		d.fail = m.opts.OnSettleError
+	case m.logError != nil && !c.readsContexts:
+		d.fail = m.logError
+	default:
+		d.caller, d.fail = ctx, func(err error) { m.opts.OnError(r, err) }
+	}
+	if err != nil {
+		d.fail(err)
+		return
+	}
+	deliver := func(context.Context) {
+		defer close(done)
+		c.deliver(ctx, d)
+	}
+	if !c.inBackground(deliver) {
+		deliver(ctx)
 	}
 	if _, unchanged := costs[asReserved]; unchanged || a.unanswered || (a.verdict.Degraded && !a.verdict.byOwner()) {
 		return
@@ -208,9 +224,9 @@ func (m *middleware) settle(r *http.Request, a *admission, costs map[string]floa
 // byOwner reports whether a degraded verdict comes from an owner that answers.
 func (v *Verdict) byOwner() bool { return v.DegradedReason == "cold" || v.DegradedReason == "region" }
 
-// settlement returns a function that settles the costs of a request. It may be called again after an error.
-func (a *admission) settlement(costs map[string]float64) func(context.Context) error {
-	named := &weirv1.SettleCosts{Reservation: a.verdict.reservation, Hits: map[string]uint32{}, Decimals: map[string]float64{}}
+// settlement returns the message that settles a reservation with some costs.
+func settlement(reservation []byte, costs map[string]float64) *weirv1.SettleRequest {
+	named := &weirv1.SettleCosts{Reservation: reservation, Hits: map[string]uint32{}, Decimals: map[string]float64{}}
 	for name, cost := range costs {
 		if name == "" || cost == math.Trunc(cost) { // hits have no weight, so they are rounded here, also for older nodes
 			named.Hits[name] = uint32(math.Ceil(cost))
@@ -218,16 +234,5 @@ func (a *admission) settlement(costs map[string]float64) func(context.Context) e
 			named.Decimals[name] = cost
 		}
 	}
-	in := &weirv1.SettleRequest{Costs: named}
-	if local := a.verdict.admission; local != nil {
-		return func(context.Context) error {
-			a.verdict.from.settleLocally(local, in)
-			return nil
-		}
-	}
-	if a.unanswered {
-		return a.verdict.from.unreservedSettlement(a.request, in)
-	}
-	reserved := Reservation{client: a.verdict.from, token: a.verdict.reservation}
-	return func(ctx context.Context) error { return reserved.settle(ctx, in) }
+	return &weirv1.SettleRequest{Costs: named}
 }

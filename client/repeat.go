@@ -17,28 +17,23 @@ import (
 // time that a cluster needs to replace an owner that has crashed.
 const repeatTime = 15 * time.Second
 
-// Bounds on the settlements and cancels that a client sends in the background.
+// The pauses between two attempts double from firstBackOff to longestBackOff.
 const (
-	// maxKept is how many are kept until a node responds. Further ones are tried for repeatTime.
-	maxKept = 10_000
-	// maxSettling is how many may run at once. Further requests wait for one attempt of their own.
-	maxSettling = 2 * maxKept
+	firstBackOff   = 50 * time.Millisecond
+	longestBackOff = time.Second
 )
 
-// deliver sends a settlement or a cancel in the background, and passes its outcome to end. It repeats send, which uses
-// persist, until a node responds or the client is closed. It reports false if it has not started.
-func (c *Client) deliver(send func(context.Context) error, end func(error)) (started bool) {
-	place := c.owed.Add(1)
-	started = place <= maxSettling && c.life.run(func(ctx context.Context) {
-		defer c.owed.Add(-1)
-		err := send(ctx)
-		for errors.Is(err, ErrNoNode) && place <= maxKept && ctx.Err() == nil {
-			err = send(ctx)
-		}
-		end(err)
+// maxInBackground is how many calls may run in the background at once.
+const maxInBackground = 20_000
+
+// inBackground runs call in a goroutine of the client. It reports false if the client is closed, or too many others run.
+func (c *Client) inBackground(call func(context.Context)) (started bool) {
+	started = c.running.Add(1) <= maxInBackground && c.life.run(func(ctx context.Context) {
+		defer c.running.Add(-1)
+		call(ctx)
 	})
 	if !started {
-		c.owed.Add(-1)
+		c.running.Add(-1)
 	}
 	return started
 }
@@ -47,7 +42,7 @@ func (c *Client) deliver(send func(context.Context) error, end func(error)) (sta
 func (c *Client) persist(ctx context.Context, try func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, max(repeatTime, c.timeout))
 	defer cancel()
-	for wait := 50 * time.Millisecond; ; wait = min(2*wait, time.Second) {
+	for wait := firstBackOff; ; wait = min(2*wait, longestBackOff) {
 		attempt, stop := context.WithTimeout(ctx, c.timeout)
 		err := try(attempt)
 		stop()
@@ -57,43 +52,62 @@ func (c *Client) persist(ctx context.Context, try func(context.Context) error) e
 	}
 }
 
-// adjustOnce sends a report or a refund with an idempotency key, or cancels a reservation by its id.
+// adjustOnce sends a report or a refund with an idempotency key.
 func (c *Client) adjustOnce(ctx context.Context, op string, r *Request) (v Verdict, _ error) {
 	if err := r.malformed(); err != nil {
 		return v, fmt.Errorf("%s: %w", op, err)
 	}
 	err := c.persist(ctx, func(ctx context.Context) error {
-		return c.nodes.Do(ctx, op, func(ctx context.Context, conn *grpc.ClientConn) error {
-			resp, err := weirv1.NewLimiterClient(conn).Check(ctx, r.proto())
-			if err == nil {
-				v = verdict(resp)
-			}
-			return err
-		})
+		resp, err := c.tryCheck(ctx, op, r.proto())
+		if err == nil {
+			v = verdict(resp)
+		}
+		return err
 	})
 	return v, err
 }
 
-// settle sends a settlement until a node has answered. Once it may have arrived, it goes in a form that nodes refuse if
-// they could apply it twice. sent says whether it may have, before and after the call.
-func (c *Client) settle(ctx context.Context, first *weirv1.SettleRequest, sent *bool) (left *weirv1.SettleResponse, _ error) {
+// tryCheck makes one attempt of a check that may be repeated unchanged.
+func (c *Client) tryCheck(ctx context.Context, op string, in *weirv1.CheckRequest) (resp *weirv1.CheckResponse, _ error) {
+	err := c.nodes.Do(ctx, op, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
+		resp, err = weirv1.NewLimiterClient(conn).Check(ctx, in)
+		return err
+	})
+	return resp, err
+}
+
+// settle sends a settlement until a node has answered. sent says whether it may have arrived, before and after the call.
+func (c *Client) settle(ctx context.Context, in *weirv1.SettleRequest, sent *bool) (left *weirv1.SettleResponse, _ error) {
+	err := c.persist(ctx, func(ctx context.Context) (err error) {
+		left, err = c.trySettle(ctx, in, sent)
+		return err
+	})
+	return left, withOutcome(err, *sent)
+}
+
+// trySettle makes one attempt of settle. Once the settlement may have arrived, it goes in a form that nodes refuse if they
+// could apply it twice.
+func (c *Client) trySettle(ctx context.Context, first *weirv1.SettleRequest, sent *bool) (left *weirv1.SettleResponse, _ error) {
 	again := &weirv1.SettleRequest{Repeat: first.GetCosts()}
 	if again.Repeat == nil {
 		again.Repeat = &weirv1.SettleCosts{Reservation: first.GetReservation(), Hits: map[string]uint32{"": first.GetHits()}}
 	}
-	err := c.persist(ctx, func(ctx context.Context) error {
-		return c.nodes.DoConnected(ctx, "settle", func(ctx context.Context, conn *grpc.ClientConn) (err error) {
-			in := first
-			if *sent {
-				in = again
-			}
-			left, err = weirv1.NewLimiterClient(conn).Settle(ctx, in)
-			*sent = *sent || transport.BrokeOff(err)
-			return err
-		})
+	err := c.nodes.DoConnected(ctx, "settle", func(ctx context.Context, conn *grpc.ClientConn) (err error) {
+		in := first
+		if *sent {
+			in = again
+		}
+		left, err = weirv1.NewLimiterClient(conn).Settle(ctx, in)
+		*sent = *sent || transport.BrokeOff(err)
+		return err
 	})
-	if err != nil && *sent {
-		err = fmt.Errorf("%w: %w", ErrUnknownOutcome, err)
-	}
 	return left, err
+}
+
+// withOutcome adds ErrUnknownOutcome to the error of a settlement that may have arrived.
+func withOutcome(err error, sent bool) error {
+	if err != nil && sent {
+		return fmt.Errorf("%w: %w", ErrUnknownOutcome, err)
+	}
+	return err
 }

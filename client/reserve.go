@@ -133,7 +133,7 @@ func (r *Reservation) settle(ctx context.Context, in *weirv1.SettleRequest) erro
 	}
 	cancels := in.GetCosts() == nil && in.GetHits() == 0
 	if r.owed != nil && !cancels {
-		r.client.soon(r.client.unreservedSettlement(*r.owed, in))
+		r.client.deliverSoon(emptyReservation(*r.owed), in)
 	}
 	if len(r.token) == 0 { // nothing was taken: no policy, or no node answered
 		return nil

@@ -45,7 +45,7 @@ func WithKey(key string) Option {
 // safe for concurrent use and answer from memory. Its error fails the call with UNAUTHENTICATED. Checks
 // that a node refuses because their stream began with an earlier key are sent again with the present one.
 func WithKeyFunc(key func(context.Context) (string, error)) Option {
-	return func(s *settings) { s.key, s.keyErr = key, nil }
+	return func(s *settings) { s.key, s.keyIsFunc, s.keyErr = key, true, nil }
 }
 
 // WithPlaintextKey lets a key travel without TLS beyond loopback, where everyone on the way can read it. It is

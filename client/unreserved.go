@@ -7,7 +7,6 @@ package client
 import (
 	"context"
 	"errors"
-	"slices"
 
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -26,65 +25,54 @@ func (c *Client) cancelLate(resp *weirv1.CheckResponse) {
 	if len(resp.GetReservation()) == 0 {
 		return
 	}
-	late := Reservation{client: c, token: resp.GetReservation()}
+	cancel := &weirv1.SettleRequest{Reservation: resp.GetReservation()}
 	if turn := resp.GetTurn(); len(turn) > 0 {
-		late.token = turn
+		cancel.Reservation = turn
 	}
-	c.soon(late.Cancel)
+	c.deliverSoon(nil, cancel)
 }
 
 // releaseLate gives back the permits of a late answer. Its hits stay taken.
 func (c *Client) releaseLate(resp *weirv1.CheckResponse) {
 	v := verdict(resp)
 	if permits := v.Permits(); len(permits) > 0 {
-		c.soon(func(ctx context.Context) error {
+		c.soon(func(ctx context.Context) { // it is not repeated, since permits expire
 			if _, err := c.Release(ctx, permits...); err != nil {
 				c.hidden.undecided(err)
 			}
-			return nil // it is not repeated, since permits expire
 		})
 	}
 }
 
 // cancelSoon cancels a reservation by its id, in the background.
 func (c *Client) cancelSoon(r Request) {
-	r.intent, r.Attributes = withdraw, slices.Clone(r.Attributes)
-	c.soon(func(ctx context.Context) error {
-		_, err := c.adjustOnce(ctx, "cancel", &r)
-		return err
-	})
+	r.intent = withdraw
+	c.deliverSoon(r.proto(), nil)
 }
 
-// soon is deliver for a call whose failure is logged.
-func (c *Client) soon(call func(context.Context) error) {
-	logFailure := func(err error) {
-		if err != nil {
-			c.hidden.undecided(err)
-		}
+// deliverSoon delivers the messages of [newDelivery], and logs a failure. It does not block, so the reader of a stream may
+// call it.
+func (c *Client) deliverSoon(check *weirv1.CheckRequest, settle *weirv1.SettleRequest) {
+	d, err := newDelivery(check, settle)
+	if err != nil {
+		c.hidden.undecided(err)
+		return
 	}
-	started := c.deliver(call, logFailure)
+	d.fail = c.hidden.undecided
+	c.soon(func(context.Context) { c.deliver(context.Background(), d) })
+}
+
+// soon is inBackground that logs if the call cannot start.
+func (c *Client) soon(call func(context.Context)) {
+	started := c.inBackground(call)
 	if !started && c.life.ctx.Err() == nil {
-		logFailure(errors.New("client: a cost was not settled: too many others wait for a node"))
+		c.hidden.undecided(errors.New("client: a cost was not settled: too many others wait for a node"))
 	}
 }
 
-// unreservedSettlement returns a function that settles a request that was served without a reservation. It first gets
-// one that takes no hits. It may be called again after an error.
-func (c *Client) unreservedSettlement(r Request, in *weirv1.SettleRequest) func(context.Context) error {
+// emptyReservation returns a reservation of a request that takes no hits. A request that was served without a reservation
+// is settled against that one.
+func emptyReservation(r Request) *weirv1.CheckRequest {
 	r.Peek, r.intent = true, reserve
-	token := &in.Reservation
-	if in.GetCosts() != nil {
-		token = &in.Costs.Reservation
-	}
-	var reserved *Reservation
-	return func(ctx context.Context) error {
-		if reserved == nil {
-			v, err := c.adjustOnce(ctx, "settle", &r)
-			if err != nil {
-				return err
-			}
-			*token, reserved = v.reservation, &Reservation{client: c, token: v.reservation}
-		}
-		return reserved.settle(ctx, in)
-	}
+	return r.proto()
 }

@@ -185,11 +185,10 @@ func (c *Client) cancelBooking(r Request, leftEarly bool, answered *atomic.Bool)
 		c.cancelSoon(r)
 		return
 	}
-	c.soon(func(ctx context.Context) error {
+	c.soon(func(ctx context.Context) {
 		if err := pause(ctx, c.timeout); err == nil && !answered.Load() {
 			c.cancelSoon(r)
 		}
-		return nil
 	})
 }
 
@@ -308,10 +307,7 @@ func (c *Client) giveBackLate(r Request) transport.LateHandler {
 		if !resp.GetAllowed() {
 			return
 		}
-		c.soon(func(ctx context.Context) error {
-			c.giveBack(ctx, r, new(verdict(resp)))
-			return nil
-		})
+		c.soon(func(ctx context.Context) { c.giveBack(ctx, r, new(verdict(resp))) })
 	}
 }
 

@@ -147,7 +147,7 @@ func New(cfg Config) (*Proxy, error) {
 	}
 	options := client.MiddlewareOptions{
 		NoAnswer: cfg.NoAnswer, Denied: p.denied(), Counts: cfg.Counts, CostFields: cfg.CostFields,
-		OnError: p.logError,
+		OnError: p.logError, OnSettleError: p.logUnsettled,
 	}
 	if cfg.API == apiLLM {
 		options.Costs = p.usedTokens
@@ -169,10 +169,14 @@ func (p *Proxy) logError(r *http.Request, err error) {
 		return
 	}
 	if _, decided := client.FromContext(r.Context()); decided || exchangeOf(r).fromService {
-		p.log.Warn("the cost of a request was not settled", "error", err)
+		p.logUnsettled(err)
 		return
 	}
 	p.log.Warn("a request was not decided", "error", err)
+}
+
+func (p *Proxy) logUnsettled(err error) {
+	p.log.Warn("the cost of a request was not settled", "error", err)
 }
 
 // setSources checks the attributes of the configuration, and notes where each comes from.
@@ -335,7 +339,7 @@ func (p *Proxy) denied() http.Handler {
 
 // failed answers a request that the service did not.
 func (p *Proxy) failed(w http.ResponseWriter, r *http.Request, err error) {
-	if r.Context().Err() != nil { // its client has disconnected, or the proxy stops
+	if r.Context().Err() != nil || exchangeOf(r).request.Context().Err() != nil { // its client has disconnected, or the proxy stops
 		panic(http.ErrAbortHandler) // breaks the connection off: an empty answer would be one
 	}
 	p.log.Warn("the service did not respond", "error", err)
