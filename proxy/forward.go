@@ -32,6 +32,7 @@ type exchange struct {
 	succeeded    bool        // the service has answered with a 2xx status
 	own          ownAnswer
 	api          apiRequest
+	call         *modelCall      // nil unless the usage of the request is billed
 	meter        *modelapi.Meter // nil unless a call of a model has succeeded
 }
 
@@ -150,6 +151,7 @@ func (p *Proxy) rewrite(r *httputil.ProxyRequest) {
 	x := exchangeOf(r.In)
 	x.forward(r)
 	if x.api.isMetered {
+		r.Out = x.beginCall(r.Out)
 		r.Out.Header.Del("Accept-Encoding") // the usage must be readable
 	}
 	r.Out.URL.RawQuery = r.In.URL.RawQuery // ReverseProxy has dropped what it cannot parse

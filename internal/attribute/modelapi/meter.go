@@ -71,8 +71,14 @@ type Meter struct {
 	// textEvents and textBytes measure the generated text since the last report of output.
 	textEvents, textBytes int64
 	// itemBytes measures the text of finished items, which most servers have sent before in deltas.
-	itemBytes     int64
+	itemBytes int64
+	// dataBytes measures the data of all events, whatever their members are.
+	dataBytes     int64
 	ended, failed bool
+	// textEnded is set from an event that ends a text until the next one with text.
+	textEnded bool
+	// clientLeft is set once the response is read only for its usage.
+	clientLeft bool
 	// began is set once any byte of the response was fed.
 	began bool
 	// bodyBytes is the length of a response that is no stream, without the white space before it.
@@ -157,6 +163,7 @@ func (m *Meter) feedLine(p []byte, ends bool) {
 	m.column += n
 	if !m.notData {
 		m.value.feed(p[n:])
+		m.dataBytes += int64(len(p) - n)
 	}
 	if ends {
 		m.column, m.notData = 0, false
@@ -178,12 +185,14 @@ func (m *Meter) hold(p []byte) {
 // endEvent records what the scanner has found, and releases or drops the held bytes.
 func (m *Meter) endEvent() {
 	v := &m.value
-	if m.isStream && v.textBytes > 0 {
+	isRelayed := m.isStream && !m.clientLeft
+	if isRelayed && v.textBytes > 0 {
 		m.textEvents, m.textBytes = m.textEvents+1, m.textBytes+int64(v.textBytes)
 	}
-	if m.isStream && v.endsItem {
+	if isRelayed && v.endsItem {
 		m.itemBytes += int64(v.itemBytes)
 	}
+	m.textEnded = v.endsText || (m.textEnded && v.textBytes == 0)
 	if v.usage != nil {
 		_ = json.Unmarshal(v.usage, &m.reported) // a count that cannot be read stays as it was
 		if m.reported.tokens().Output > 0 {
@@ -201,13 +210,20 @@ func (m *Meter) endEvent() {
 // Ended reports whether the response was read to its end without an error. The end of a stream is its final event.
 func (m *Meter) Ended() bool { return m.ended && !m.failed }
 
+// AwaitsUsage reports whether the text of a stream has ended and its final event has not come, so that its usage may follow.
+func (m *Meter) AwaitsUsage() bool { return m.isStream && m.textEnded && !m.ended && !m.failed }
+
+// ClientLeft says that the rest of the response is not relayed. If a text has ended, only usage counts from then on.
+func (m *Meter) ClientLeft() { m.clientLeft = m.clientLeft || m.AwaitsUsage() }
+
 // Reported returns the usage that the server has reported. Call it after [Meter.Used].
 func (m *Meter) Reported() Tokens { return m.reported.tokens() }
 
 // Used returns what the call costs, once no more is fed. Without reported usage, that is its input and the relayed text.
 // Only the text of a stream is measured, so any other relayed body gives the call's estimate and false. If the body is
 // longer than a capped estimate, its length counts. An unfinished stream of a background call also costs at least its
-// estimate, because the server goes on and the client can fetch the whole output.
+// estimate, because the server goes on and the client can fetch the whole output. If a complete stream has neither usage nor
+// text in a known member, all its data counts as text.
 func (m *Meter) Used() (t Tokens, known bool) {
 	m.endEvent()
 	t = m.Reported()
@@ -224,8 +240,12 @@ func (m *Meter) Used() (t Tokens, known bool) {
 	case t.Input+t.Cached == 0 && (!hasUsage || !m.Ended()):
 		t.Input = m.call.Estimate.Input
 	}
+	textBytes := max(m.textBytes, m.itemBytes)
+	if !hasUsage && textBytes == 0 && m.Ended() {
+		textBytes = m.dataBytes
+	}
 	// Some servers ignore the maximum, so it bounds only the guess from bytes. Each event has a token at least.
-	byBytes := min(t.Output+max(m.textBytes, m.itemBytes)/bytesPerToken, most)
+	byBytes := min(t.Output+textBytes/bytesPerToken, most)
 	t.Output = min(max(t.Output+m.textEvents, byBytes), maxTokens)
 	goesOn := m.isStream && m.call.background && m.began && !m.ended && !m.failed
 	if goesOn && t.Output <= m.call.Estimate.Output {

@@ -84,6 +84,9 @@ func TestUsed(t *testing.T) {
 	item := func(stage string) string {
 		return `{"item":{"content":[{"text":"` + strings.Repeat("a", 40) + `"}]},"type":"response.output_item.` + stage + `"}`
 	}
+	images := func(size int) string {
+		return `{"choices":[{"delta":{"images":["` + strings.Repeat("a", size) + `"]}}]}`
+	}
 	audio := `{"choices":[{"delta":{"audio":{"data":"` + strings.Repeat("A", 4000) + `"}}}]}`
 	for name, row := range map[string]struct {
 		events []string
@@ -96,8 +99,12 @@ func TestUsed(t *testing.T) {
 		}, true, Tokens{4, 5, 0}},
 		"several lines":          {[]string{"{\"usage\":\n: {\"\ndata:{\"input_tokens\":\ndata: 3}}"}, true, Tokens{3, 0, 0}},
 		"a large event":          {[]string{`{"response":{"a":` + text(1<<20) + `,"usage":{"input_tokens":3}}}`}, true, Tokens{3, 0, 0}},
-		"usage in a string":      {[]string{fmt.Sprintf(`{"a":%q}`, `\","usage":{"input_tokens":1}`), "[DONE]"}, true, Tokens{50, 0, 0}},
-		"usage in metadata":      {[]string{`{"response":{"metadata":` + output("1") + `},"type":"response.completed"}`}, true, Tokens{50, 0, 0}},
+		"usage in a string":      {[]string{fmt.Sprintf(`{"a":%q}`, `\","usage":{"input_tokens":1}`), "[DONE]"}, true, Tokens{50, 0, 12}},
+		"usage in metadata":      {[]string{`{"response":{"metadata":` + output("1") + `},"type":"response.completed"}`}, true, Tokens{50, 0, 26}},
+		"an unknown member":      {[]string{images(200), "[DONE]"}, true, Tokens{50, 0, 61}},
+		"unknown, at maximum":    {[]string{images(8000), "[DONE]"}, true, Tokens{50, 0, 100}},
+		"unknown, with usage":    {[]string{images(200), output("6"), "[DONE]"}, true, Tokens{0, 0, 6}},
+		"only comments":          {[]string{"[DONE]\n\n: " + strings.Repeat("ping", 50)}, true, Tokens{50, 0, 1}},
 		"no usage":               {[]string{word, `{"type":"message_stop"}`}, true, Tokens{50, 0, 1}},
 		"closed early":           {[]string{word, `{"delta":"message_stop"}`}, true, Tokens{50, 0, 3}},
 		"usage of zeros":         {[]string{word, output("0"), "[DONE]"}, true, Tokens{50, 0, 1}},

@@ -1,5 +1,7 @@
 package modelapi
 
+import "bytes"
+
 // maxUsage is the size in bytes from which an object with usage is ignored.
 const maxUsage = 16 << 10
 
@@ -17,6 +19,7 @@ const (
 	itemMember
 	errorMember
 	typeMember
+	finishMember
 )
 
 func memberOf(name []byte) member {
@@ -40,6 +43,8 @@ func memberOf(name []byte) member {
 		return errorMember
 	case "type":
 		return typeMember
+	case "finish_reason":
+		return finishMember
 	}
 	return otherMember
 }
@@ -51,6 +56,11 @@ func endsStream(eventType []byte) bool {
 		return true
 	}
 	return false
+}
+
+// endsText reports whether an event of some type ends a text, or the arguments of a tool call.
+func endsText(eventType []byte) bool {
+	return string(eventType) == "content_block_stop" || bytes.HasSuffix(eventType, []byte(".done"))
 }
 
 // A scanner reads one JSON value of any size that arrives in pieces: a whole response, or the data of an event. It follows
@@ -66,6 +76,8 @@ type scanner struct {
 	// hasChoice is set by an object in /choices, and hasError by one at /error or by the type error. isDone is set by a
 	// final event, such as [DONE].
 	hasChoice, hasError, isDone bool
+	// endsText is set by a choice's finish_reason, or by a type with that meaning.
+	endsText bool
 
 	depth int
 	// usageDepth is the depth inside the usage while that is being read, and otherwise 0.
@@ -74,7 +86,7 @@ type scanner struct {
 	top, next         member
 	inString, escaped bool
 	// start has the first bytes of the last string. length counts its bytes until start is full.
-	start  [32]byte
+	start  [48]byte
 	length int
 }
 
@@ -143,13 +155,15 @@ func (s *scanner) readString(p []byte) (end int) {
 	if hasType := !s.inString && s.depth == 1 && s.next == typeMember; hasType {
 		eventType := s.start[:min(s.length, len(s.start))]
 		s.isDone, s.hasError = endsStream(eventType), s.hasError || string(eventType) == "error"
-		s.endsItem = string(eventType) == "response.output_item.done"
+		s.endsItem, s.endsText = string(eventType) == "response.output_item.done", endsText(eventType)
 	}
 	switch inDelta := s.top == choicesMember || s.top == deltaMember; {
 	case inDelta && (s.next == textMember || s.next == deltaMember):
 		s.textBytes += end
 	case inDelta && s.next == audioMember && !s.inString: // its length says little of its tokens
 		s.textBytes++
+	case s.top == choicesMember && s.next == finishMember && s.length > 0:
+		s.endsText = true
 	case s.top == itemMember && s.next == textMember:
 		s.itemBytes += end
 	}
