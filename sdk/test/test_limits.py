@@ -2,7 +2,11 @@
 
 import asyncio
 import inspect
+import os
+import random
+import shutil
 import ssl
+import subprocess
 import time
 import uuid
 from collections.abc import Callable, Iterator
@@ -20,6 +24,7 @@ from limits import parse, strategies
 from limits.aio import strategies as async_strategies
 from limits.errors import StorageError
 from limits.storage import storage_from_string
+from stage import free_address, running
 from weir_client import BadRequest
 
 STRATEGIES = ["fixed-window", "moving-window", "sliding-window-counter"]
@@ -69,7 +74,8 @@ def connect(request: pytest.FixtureRequest) -> Iterator[Connect]:
 def test_a_strategy_counts_tests_and_clears(node: str, connect: Connect, strategy: str, count: int) -> None:
     (limiter, storage), item = connect(node, strategy), parse(f"{count}/month")
     assert storage.check() and limiter.get_window_stats(item, "a/b").remaining == count
-    assert not limiter.hit(item, "a/b", cost=count + 1)
+    assert not limiter.hit(item, "large", cost=count + 1)
+    assert limiter.get_window_stats(item, "large").remaining == (0 if strategy == "fixed-window" else count)
     start = time.time()
     assert limiter.hit(item, "a/b", cost=count - 1) and limiter.hit(item, "a/b", cost=0)
     assert limiter.test(item, "a/b") and not limiter.test(item, "a/b", cost=2)
@@ -88,6 +94,35 @@ def test_a_count_above_the_largest_cost(node: str, connect: Connect, strategy: s
     assert limiter.hit(item)
     reset, remaining = limiter.get_window_stats(item)
     assert remaining == item.amount - 1 and reset - time.time() == pytest.approx(item.get_expiry(), rel=0.2)
+
+
+@pytest.fixture(scope="module")
+def redis_uri() -> Iterator[str]:
+    if not shutil.which("redis-server") and os.environ.get("CI") != "true":
+        pytest.skip("install redis-server to compare the storage with that of Redis")
+    host, port = free_address().split(":")
+    with running(["redis-server", "--bind", host, "--port", port, "--save", ""], stdout=subprocess.PIPE) as server:
+        assert any(b"Ready to accept" in line for line in server.stdout)
+        yield f"redis://{host}:{port}"
+
+
+@pytest.mark.parametrize("strategy", STRATEGIES)
+@pytest.mark.parametrize("seed, count", [(1, 1), (2, 10), (3, 1000)])
+def test_random_calls_have_the_results_of_redis(node: str, redis_uri: str, connect: Connect, strategy: str,
+                                                seed: int, count: int) -> None:
+    ours, _ = connect(node, strategy)
+    theirs = strategies.STRATEGIES[strategy](storage_from_string(redis_uri))
+    item, draw, user = parse(f"{count}/month"), random.Random(seed), uuid.uuid4().hex  # no hit expires in the test
+    calls = []
+    for _ in range(100):
+        [method], key = draw.choices(["hit", "test", "clear"], [6, 3, 1]), draw.choice("ab")
+        left = theirs.get_window_stats(item, user, key).remaining
+        cost = draw.choice([1, draw.randint(1, count // 3 + 1), draw.randint(1, count), max(left, 1), left + 1])
+        options = {} if method == "clear" else {"cost": cost}
+        calls.append((method, key, options))
+        got, want = ((getattr(limiter, method)(item, user, key, **options),
+                      limiter.get_window_stats(item, user, key).remaining) for limiter in (ours, theirs))
+        assert got == want, calls
 
 
 def test_the_longest_period(node: str, connect: Connect) -> None:
@@ -157,3 +192,16 @@ def test_two_applications_share_a_limit(node: str, make: Callable[..., Any], str
     uri = uri_of(f"{node},{node.removeprefix('http://')}")
     apps = [make(storage_uri=uri, storage_options={"timeout": 10}, strategy=strategy) for _ in range(2)]
     assert [apps[i % 2].get("/").status_code for i in range(5)] == [200, 200, 200, 429, 429]
+
+
+def test_a_cost_that_is_known_after_the_request_reaches_the_limit(node: str) -> None:
+    app = flask.Flask(__name__)
+    limiter = flask_limiter.Limiter(lambda: "ann", app=app, storage_uri=uri_of(node), storage_options={"timeout": 10})
+
+    @app.get("/")
+    @limiter.limit("1000/hour", cost=lambda: flask.g.get("used", 1), deduct_when=lambda r: r.status_code == 200)
+    def complete() -> str:
+        flask.g.used = 300
+        return "served"
+
+    assert [app.test_client().get("/").status_code for _ in range(6)] == [200, 200, 200, 200, 429, 429]

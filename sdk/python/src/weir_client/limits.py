@@ -80,13 +80,23 @@ class _Counts:
         return amount == 0 or (await self.core.check(limit, amount)).allowed
 
     async def incr(self, key: str, amount: int) -> int:
-        """Returns the new count, which limits compares with the rate. Nodes do not count denied hits."""
+        """Returns the new count, which limits compares with the rate.
+
+        Redis also counts an amount that is denied, and a cost that is deducted after its request relies on that.
+        Nodes do not count denied hits, so further checks use up the rest of the window.
+        """
         limit = _fixed(key)
         if amount == 0:
             return (await self.peek(limit))[0]
         verdict = await self.core.check(limit, amount)
         used = _used(limit, verdict)
-        return used if verdict else max(used + amount, _count(limit) + 1)
+        if verdict:
+            return used
+        rest = amount
+        while not verdict and 0 < verdict.remaining < rest:  # it repeats if another caller takes hits meanwhile
+            rest = verdict.remaining
+            verdict = await self.core.check(limit, rest)
+        return max(used + amount, _count(limit) + 1)
 
     async def expiry(self, key: str) -> float:
         _, reset = await self.peek(_fixed(key))
