@@ -3,7 +3,7 @@ import type { BaseClient } from "./client.js";
 import { BadRequest, messageOf, WeirError } from "./errors.js";
 import { admitted } from "./local.js";
 import { sleep } from "./node.js";
-import type { Send } from "./outbox.js";
+import { Delivery, Send, sizeOf } from "./outbox.js";
 import { Cost, encode, namedCosts, Subject } from "./request.js";
 import type { Json, Verdict } from "./verdict.js";
 
@@ -27,8 +27,19 @@ export function settlement(reservation: string, cost: Cost, revision = 0, previo
   return { route: "POST /v1/settle", body: JSON.stringify(body), again: JSON.stringify({ ...body, repeat: true }) };
 }
 
+/** Returns the check that reserves no hits. It is a copy, since a substring of a request keeps its whole string. */
+function emptyReservation(domain: string, subject: Subject, hits: number): string {
+  const flags = { peek: true, reserve: true, free: hits === 0 || undefined };
+  return JSON.stringify(JSON.parse(encode(domain, subject, hits || 1, flags)));
+}
+
 /** One reservation. Its first cost is a settlement, and each later one corrects the one before. */
-export class Account {
+export class Account implements Delivery {
+  /** The verdict, if the mode "local" has given it. */
+  private readonly local?: Verdict;
+  private readonly degradedReason: Verdict["degradedReason"];
+  /** The check that gets a reservation, if the request was served without one. */
+  private readonly check: string;
   private reservation: string;
   private revision = 0;
   private wanted?: Costs;
@@ -37,29 +48,32 @@ export class Account {
   /** The cost and the call that may have arrived. */
   private pending?: { cost: Costs; call: Call };
 
-  constructor(
-    private readonly client: BaseClient,
-    private readonly verdict: Verdict,
-    private readonly subject: Subject,
-    private readonly hits: number,
-  ) {
+  constructor(private readonly client: BaseClient, verdict: Verdict, subject: Subject, hits: number) {
+    this.local = verdict.local ? verdict : undefined;
+    this.degradedReason = verdict.degradedReason;
+    this.check = verdict.reservation || verdict.local ? "" : emptyReservation(client.domain, subject, hits);
     this.reservation = verdict.reservation;
   }
 
   /** Makes the nodes count a cost. It waits for one attempt. */
   async want(cost?: Costs): Promise<void> {
-    if (this.verdict.local) {
-      if (cost && !same(cost, this.counted)) admitted.get(this.verdict)?.settle(cost);
+    if (this.local) {
+      if (cost && !same(cost, this.counted)) admitted.get(this.local)?.settle(cost);
       this.counted = cost ?? this.counted;
       return;
     }
     if (cost && (this.reservation || this.busy || !same(cost, NOTHING))) this.wanted = cost;
     if (this.busy || same(this.wanted, this.counted)) return;
     this.busy = true; // it stays so after a failure, since a correction needs to know what was counted
-    await this.client.deliver((send) => this.settle(send), this.verdict);
+    await this.client.deliver(this, { degradedReason: this.degradedReason });
   }
 
-  private async settle(send: Send): Promise<void> {
+  size(): number {
+    return sizeOf(this.check, this.reservation, this.pending?.call.body, this.pending?.call.again);
+  }
+
+  /** Sends costs until the latest one is counted. */
+  async run(send: Send): Promise<void> {
     for (let cost: Costs | undefined; !same(cost, this.wanted);) {
       if (this.revision > 0 && !this.pending) await sleep(CORRECTION_PAUSE);
       cost = this.pending?.cost ?? this.wanted as Costs;
@@ -81,8 +95,7 @@ export class Account {
 
   /** Returns a reservation for a request that was served without one. It has taken no hits. */
   private async reserveNothing(send: Send): Promise<string> {
-    const flags = { peek: true, reserve: true, free: this.hits === 0 || undefined };
-    const body = encode(this.client.domain, this.subject, this.hits || 1, flags);
+    const body = this.check;
     return (await send({ route: "POST /v1/check", body, again: body, expect: "allowed" })).reservation ?? "";
   }
 }

@@ -8,7 +8,7 @@ import { BadRequest, Denied, errorLog, messageOf, Refused, Unavailable, UnknownO
 import { askOf } from "./known.js";
 import { Local } from "./local.js";
 import { Credentials, Node, sleep } from "./node.js";
-import { Delivery, Outbox } from "./outbox.js";
+import { Delivery, deliveryOf, Outbox } from "./outbox.js";
 import { needsUpgrade } from "./reason.js";
 import { Renewer, weakly } from "./renewal.js";
 import {
@@ -22,6 +22,7 @@ import { CountWatch } from "./watch.js";
 
 const FIRST_CHECKS = 20; // if no policy applies to any of them, that is reported
 const MAX_JOBS = 10_000; // in the background; further ones are not retried
+const MAX_RETRYING = 16; // settlements and cancels with retries of their own; further ones wait in the outbox
 const MAX_ADMISSIONS = 1_000_000; // that close ends
 const UNNAMED_TIME = 60_000; // milliseconds for which reservations get no id after a node has refused one
 
@@ -162,7 +163,8 @@ export class BaseClient {
       this.local = new Local(backlog, onError, beforeFirstVerdict === "closed");
     }
     this.renewer = new Renewer(this.cluster, onError, this.local);
-    this.outbox = new Outbox(this.cluster, onError);
+    // A runtime with waitUntil ends timers together with their request, so each request makes its own retries.
+    this.outbox = new Outbox(this.cluster, onError, this.waitUntil ? MAX_JOBS : MAX_RETRYING);
   }
 
   /** Counts a request if there is room. For leaky buckets and concurrency limits, use withPermit. */
@@ -364,7 +366,7 @@ export class BaseClient {
       while (this.jobs.has(job) && performance.now() < began + longest) await sleep(10);
       this.jobs.delete(job);
     }
-    await Promise.all([this.outbox.sendAll(), this.local?.backlog.sendAll()]);
+    await Promise.all([this.outbox.drain(), this.local?.backlog.sendAll()]);
   }
 
   /** @internal Tells the runtime of work that may outlast the response. */
@@ -415,12 +417,11 @@ export class BaseClient {
 
   /** @internal Sends a settlement or a cancel in the background, and keeps it until a node responds. */
   deliver(delivery: Delivery, verdict: Health, failure = "a cost was not settled"): Promise<void> {
-    return this.detach(this.outbox.deliver(delivery, failure, (call) => this.retry(call)), failure, verdict);
+    return this.detach(this.outbox.deliver(delivery, failure), failure, verdict);
   }
 
   private commit(reservation: string, cost: Cost, verdict: Verdict): Promise<void> {
-    const call = settlement(reservation, cost);
-    return this.deliver((send) => send(call), verdict);
+    return this.deliver(deliveryOf(settlement(reservation, cost)), verdict);
   }
 
   /** @internal Runs a job in the background. It waits for one attempt, unless nodes were failing at the verdict. */
@@ -521,7 +522,7 @@ export class BaseClient {
     const body = JSON.stringify({ ...JSON.parse(check), refund: true });
     const call = { route: "POST /v1/check", body, again: body, expect: "allowed" };
     const failure = "a reservation without an answer was not cancelled";
-    void this.deliver((send) => send(call), { degradedReason: "no_answer" }, failure);
+    void this.deliver(deliveryOf(call), { degradedReason: "no_answer" }, failure);
   }
 
   private decide(subject: Subject, { hits, signal }: CallOptions, flags: Json): Promise<Verdict> {

@@ -2,66 +2,134 @@
 
 import { flushAtExit, unsent } from "./backlog.js";
 import type { Call } from "./call.js";
-import type { Cluster } from "./cluster.js";
+import { Cluster, REPEAT_TIME } from "./cluster.js";
 import { messageOf, Unavailable, WeirError } from "./errors.js";
-import { after } from "./node.js";
+import { after, sleep } from "./node.js";
 import type { Json } from "./verdict.js";
 
-const MAX_KEPT = 10_000;
+const MAX_SIZE = 64 << 20; // estimated bytes of all kept deliveries
+const OVERHEAD = 1024; // estimated bytes of a kept delivery without its strings
+const SENDERS = 8; // that send the kept deliveries once a node responds
 const RETRY = 1000; // milliseconds after a failed attempt
 
 export type Send = (call: Call) => Promise<Json>;
 
-/** Makes its calls with the given function. It is called again if it throws Unavailable. */
-export type Delivery = (send: Send) => Promise<unknown>;
+/** A settlement or a cancel. It may be kept for long, so it must not refer to the request that has caused it. */
+export interface Delivery {
+  /** Makes the calls with the given function. It is called again if it throws Unavailable. */
+  run(send: Send): Promise<unknown>;
+  /** Returns the bytes of the strings that the delivery holds. */
+  size(): number;
+}
 
-/** The deliveries whose retries have failed. They are retried one at a time, and do not keep the process alive. */
+/** Returns the bytes that strings take in memory. A string of Latin-1 takes one byte per character. */
+export function sizeOf(...strings: (string | undefined)[]): number {
+  return strings.reduce((sum, text = "") => sum + text.length * (/[\u0100-\uffff]/.test(text) ? 2 : 1), 0);
+}
+
+export function deliveryOf(call: Call): Delivery {
+  return { run: (send) => send(call), size: () => sizeOf(call.body, call.again) };
+}
+
+interface Kept {
+  delivery: Delivery;
+  failure: string;
+  size: number;
+}
+
+/** The deliveries that wait for a node. While none responds, one of them is attempted per second. */
 export class Outbox {
-  private readonly kept: [delivery: Delivery, failure: string][] = [];
+  private readonly kept: Kept[] = [];
+  private size = 0; // of the kept deliveries, including those that are being sent
+  private retrying = 0; // how many deliveries are running with retries of their own
+  /** The time of performance.now until which flush retries, for the deliveries that had no retries of their own. */
+  private retryUntil = 0;
   private timer?: ReturnType<typeof setTimeout>;
   private round?: Promise<void>; // the last attempts that the timer has started
   /** The time of performance.now after which the runtime must have ended the timer or the attempt with its request. */
   private busyUntil = 0;
 
-  constructor(private readonly cluster: Cluster, private readonly onError: (error: WeirError) => void) {}
+  /** Up to maxRetrying deliveries at a time have retries of their own. Further ones are kept after one attempt. */
+  constructor(
+    private readonly cluster: Cluster,
+    private readonly onError: (error: WeirError) => void,
+    private readonly maxRetrying: number,
+  ) {}
 
-  /** Keeps a delivery if no node responds to it, and reports whether it has ended. */
-  async deliver(delivery: Delivery, failure: string, send: Send): Promise<boolean> {
-    let ended = true;
+  /** Sends a delivery, and keeps it if no node responds. */
+  async deliver(delivery: Delivery, failure: string): Promise<void> {
+    const retries = this.retrying < this.maxRetrying;
+    if (retries) this.retrying++;
     try {
-      await delivery(send);
+      await delivery.run((call) => (retries ? this.cluster.persist(call) : this.cluster.call(call)));
     } catch (error) {
-      ended = !(error instanceof Unavailable) || this.kept.length >= MAX_KEPT;
-      if (ended) this.onError(new WeirError(`${failure}: ${messageOf(error)}`));
-      else this.kept.push([delivery, failure]);
+      const size = OVERHEAD + delivery.size();
+      if (error instanceof Unavailable && this.size + size <= MAX_SIZE) {
+        this.kept.push({ delivery, failure, size });
+        this.size += size;
+        if (!retries) this.retryUntil = performance.now() + REPEAT_TIME;
+      } else {
+        this.warn(`${failure}: ${messageOf(error)}`);
+      }
+    } finally {
+      if (retries) this.retrying--;
     }
     if (performance.now() >= this.busyUntil) this.schedule();
-    return ended;
   }
 
-  /** Makes one attempt of each delivery, until one fails. That one goes behind the others. */
-  async sendAll(): Promise<void> {
-    for (let ended = true; ended && this.kept.length > 0;) {
-      const [delivery, failure] = this.kept.shift() as [Delivery, string];
-      this.busyUntil = performance.now() + RETRY + 2 * this.cluster.timeout;
-      ended = await this.deliver(delivery, failure, (call) => this.cluster.call(call));
+  /** Sends what nodes take, with retries until each delivery is REPEAT_TIME old. It awaits no other request's work. */
+  async drain(): Promise<void> {
+    const until = this.retryUntil;
+    await this.sendAll();
+    while (this.size > 0 && performance.now() < until) {
+      await sleep(this.kept.length > 0 ? RETRY : 10);
+      await this.sendAll();
     }
-    this.schedule();
   }
 
-  /** Sends what nodes take at once, and gives up the rest. */
+  /** Sends what nodes take, and gives up the rest. */
   async flush(ending = "closed"): Promise<void> {
     await this.round;
-    await this.sendAll();
+    await this.drain();
+    await this.round;
     this.giveUp(ending);
   }
 
   /** Drops all deliveries, and logs their number. */
   giveUp(ending: string): void {
-    const lost = this.kept.splice(0).length;
+    const lost = this.kept.splice(0);
+    for (const { size } of lost) this.size -= size;
     this.schedule();
-    if (lost === 0) return;
-    this.onError(new WeirError(`${ending} before ${lost} settlements were sent, so their estimates stay counted`));
+    if (lost.length === 0) return;
+    this.warn(`${ending} before ${lost.length} settlements were sent, so their estimates stay counted`);
+  }
+
+  /** Attempts the oldest delivery. If a node responds, several senders go on, each until an attempt fails. */
+  private async sendAll(): Promise<void> {
+    const sender = async () => {
+      while (await this.sendOldest());
+    };
+    clearTimeout(this.timer);
+    if (await this.sendOldest()) await Promise.all(Array.from({ length: SENDERS }, sender));
+    this.schedule();
+  }
+
+  /** Reports whether a delivery has ended. One to which no node responds goes behind the others. */
+  private async sendOldest(): Promise<boolean> {
+    const oldest = this.kept.shift();
+    if (!oldest) return false;
+    this.busyUntil = performance.now() + RETRY + 2 * this.cluster.timeout;
+    try {
+      await oldest.delivery.run((call) => this.cluster.call(call));
+    } catch (error) {
+      if (error instanceof Unavailable) {
+        this.kept.push(oldest);
+        return false;
+      }
+      this.warn(`${oldest.failure}: ${messageOf(error)}`);
+    }
+    this.size -= oldest.size;
+    return true;
   }
 
   private schedule(): void {
@@ -74,5 +142,9 @@ export class Outbox {
     flushAtExit(this);
     this.busyUntil = performance.now() + 2 * RETRY;
     this.timer = after(RETRY, () => (this.round = this.sendAll()), true);
+  }
+
+  private warn(message: string): void {
+    this.onError(new WeirError(message));
   }
 }
