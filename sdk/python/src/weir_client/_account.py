@@ -14,11 +14,18 @@ NOTHING: Json = {"hits": 0}
 AS_RESERVED: Json = {"costs": {"=": 0}}
 
 
+def empty_reservation(domain: str, subject: Subject, hits: int) -> str:
+    """Returns the check that reserves no hits."""
+    return encode(domain, subject, hits or 1, {"peek": True, "reserve": True} | ({} if hits else {"free": True}))
+
+
 class Account:
     """One reservation. Its first cost is a settlement, and each later one corrects the one before."""
 
     def __init__(self, core: Core, verdict: Verdict, subject: Subject, hits: int) -> None:
-        self.core, self.io, self.verdict, self.subject, self.hits = core, core.io, verdict, subject, hits
+        self.core, self.io, self.local, self.admitted = core, core.io, verdict.local, verdict._admitted
+        # check gets a reservation for a request that was served without one.
+        self.check = "" if verdict.reservation or self.admitted else empty_reservation(core.domain, subject, hits)
         self.reservation, self.revision = verdict.reservation, 0
         self.lock = threading.Lock()  # guards wanted and busy
         self.wanted: Json = {}
@@ -29,19 +36,20 @@ class Account:
     def want(self, cost: Json) -> bool:
         """Records a cost, and reports whether the caller must now run settle."""
         with self.lock:
-            if cost and (self.reservation or self.verdict.local or self.busy or cost != NOTHING):
+            if cost and (self.reservation or self.local or self.busy or cost != NOTHING):
                 self.wanted = cost
             due = not self.busy and self.wanted != self.counted
             self.busy |= due
             return due
 
-    async def settle_soon(self, cost: Json) -> None:
+    async def settle_soon(self, cost: Json, verdict: Verdict) -> None:
         due = self.want(cost)
         if due:
-            await self.core.detach(self.settle(self.core.retries_since()), self.verdict)
+            await self.core.detach(self.settle(self.core.retries_since()), verdict)
 
     async def settle(self, since: float) -> None:
-        await self.core.outbox.deliver(self.catch_up, "a cost was not settled", since)
+        size = len(self.check) + 3 * len(self.reservation)  # both bodies of the pending call repeat the reservation
+        await self.core.outbox.deliver(self.catch_up, size, "a cost was not settled", since)
 
     async def catch_up(self, send: Send) -> None:
         """Sends costs until the latest one is counted."""
@@ -60,9 +68,9 @@ class Account:
                     return
 
     async def count(self, cost: Json, send: Send) -> None:
-        if self.verdict._admitted:
-            self.verdict._admitted.settle(cost)
-            self.verdict._admitted.local.backlog.send_soon(self.core.io)
+        if self.admitted:
+            self.admitted.settle(cost)
+            self.admitted.local.backlog.send_soon(self.core.io)
             self.counted = cost
             return
         self.reservation = self.reservation or await self.reserve_nothing(send)
@@ -74,6 +82,5 @@ class Account:
 
     async def reserve_nothing(self, send: Send) -> str:
         """Returns a reservation for a request that was served without one. It has taken no hits."""
-        flags = {"peek": True, "reserve": True} | ({} if self.hits else {"free": True})
-        body = encode(self.core.domain, self.subject, self.hits or 1, flags)
-        return str((await send(Call("POST /v1/check", body, body, "allowed"))).get("reservation", ""))
+        call = Call("POST /v1/check", self.check, self.check, "allowed")
+        return str((await send(call)).get("reservation", ""))

@@ -40,7 +40,7 @@ class AsyncReservation:
             cost, repeat = settlement(hits, costs), self._sent
             self._sent = True
             if self._owed and not repeat:
-                await self._owed.settle_soon(cost)
+                await self._owed.settle_soon(cost, self.verdict)
             return await self._core.settle(self.verdict.reservation, cost, repeat)
         finally:
             await self._core.finish(self.verdict)

@@ -151,7 +151,7 @@ class Core:
     async def cancel(self, body: str) -> None:
         call = Call("POST /v1/check", body, body, "allowed")
         failure = "a reservation without an answer was not cancelled"
-        await self.outbox.deliver(lambda send: send(call), failure, time.monotonic())
+        await self.outbox.deliver_call(call, failure, time.monotonic())
 
     async def check(self, subject: Subject, hits: int, **flags: bool) -> Verdict:
         try:
@@ -276,7 +276,7 @@ class Core:
                 self.report(type(error)(f"a permit was not released: {error}"))
             if cost and verdict.reservation:
                 call = settle_call(verdict.reservation, cost)
-                await self.outbox.deliver(lambda send: send(call), "a cost was not settled", since)
+                await self.outbox.deliver_call(call, "a cost was not settled", since)
 
         if verdict.permits or cost and verdict.reservation:
             await (self.detach(job(), verdict) if waits else self.io.detach(job(), 0))

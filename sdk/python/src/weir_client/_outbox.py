@@ -6,20 +6,25 @@ import functools
 import math
 import os
 import threading
+import time
 from collections import deque
 from collections.abc import Awaitable, Callable
 
 from ._call import Call
-from ._cluster import Cluster
+from ._cluster import REPEAT_TIME, Cluster
 from ._errors import Unavailable, WeirError
 from ._io import IO, Blocking, run
 from ._verdict import Json
 
-MAX_KEPT = 10_000
+MAX_SIZE = 64 << 20  # estimated bytes of all kept deliveries
+OVERHEAD = 1024  # estimated bytes of a kept delivery without its strings
+MAX_RETRYING = 16  # deliveries with retries of their own; further ones are kept after one attempt
+SENDERS = 8  # that send the kept deliveries once a node responds
 RETRY = 1  # seconds after a failed attempt
 
 Send = Callable[[Call], Awaitable[Json]]
 # A Delivery makes its calls with the given function. It is called again if it raises Unavailable.
+# It may be kept for long, so it must not refer to the request that has caused it.
 Delivery = Callable[[Send], Awaitable[object]]
 
 SENDING: set["Outbox"] = set()  # those that have deliveries, also if the program has dropped their clients
@@ -33,31 +38,45 @@ def flush_at_exit() -> None:
 
 
 class Outbox:
-    """The deliveries of one process and event loop. After REPEAT_TIME, they are retried one at a time."""
+    """The deliveries of one process and event loop. While no node responds, one kept one is attempted per second."""
 
     def __init__(self, cluster: Cluster, io: IO, report: Callable[[WeirError], None]) -> None:
         self.cluster, self.io, self.report = cluster, io, report
-        self.lock = threading.Lock()  # guards kept, and the outbox's place in SENDING
-        self.kept: deque[tuple[Delivery, str]] = deque()
+        self.retrying, self.senders = threading.Semaphore(MAX_RETRYING), threading.Semaphore(SENDERS)
+        self.lock = threading.Lock()  # guards the fields below, and the outbox's place in SENDING
+        self.kept: deque[tuple[Delivery, int, str]] = deque()
+        self.size = 0  # of the kept deliveries, including those that are being sent
+        self.retry_until = 0.0  # flush retries until then, for the deliveries that had no retries of their own
 
-    async def deliver(self, delivery: Delivery, failure: str, since: float) -> bool:
-        """Retries until REPEAT_TIME after since, and then keeps the delivery. It reports whether that has ended."""
+    async def deliver(self, delivery: Delivery, size: int, failure: str, since: float) -> None:
+        """Sends a delivery whose strings have size bytes. Its retries end REPEAT_TIME after since, and it is kept."""
+        retries = self.retrying.acquire(blocking=False)
         try:
-            await delivery(functools.partial(self.cluster.persist, self.io, since=since))
+            await delivery(functools.partial(self.cluster.persist, self.io, since=since if retries else -math.inf))
         except WeirError as error:
-            if isinstance(error, Unavailable) and len(self.kept) < MAX_KEPT:
-                self.keep(delivery, failure)
-                return False
-            self.report(type(error)(f"{failure}: {error}"))
-        return True
+            retry_until = 0 if retries else since + REPEAT_TIME
+            if not (isinstance(error, Unavailable) and self.keep(delivery, OVERHEAD + size, failure, retry_until)):
+                self.report(type(error)(f"{failure}: {error}"))
+        finally:
+            if retries:
+                self.retrying.release()
 
-    def keep(self, delivery: Delivery, failure: str) -> None:
+    async def deliver_call(self, call: Call, failure: str, since: float) -> None:
+        await self.deliver(lambda send: send(call), len(call.body) + len(call.again or ""), failure, since)
+
+    def keep(self, delivery: Delivery, size: int, failure: str, retry_until: float) -> bool:
+        """Reports whether there was room for the delivery."""
         with self.lock:
-            self.kept.append((delivery, failure))
+            if self.size + size > MAX_SIZE:
+                return False
+            self.kept.append((delivery, size, failure))
+            self.size += size
+            self.retry_until = max(self.retry_until, retry_until)
             if self in SENDING:
-                return
+                return True
             SENDING.add(self)
         self.io.watch(self.keep_sending())
+        return True
 
     async def keep_sending(self) -> None:
         while True:
@@ -73,23 +92,62 @@ class Outbox:
             finally:
                 self.io.jobs.discard(self)
             with self.lock:
-                if not self.kept:
+                if self.size == 0:
                     return SENDING.discard(self)
 
     async def send_kept(self) -> None:
-        """Makes one attempt of each delivery, until one fails. That one goes behind the others."""
-        while True:
+        """Attempts the oldest delivery. If a node responds, several senders go on, each until an attempt fails."""
+        if await self.send_oldest():
+            for _ in range(SENDERS - 1):
+                await self.io.detach(self.send_until_failure(), 0)
+            await self.send_until_failure()
+
+    async def send_until_failure(self) -> None:
+        if self.senders.acquire(blocking=False):
+            try:
+                while await self.send_oldest():
+                    pass
+            finally:
+                self.senders.release()
+
+    async def send_oldest(self) -> bool:
+        """Reports whether a delivery has ended. One to which no node responds goes behind the others."""
+        with self.lock:
+            if not self.kept:
+                return False
+            delivery, size, failure = oldest = self.kept.popleft()
+        ended = True
+        try:
+            await delivery(functools.partial(self.cluster.call, self.io))
+        except Unavailable:
+            ended = False
+        except asyncio.CancelledError:
+            ended = False
+            raise
+        except WeirError as error:
+            self.report(type(error)(f"{failure}: {error}"))
+        finally:
             with self.lock:
-                oldest = self.kept.popleft() if self.kept else None
-            if not oldest or not await self.deliver(*oldest, -math.inf):
-                return
+                if ended:
+                    self.size -= size
+                else:
+                    self.kept.append(oldest)
+        return ended
 
     async def flush(self, ending: str) -> None:
-        await self.send_kept()
-        self.give_up(ending)
+        """Sends what nodes take, with retries until each delivery is REPEAT_TIME old, and gives up the rest."""
+        retry_until = self.retry_until
+        while True:
+            await self.send_kept()
+            while self.io.jobs:
+                await self.io.sleep(0.01)
+            if self.size == 0 or time.monotonic() >= retry_until:
+                return self.give_up(ending)
+            await self.io.sleep(RETRY)
 
     def give_up(self, ending: str) -> None:
         with self.lock:
+            self.size -= sum(size for _, size, _ in self.kept)
             lost, self.kept = len(self.kept), deque()
         if lost:
             self.report(WeirError(f"{ending} before {lost} settlements were sent, so their estimates stay counted"))
