@@ -11,9 +11,15 @@ final class Account {
     private static final double CORRECTION_DELAY = 0.25;
 
     private final Cluster cluster;
-    private final String domain;
-    private final Check check;
-    private final Verdict verdict;
+    private final boolean noLimitApplies;
+    private final @Nullable LocalAdmission admission;
+
+    /** The delay of a first settlement whose caller may wait. */
+    private final double firstDelay;
+
+    /** The check that gets a reservation, if the request was served without one. */
+    private final String check;
+
     private volatile @Nullable Costs wanted;
 
     /**
@@ -34,10 +40,12 @@ final class Account {
 
     Account(Cluster cluster, String domain, Check check, Verdict verdict) {
         this.cluster = cluster;
-        this.domain = domain;
-        this.check = check;
-        this.verdict = verdict;
+        noLimitApplies = verdict.isAnswered() && verdict.limits().isEmpty();
+        admission = verdict.admission;
+        firstDelay = Returns.delayAfter(verdict, true);
         token = verdict.reservation;
+        boolean needsCheck = token.isEmpty() && !noLimitApplies && admission == null;
+        this.check = needsCheck ? "{\"peek\":true,\"reserve\":true," + check.fields(domain) + "}" : "";
     }
 
     void set(Costs costs) {
@@ -47,17 +55,17 @@ final class Account {
     /** Has the cost that was set counted. */
     void settle(boolean mayWait) {
         Costs costs = wanted;
-        boolean noLimitApplies = verdict.isAnswered() && verdict.limits().isEmpty();
         if (costs == null || noLimitApplies || costs.equals(tried)) {
             return;
-        } else if (verdict.admission != null) {
-            verdict.admission.settle(costs);
+        } else if (admission != null) {
+            admission.settle(costs);
             return;
         }
         boolean wasBusy = busy.getAndSet(true);
         if (!wasBusy) {
-            double delay = revision > 0 ? CORRECTION_DELAY : Returns.delayAfter(verdict, mayWait);
-            cluster.background.deliver("a cost was not settled", delay, this::attempt);
+            double delay = revision > 0 ? CORRECTION_DELAY : mayWait ? firstDelay : Returns.SOON;
+            int size = Call.sizeOf(check) + 3 * token.length(); // both bodies of the call repeat the token
+            cluster.background.deliver("a cost was not settled", delay, size, this::attempt);
         }
     }
 
@@ -96,7 +104,6 @@ final class Account {
 
     /** Returns a reservation for a request that was served without one. It has taken no hits. */
     private String reserveNothing() {
-        String body = "{\"peek\":true,\"reserve\":true," + check.fields(domain) + "}";
-        return cluster.call(Call.idempotent("POST /v1/check", "allowed", body)).text("reservation");
+        return cluster.call(Call.idempotent("POST /v1/check", "allowed", check)).text("reservation");
     }
 }

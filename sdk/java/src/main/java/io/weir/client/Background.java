@@ -6,30 +6,41 @@ import java.util.Queue;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
-import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
+import java.util.stream.Stream;
 
 /** Owns all threads of a client, and reports the errors that no caller gets. */
 final class Background {
     private static final int RETRY_THREADS = 16;
 
-    /** Further jobs get only the attempt that their caller makes. */
+    /** Further jobs get only the attempt that their caller makes. Settlements and cancels are then kept at once. */
     private static final int MAX_JOBS = 10_000;
 
-    /** The most settlements and cancels that are kept after the time of {@link Backoff}. */
-    private static final int MAX_KEPT = 10_000;
+    /** The estimated bytes of all settlements and cancels that wait for an attempt. */
+    private static final int MAX_SIZE = 64 << 20;
+
+    /** The estimated bytes of a settlement or a cancel without its strings. */
+    private static final int OVERHEAD = 1024;
+
+    /** The threads that send the kept jobs once a node responds. */
+    private static final int SENDERS = 8;
 
     private final Consumer<WeirException> onError;
     private final Set<Thread> threads = ConcurrentHashMap.newKeySet();
     private final Set<Job> jobs = ConcurrentHashMap.newKeySet();
 
-    private final Queue<Job> kept = new LinkedBlockingQueue<>(MAX_KEPT);
+    private final Queue<Job> kept = new ConcurrentLinkedQueue<>();
+
+    /** Has a permit for each byte that is left of {@link #MAX_SIZE}. */
+    private final Semaphore room = new Semaphore(MAX_SIZE);
 
     /** Is held while kept jobs are sent, so that closing waits for an attempt. */
     private final Mutex sending = new Mutex();
@@ -82,12 +93,15 @@ final class Background {
      * delay of 0, the caller makes the first attempt.
      */
     void retry(String failure, double delay, Runnable attempt) {
-        start(new Job(failure, attempt, false), delay);
+        start(new Job(failure, attempt, 0), delay);
     }
 
-    /** Is {@link #retry} for a settlement or a cancel, which is then kept until a node responds. */
-    void deliver(String failure, double delay, Runnable attempt) {
-        start(new Job(failure, attempt, true), delay);
+    /**
+     * Is {@link #retry} for a settlement or a cancel, which is then kept until a node responds. The size is the bytes
+     * of the strings that the attempt holds. The attempt must not refer to the request that has caused it.
+     */
+    void deliver(String failure, double delay, int size, Runnable attempt) {
+        start(new Job(failure, attempt, OVERHEAD + size), delay);
     }
 
     /** Sends the kept jobs now, and then a second after each round. */
@@ -96,13 +110,29 @@ final class Background {
         var unused = after(1, this::keepSending);
     }
 
-    /** Makes one attempt of each kept job, until one fails. That one goes behind the others. */
+    /** Attempts the oldest kept job. If a node responds, several senders go on, each until an attempt fails. */
     private void sendKept() {
         sending.run(() -> {
-            for (Job job = kept.poll(); job != null; job = job.isKept ? null : kept.poll()) {
-                job.run();
+            if (sendOldest()) {
+                Stream.generate(() -> CompletableFuture.runAsync(this::sendUntilFailure, this::execute))
+                        .limit(SENDERS)
+                        .toList()
+                        .forEach(CompletableFuture::join);
             }
         });
+    }
+
+    private void sendUntilFailure() {
+        boolean ended = true;
+        while (ended) {
+            ended = sendOldest();
+        }
+    }
+
+    /** Reports whether a kept job has ended. One to which no node responds goes behind the others. */
+    private boolean sendOldest() {
+        Job job = kept.poll();
+        return job != null && job.attempt();
     }
 
     private void start(Job job, double delay) {
@@ -156,43 +186,55 @@ final class Background {
         private final Backoff backoff = new Backoff(Double.POSITIVE_INFINITY);
         private final String failure;
         private final Runnable attempt;
-        private final boolean mayBeKept;
 
-        /** Whether its last attempt has put it among the kept jobs. */
-        volatile boolean isKept;
+        /** The estimated bytes of a settlement or a cancel. It is 0 for any other job, which is not kept. */
+        private final int size;
 
-        Job(String failure, Runnable attempt, boolean mayBeKept) {
+        /** Whether the job has taken its size from {@link #room}. */
+        private boolean hasRoom;
+
+        /** Whether the job has been among the kept ones, which have no retries of their own. */
+        private boolean wasKept;
+
+        Job(String failure, Runnable attempt, int size) {
             this.failure = failure;
             this.attempt = attempt;
-            this.mayBeKept = mayBeKept;
+            this.size = size;
         }
 
         @Override
         public void run() {
-            isKept = false;
+            attempt();
+        }
+
+        /** Makes one attempt, and reports false if no node has responded. */
+        boolean attempt() {
             try {
                 attempt.run();
                 end();
             } catch (WeirException e) {
-                double delay = backoff.delayAfter(e);
+                double delay = wasKept ? 0 : backoff.delayAfter(e);
                 if (delay > 0) {
                     schedule(delay);
-                    return;
-                }
-                isKept = mayBeKept && e.isTemporary() && kept.offer(this);
-                if (isKept) {
-                    end();
+                } else if (size > 0 && e.isTemporary() && takeRoom()) {
+                    keep();
                 } else {
                     fail(e.getMessage());
                 }
+                return !e.isTemporary();
             } catch (RuntimeException e) {
                 fail(e.toString());
             }
+            return true;
         }
 
         void schedule(double delay) {
-            if (jobs.size() > MAX_JOBS) {
+            boolean tooMany = jobs.size() > MAX_JOBS;
+            if ((tooMany && size == 0) || !takeRoom()) {
                 fail("too many calls wait for a node");
+                return;
+            } else if (tooMany) {
+                keep();
                 return;
             }
             try {
@@ -202,12 +244,30 @@ final class Background {
             }
         }
 
+        private boolean takeRoom() {
+            hasRoom = hasRoom || room.tryAcquire(size);
+            return hasRoom;
+        }
+
+        private void keep() {
+            wasKept = true;
+            kept.add(this);
+            stopRetrying();
+        }
+
         private void fail(String why) {
             warn(failure + ": " + why);
             end();
         }
 
         private void end() {
+            if (hasRoom) {
+                room.release(size);
+            }
+            stopRetrying();
+        }
+
+        private void stopRetrying() {
             jobs.remove(this);
             done.complete(true);
         }

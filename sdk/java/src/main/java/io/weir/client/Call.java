@@ -22,7 +22,7 @@ class Call {
     /** Whether an attempt may have counted although it has brought no answer. */
     boolean unanswered;
 
-    /** The attempts that were still open when the call ended. */
+    /** The attempts that were still open when the call ended, if it wants their late answers. */
     final List<Attempt> leftOpen = new ArrayList<>();
 
     /** The repeated body is sent once the call may have arrived. It is null if that is not safe. */
@@ -36,6 +36,16 @@ class Call {
     /** Returns a call that can be repeated unchanged. */
     static Call idempotent(String route, String expected, String body) {
         return new Call(route, expected, body, body);
+    }
+
+    /** Returns the bytes of its bodies in memory. */
+    int size() {
+        return sizeOf(body) + (repeatedBody == null ? 0 : sizeOf(repeatedBody));
+    }
+
+    /** Returns the bytes of a string in memory. A string of Latin-1 takes one byte per character. */
+    static int sizeOf(String text) {
+        return text.length() * (text.chars().allMatch(c -> c < 256) ? 1 : 2);
     }
 
     boolean isRepeatable() {

@@ -56,7 +56,7 @@ class CheckCall extends Call {
             failure = e;
             requests.forEach(request -> outcomes.add(new Outcome(null, e, unanswered ? request.id() : "", began)));
         }
-        if (!leftOpen.isEmpty() && wantsLateAnswer()) {
+        if (!leftOpen.isEmpty()) {
             returnLateAllows(outcomes, returns);
         }
         return outcomes;

@@ -109,7 +109,9 @@ final class Failover {
     }
 
     private void leaveOpen(Attempt attempt) {
-        call.leftOpen.add(attempt);
+        if (call.wantsLateAnswer()) {
+            call.leftOpen.add(attempt);
+        }
         call.sent = true;
         call.unanswered = true;
     }

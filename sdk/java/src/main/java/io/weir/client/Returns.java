@@ -7,7 +7,7 @@ import java.util.Set;
 /** Gives permits, reservations and turns back to the nodes. Each call is retried in the background. */
 record Returns(Cluster cluster) {
     /** The delay of a first attempt that the caller does not wait for. */
-    private static final double SOON = 1e-9;
+    static final double SOON = 1e-9;
 
     /** The degraded reasons that do not show that nodes are failing. */
     private static final Set<String> HEALTHY = Set.of("", "cold", "region");
@@ -47,6 +47,6 @@ record Returns(Cluster cluster) {
     }
 
     private void send(String failure, double delay, Call call) {
-        cluster.background.deliver(failure, delay, () -> cluster.call(call));
+        cluster.background.deliver(failure, delay, call.size(), () -> cluster.call(call));
     }
 }
