@@ -81,7 +81,7 @@ type MiddlewareOptions struct {
 	CostFields map[string]string
 	// OnSettleError is told, in place of OnError, why a settlement was given up. A kept settlement then takes a few hundred
 	// bytes, and is repeated without the values of its request's context. If OnSettleError is nil, and the program has an
-	// OnError, [WithGRPC] or [WithKeyFunc], each one keeps its request, and counts as 4 KiB more.
+	// OnError, [WithGRPC] or [WithKeyFunc], each one keeps its request, and counts as 2 KiB more, plus its URL and header.
 	OnSettleError func(error)
 	// Costs returns what a request has cost, with the keys and by the rules of CostFields, for costs that are in no field.
 	// It is called when the handler has ended, also by a panic. A field of CostFields overrules it.

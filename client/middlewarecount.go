@@ -199,7 +199,8 @@ func (m *middleware) settle(r *http.Request, a *admission, costs map[string]floa
 	case m.logError != nil && !c.readsContexts:
 		d.fail = m.logError
 	default:
-		d.caller, d.fail = ctx, func(err error) { m.opts.OnError(r, err) }
+		d.caller, d.callerBytes = ctx, sizeOfRequest(r)
+		d.fail = func(err error) { m.opts.OnError(r, err) }
 	}
 	if err != nil {
 		d.fail(err)

@@ -7,8 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"sync"
-	"sync/atomic"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -19,13 +20,13 @@ import (
 const (
 	maxOutboxBytes = 64 << 20
 	outboxSenders  = 16
-	// deliveryBytes is what a delivery takes beside its messages, and callerBytes is assumed for the caller's request or
-	// context if it keeps one.
+	// deliveryBytes is what a delivery takes beside its messages.
 	deliveryBytes = 160
-	callerBytes   = 4 << 10
+	// requestBytes is assumed for an HTTP request and its context, beside the URL and the header.
+	requestBytes = 2 << 10
+	// lastAttemptsTime is how long a closing client goes on with its last attempts while no node responds.
+	lastAttemptsTime = 2 * time.Second
 )
-
-var errClosedFirst = fmt.Errorf("%w: settle: the client was closed", ErrNoNode)
 
 // A delivery is a settlement or a cancel that no caller awaits. Its messages are encoded, so that they are small and share
 // no memory with a request.
@@ -38,6 +39,8 @@ type delivery struct {
 	sent bool
 	// caller is the context of further attempts, if they need its values or fail holds its request. It is nil otherwise.
 	caller context.Context
+	// callerBytes estimates the memory that caller and fail hold.
+	callerBytes int
 	// fail is called if the delivery is given up.
 	fail func(error)
 }
@@ -66,9 +69,16 @@ func reservationIn(in *weirv1.SettleRequest) *[]byte {
 }
 
 func (d *delivery) size() int {
-	size := deliveryBytes + len(d.check) + len(d.settle) + len(d.reservation)
-	if d.caller != nil {
-		size += callerBytes
+	return deliveryBytes + len(d.check) + len(d.settle) + len(d.reservation) + d.callerBytes
+}
+
+// sizeOfRequest estimates the memory that a kept request holds.
+func sizeOfRequest(r *http.Request) int {
+	size := requestBytes + len(r.RequestURI)
+	for name, values := range r.Header {
+		for _, value := range values {
+			size += len(name) + len(value)
+		}
 	}
 	return size
 }
@@ -193,8 +203,8 @@ func (o *outbox) putBack(d *delivery, taken int) {
 	}
 }
 
-// flushOutbox makes one more attempt of each delivery, and gives up the rest after outboxSenders failures in a row.
-// No other goroutine sends any more.
+// flushOutbox makes one more attempt of each delivery, unless no node has responded for lastAttemptsTime, and gives up the
+// rest. No other goroutine sends any more.
 func (c *Client) flushOutbox() {
 	o := &c.outbox
 	o.mu.Lock()
@@ -206,25 +216,34 @@ func (c *Client) flushOutbox() {
 	o.queue, o.closed = nil, true
 	o.mu.Unlock()
 
-	var failures atomic.Int64 // in a row
+	unsent := make(chan *delivery, len(left))
 	var wg sync.WaitGroup
 	for range min(outboxSenders, len(left)) {
-		wg.Go(func() {
-			for d := range left {
-				err := withOutcome(errClosedFirst, d.sent)
-				if failures.Load() < outboxSenders {
-					err = c.attempt(d.context(), d)
-				}
-				if errors.Is(err, ErrNoNode) {
-					failures.Add(1)
-				} else {
-					failures.Store(0)
-				}
-				if err != nil {
-					d.fail(err)
-				}
-			}
-		})
+		wg.Go(func() { c.sendLast(left, unsent) })
 	}
 	wg.Wait()
+	close(unsent)
+	err := fmt.Errorf("%w: closed before %d settlements were sent", ErrNoNode, len(unsent))
+	for d := range unsent {
+		d.fail(withOutcome(err, d.sent))
+	}
+}
+
+// sendLast is one sender of flushOutbox.
+func (c *Client) sendLast(left <-chan *delivery, unsent chan<- *delivery) {
+	responded := time.Now()
+	for d := range left {
+		err := ErrNoNode
+		if time.Since(responded) < lastAttemptsTime {
+			err = c.attempt(d.context(), d)
+		}
+		if errors.Is(err, ErrNoNode) {
+			unsent <- d
+			continue
+		}
+		if err != nil {
+			d.fail(err)
+		}
+		responded = time.Now()
+	}
 }

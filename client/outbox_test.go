@@ -13,6 +13,10 @@ import (
 	"time"
 	"weak"
 
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node/nodetest"
@@ -97,7 +101,7 @@ func TestAKeptSettlementHoldsItsRequestOnlyIfTheProgramCanSeeIt(t *testing.T) {
 			if more := runtime.NumGoroutine() - before; more > requests/4 {
 				t.Errorf("%d more goroutines run for %d settlements", more, requests)
 			}
-			fewest := map[bool]int{true: 10_000, false: 200_000}[row.holds]
+			fewest := map[bool]int{true: 20_000, false: 200_000}[row.holds]
 			if room := 64 << 20 * requests / client.KeptBytes(s.client); room < fewest {
 				t.Errorf("there is room for %d such settlements, want at least %d", room, fewest)
 			}
@@ -164,4 +168,49 @@ func TestCloseEndsEachKeptSettlement(t *testing.T) {
 func reachable(t *testing.T, c *client.Client) bool {
 	_, err := c.Check(t.Context(), client.Request{Domain: "other", Peek: true})
 	return err == nil
+}
+
+func TestTheHeadersOfAKeptRequestCount(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		const cookieBytes = 16 << 10
+		s := newBilledService(t, client.MiddlewareOptions{OnError: func(*http.Request, error) {}}, nil)
+		r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/orders", nil)
+		r.Header.Set("Cookie", strings.Repeat("x", cookieBytes))
+		s.handler.ServeHTTP(httptest.NewRecorder(), r)
+		time.Sleep(time.Second)
+		if size := client.KeptBytes(s.client); size < cookieBytes {
+			t.Errorf("the settlement counts as %d bytes, want more than its cookie's %d", size, cookieBytes)
+		}
+	})
+}
+
+// One attempt of each of the 16 senders times out.
+func TestCloseGoesOnAfterAShortStall(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		const requests, failures = 100, 16
+		closing := time.Now().Add(time.Minute)
+		var served atomic.Bool
+		var lost atomic.Int64
+		stall := func(ctx context.Context, method string, in, out any, conn *grpc.ClientConn, call grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+			if served.Load() && time.Now().Before(closing) {
+				return status.Error(codes.Unavailable, "down")
+			}
+			if time.Now().Equal(closing) {
+				time.Sleep(client.DefaultTimeout + time.Millisecond)
+			}
+			return call(ctx, method, in, out, conn, opts...)
+		}
+		s := newBilledService(t, client.MiddlewareOptions{OnSettleError: func(err error) {
+			if lost.Add(1); !errors.Is(err, client.ErrNoNode) || !strings.Contains(err.Error(), "closed before 16 settlements") {
+				t.Errorf("a settlement was given up with %q", err)
+			}
+		}}, nil, client.WithGRPC(grpc.WithChainUnaryInterceptor(stall)))
+		s.serve(requests)
+		served.Store(true)
+		s.cut(false)
+		time.Sleep(time.Until(closing))
+		if err := s.client.Close(); err != nil || lost.Load() != failures {
+			t.Errorf("Close returned %v and gave up %d settlements, want %d", err, lost.Load(), failures)
+		}
+	})
 }
