@@ -72,9 +72,11 @@ type Meter struct {
 	textEvents, textBytes int64
 	// itemBytes measures the text of finished items, which most servers have sent before in deltas.
 	itemBytes int64
-	// dataBytes measures the data of all events, whatever their members are.
+	// dataBytes measures the data of all events but those with a whole message or response, which may repeat the request.
 	dataBytes     int64
 	ended, failed bool
+	// hasText is set by text in a known member, even if it is not relayed.
+	hasText bool
 	// textEnded is set from an event that ends a text until the next one with text.
 	textEnded bool
 	// clientLeft is set once the response is read only for its usage.
@@ -163,7 +165,6 @@ func (m *Meter) feedLine(p []byte, ends bool) {
 	m.column += n
 	if !m.notData {
 		m.value.feed(p[n:])
-		m.dataBytes += int64(len(p) - n)
 	}
 	if ends {
 		m.column, m.notData = 0, false
@@ -192,6 +193,10 @@ func (m *Meter) endEvent() {
 	if isRelayed && v.endsItem {
 		m.itemBytes += int64(v.itemBytes)
 	}
+	if !v.hasWrapper {
+		m.dataBytes += v.size
+	}
+	m.hasText = m.hasText || v.textBytes > 0 || (v.endsItem && v.itemBytes > 0)
 	m.textEnded = v.endsText || (m.textEnded && v.textBytes == 0)
 	if v.usage != nil {
 		_ = json.Unmarshal(v.usage, &m.reported) // a count that cannot be read stays as it was
@@ -223,7 +228,7 @@ func (m *Meter) Reported() Tokens { return m.reported.tokens() }
 // Only the text of a stream is measured, so any other relayed body gives the call's estimate and false. If the body is
 // longer than a capped estimate, its length counts. An unfinished stream of a background call also costs at least its
 // estimate, because the server goes on and the client can fetch the whole output. If a complete stream has neither usage nor
-// text in a known member, all its data counts as text.
+// text in a known member, the data of its events counts as text.
 func (m *Meter) Used() (t Tokens, known bool) {
 	m.endEvent()
 	t = m.Reported()
@@ -241,7 +246,7 @@ func (m *Meter) Used() (t Tokens, known bool) {
 		t.Input = m.call.Estimate.Input
 	}
 	textBytes := max(m.textBytes, m.itemBytes)
-	if !hasUsage && textBytes == 0 && m.Ended() {
+	if !hasUsage && !m.hasText && m.Ended() {
 		textBytes = m.dataBytes
 	}
 	// Some servers ignore the maximum, so it bounds only the guess from bytes. Each event has a token at least.

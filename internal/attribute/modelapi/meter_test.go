@@ -100,7 +100,8 @@ func TestUsed(t *testing.T) {
 		"several lines":          {[]string{"{\"usage\":\n: {\"\ndata:{\"input_tokens\":\ndata: 3}}"}, true, Tokens{3, 0, 0}},
 		"a large event":          {[]string{`{"response":{"a":` + text(1<<20) + `,"usage":{"input_tokens":3}}}`}, true, Tokens{3, 0, 0}},
 		"usage in a string":      {[]string{fmt.Sprintf(`{"a":%q}`, `\","usage":{"input_tokens":1}`), "[DONE]"}, true, Tokens{50, 0, 12}},
-		"usage in metadata":      {[]string{`{"response":{"metadata":` + output("1") + `},"type":"response.completed"}`}, true, Tokens{50, 0, 26}},
+		"usage in metadata":      {[]string{`{"response":{"metadata":` + output("1") + `},"type":"response.completed"}`}, true, Tokens{50, 0, 0}},
+		"repeated instructions":  {[]string{`{"response":{"instructions":` + text(400) + `},"type":"response.completed"}`}, true, Tokens{50, 0, 0}},
 		"an unknown member":      {[]string{images(200), "[DONE]"}, true, Tokens{50, 0, 61}},
 		"unknown, at maximum":    {[]string{images(8000), "[DONE]"}, true, Tokens{50, 0, 100}},
 		"unknown, with usage":    {[]string{images(200), output("6"), "[DONE]"}, true, Tokens{0, 0, 6}},
@@ -257,5 +258,15 @@ func BenchmarkEvent(b *testing.B) {
 	m, event := NewMeter(hiding, true), []byte(strings.SplitAfter(recorded(b, "chat.sse"), "\n\n")[1])
 	for b.Loop() {
 		m.Feed(event, false)
+	}
+}
+
+func TestTextThatIsNotRelayedIsNoUnknownOutput(t *testing.T) {
+	m := NewMeter(Call{Estimate: Tokens{Input: 50}}, true)
+	m.Feed([]byte(`data: {"type":"response.output_text.done"}`+"\n\n"), false)
+	m.ClientLeft()
+	m.Feed([]byte(`data: {"type":"response.output_item.done","item":{"text":"Hi"}}`+"\n\ndata: [DONE]\n\n"), true)
+	if got, _ := m.Used(); got != (Tokens{Input: 50}) {
+		t.Errorf("got %v, want only the input", got)
 	}
 }

@@ -78,6 +78,10 @@ type scanner struct {
 	hasChoice, hasError, isDone bool
 	// endsText is set by a choice's finish_reason, or by a type with that meaning.
 	endsText bool
+	// hasWrapper is set by /message or /response.
+	hasWrapper bool
+	// size counts the bytes that were fed.
+	size int64
 
 	depth int
 	// usageDepth is the depth inside the usage while that is being read, and otherwise 0.
@@ -91,6 +95,7 @@ type scanner struct {
 }
 
 func (s *scanner) feed(p []byte) {
+	s.size += int64(len(p))
 	usageFrom := 0
 	for i := 0; i < len(p); i++ {
 		if s.inString {
@@ -103,7 +108,7 @@ func (s *scanner) feed(p []byte) {
 		case ':':
 			s.next = memberOf(s.start[:min(s.length, len(s.start))])
 			if s.depth == 1 {
-				s.top = s.next
+				s.top, s.hasWrapper = s.next, s.hasWrapper || s.next == wrapperMember
 			}
 		case ',':
 			s.next = otherMember
