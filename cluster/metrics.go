@@ -66,7 +66,10 @@ func (m *metrics) Describe(ch chan<- *prometheus.Desc) {
 	m.batchItems.Describe(ch)
 	m.refundsUnsure.Describe(ch)
 	m.unreplicated.Describe(ch)
-	for _, d := range []*prometheus.Desc{m.queueItems, m.breakerState, m.epoch, m.members, m.buckets, m.bytes, m.rights, m.policyConflicts, m.skew, m.cancelsIgnored, m.protocol, m.repeated, m.alone} {
+	for _, d := range []*prometheus.Desc{
+		m.queueItems, m.breakerState, m.epoch, m.members, m.buckets, m.bytes, m.rights, m.policyConflicts, m.skew,
+		m.cancelsIgnored, m.protocol, m.repeated, m.alone,
+	} {
 		ch <- d
 	}
 }
