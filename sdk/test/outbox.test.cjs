@@ -5,7 +5,9 @@ const assert = require("node:assert/strict");
 const { execFile } = require("node:child_process");
 const { randomUUID } = require("node:crypto");
 const { once } = require("node:events");
+const http = require("node:http");
 const net = require("node:net");
+const { text } = require("node:stream/consumers");
 const { describe, test } = require("node:test");
 const { setTimeout: sleep } = require("node:timers/promises");
 const { promisify } = require("node:util");
@@ -105,6 +107,26 @@ describe("the end of a client", { concurrency: true }, () => {
     await settle(weir, Array(50).fill(newLimit()), 3);
     await weir.close();
     assert.deepEqual(weir.lost, ["closed before 50 settlements were sent, so their estimates stay counted"]);
+  });
+
+  test("settlements that keep failing do not block others", async (t) => {
+    let refuses = () => true;
+    const gateway = http.createServer(async (request, response) => {
+      const body = await text(request);
+      if (refuses(body)) return response.writeHead(503).end();
+      const init = { method: request.method, body: body || undefined, headers: { "Content-Type": "application/json" } };
+      response.end(await (await fetch(node + request.url, init)).text());
+    }).unref();
+    t.after(() => gateway.close());
+    await once(gateway.listen(0, "127.0.0.1"), "listening");
+    const [weir, limit] = [connect(`http://127.0.0.1:${gateway.address().port}`), newLimit()];
+    await settle(weir, [...Array(60).fill(new Limit("failing", limit.rate)), ...Array(20).fill(limit)], 3);
+    await sleep(100); // the last first attempt has failed
+    refuses = (body) => body.includes("failing");
+    await weir.close();
+    assert.equal(await used(limit), 60);
+    // Each failing request has a settlement, and a cancel of its unanswered reservation.
+    assert.deepEqual(weir.lost, ["closed before 120 settlements were sent, so their estimates stay counted"]);
   });
 
   /** Starts a process that settles 50 costs and runs out of work. */

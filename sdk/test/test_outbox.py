@@ -2,6 +2,7 @@
 
 import asyncio
 import gc
+import http.server
 import inspect
 import json
 import os
@@ -9,7 +10,9 @@ import subprocess
 import sys
 import threading
 import tracemalloc
+import urllib.request
 import uuid
+from types import SimpleNamespace
 
 import pytest
 from cable import Cable
@@ -133,6 +136,43 @@ def test_close_waits_for_a_node_that_returns_within_15_s(outage, cable, admin, l
     threading.Timer(2, cable.mend).start()
     outage.close()
     assert (outage.lost, COUNT - admin.peek(limit).remaining) == ([], 150)
+
+
+@pytest.mark.usefixtures("brief_retries")
+@pytest.mark.parametrize("kind", [Client, AsyncClient])
+def test_settlements_that_keep_failing_do_not_block_others_at_close(node, admin, limit, kind):
+    failing, refuses = Limit("failing", limit.rate), [lambda body: True]
+
+    class Gateway(http.server.BaseHTTPRequestHandler):
+        def do_POST(self):
+            body = self.rfile.read(int(self.headers["Content-Length"]))
+            if refuses[0](body):
+                return self.send_error(503)
+            request = urllib.request.Request(node + self.path, body, {"Content-Type": "application/json"})
+            with urllib.request.urlopen(request) as response:
+                answer = response.read()
+            self.send_response(200)
+            self.send_header("Content-Length", str(len(answer)))
+            self.send_header("Connection", "close")
+            self.end_headers()
+            self.wfile.write(answer)
+
+        def log_message(self, *_):
+            pass
+
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Gateway) as gateway, asyncio.Runner() as runner:
+        threading.Thread(target=gateway.serve_forever, daemon=True).start()
+        outage = Outage(kind, SimpleNamespace(address=f"127.0.0.1:{gateway.server_port}"), runner.run)
+        outage.settle([failing] * 60, 3)
+        outage.await_retries()
+        outage.settle([limit] * 20, 3)
+        outage.await_retries()
+        refuses[0] = lambda body: b"failing" in body
+        outage.close()
+        gateway.shutdown()
+    assert COUNT - admin.peek(limit).remaining == 60
+    # Each failing request has a settlement, and a cancel of its unanswered reservation.
+    assert outage.lost == ["closed before 120 settlements were sent, so their estimates stay counted"]
 
 
 EXITING = """

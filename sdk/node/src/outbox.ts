@@ -11,6 +11,7 @@ const MAX_SIZE = 64 << 20; // estimated bytes of all kept deliveries
 const OVERHEAD = 1024; // estimated bytes of a kept delivery without its strings
 const SENDERS = 8; // that send the kept deliveries once a node responds
 const RETRY = 1000; // milliseconds after a failed attempt
+const LAST_ATTEMPTS_TIME = 2000; // milliseconds for which the last attempts go on while no node responds
 
 export type Send = (call: Call) => Promise<Json>;
 
@@ -92,6 +93,7 @@ export class Outbox {
     await this.round;
     await this.drain();
     await this.round;
+    await this.sendLast();
     this.giveUp(ending);
   }
 
@@ -112,6 +114,15 @@ export class Outbox {
     clearTimeout(this.timer);
     if (await this.sendOldest()) await Promise.all(Array.from({ length: SENDERS }, sender));
     this.schedule();
+  }
+
+  /** Attempts each delivery once, so that those which keep failing do not hold up the others. */
+  private async sendLast(): Promise<void> {
+    clearTimeout(this.timer);
+    let responded = performance.now();
+    for (let left = this.kept.length; left > 0 && performance.now() - responded < LAST_ATTEMPTS_TIME; left--) {
+      if (await this.sendOldest()) responded = performance.now();
+    }
   }
 
   /** Reports whether a delivery has ended. One to which no node responds goes behind the others. */

@@ -21,6 +21,7 @@ OVERHEAD = 1024  # estimated bytes of a kept delivery without its strings
 MAX_RETRYING = 16  # deliveries with retries of their own; further ones are kept after one attempt
 SENDERS = 8  # that send the kept deliveries once a node responds
 RETRY = 1  # seconds after a failed attempt
+LAST_ATTEMPTS_TIME = 2  # seconds for which a closing client goes on with its last attempts while no node responds
 
 Send = Callable[[Call], Awaitable[Json]]
 # A Delivery makes its calls with the given function. It is called again if it raises Unavailable.
@@ -142,8 +143,19 @@ class Outbox:
             while self.io.jobs:
                 await self.io.sleep(0.01)
             if self.size == 0 or time.monotonic() >= retry_until:
-                return self.give_up(ending)
+                break
             await self.io.sleep(RETRY)
+        await self.send_last()
+        self.give_up(ending)
+
+    async def send_last(self) -> None:
+        """Attempts each delivery once, so that those which keep failing do not hold up the others."""
+        responded = time.monotonic()
+        for _ in range(len(self.kept)):
+            if await self.send_oldest():
+                responded = time.monotonic()
+            elif time.monotonic() - responded >= LAST_ATTEMPTS_TIME:
+                return
 
     def give_up(self, ending: str) -> None:
         with self.lock:
