@@ -50,7 +50,7 @@ const LogKey = "WeirFormat"
 // The peer protocols that this release speaks. Two nodes use the newest one that both speak.
 const (
 	OldestProtocol = 3
-	NewestProtocol = 11
+	NewestProtocol = 12
 )
 
 // The first peer protocols whose nodes know something.
@@ -77,6 +77,7 @@ const (
 	LateRefunds = 10 // they free nothing in a later window for a refund with an age
 	Routes      = 11 // they know the field routes
 	Repeats     = 11 // they know a repeated reservation by its id and its attributes
+	ShortForms  = 12 // they read anchors, aliases and block text in documents, limits without an algorithm, and sec, min and hr
 )
 
 // A NewerError is returned for data that a newer release wrote. The data must be left as it is.
