@@ -21,7 +21,7 @@ import (
 func TestInvalidSeedDocumentFailsTheStart(t *testing.T) {
 	const nested = "size([[[[[[1]]]]]]) > 0"
 	for name, tt := range map[string]struct{ text, want string }{
-		"a wrong unit":     {strings.Replace(threeADay, "3/day", "3/hr", 1), "SeedDocument:6:"},
+		"a wrong unit":     {strings.Replace(threeADay, "3/day", "3/hx", 1), "SeedDocument:6:"},
 		"an unknown field": {strings.Replace(threeADay, "key:", "keys:", 1), "SeedDocument:4:"},
 		"only a comment":   {"# no policies\n", "the document is empty"},
 		// A stored document may exceed this bound, but a cluster accepts no new one that does.

@@ -149,6 +149,8 @@ func TestBadSettings(t *testing.T) {
 		{"wrong kind", "voters: many\n", []string{"--voters", "weir.yaml:1: voters is set here"}},
 		{"wrong size", "zone: a\nbucket_memory: 1.5GiB\n", []string{"not a size", "weir.yaml:2: bucket_memory is set here"}},
 		{"refused by the node", "\nvoters: 2\n", []string{"--voters: 2 is not", "weir.yaml:2: voters is set here"}},
+		{"an aliased value", "zone: &z many\nvoters: *z\n", []string{"weir.yaml:2: voters is set here (the alias repeats this from line 1)"}},
+		{"a tag", "zone: !!str 1\n", []string{"weir.yaml:1:7", "tags are not supported"}},
 		{"two at once", "a: 1\nb: 2\n", []string{"weir.yaml:1:1", "weir.yaml:2:1"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -159,6 +161,13 @@ func TestBadSettings(t *testing.T) {
 	weir(t, "serve", "--config", file(t, "weir.yaml", "geo_db: nowhere.mmdb\n"), "--grpc-addr=127.0.0.1:0",
 		"--peer-addr=127.0.0.1:0", "--http-addr=127.0.0.1:0", "--gossip-addr=127.0.0.1:0").
 		want(t, exitError, "weir.yaml:1: geo_db is set here")
+}
+
+func TestSettingsWithAliasesAndBlockText(t *testing.T) {
+	got, err := served(t, "--config", file(t, "weir.yaml", "node_id: &name a\n<<: {zone: *name}\ndata_dir: >-\n  my\n  data\n"))
+	if err != nil || got.NodeID != "a" || got.Zone != "a" || got.DataDir != "my data" {
+		t.Errorf("got node %q, zone %q, directory %q, error %v", got.NodeID, got.Zone, got.DataDir, err)
+	}
 }
 
 func TestEmptyConfigFile(t *testing.T) {

@@ -64,6 +64,8 @@ type Document struct {
 
 	unreadable Problems // see CheckOldNodes
 	newFields  Problems // see CheckNewFields
+	shortForm  *Problem // see CheckShortForms
+	size       int      // see Size
 }
 
 // A Policy is one rule of a domain as it was written, defaults filled in.

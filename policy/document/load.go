@@ -7,6 +7,9 @@ import (
 	"github.com/weir-io/weir/policy/strictyaml"
 )
 
+// maxAdded bounds the bytes that aliases add to the documents that are read together.
+const maxAdded = 4 * MaxDocument
+
 // A Source is one text that holds documents: a file, standard input.
 type Source struct {
 	Name string // for messages
@@ -25,6 +28,7 @@ func ParseAll(file string, text []byte) ([]*Document, error) {
 func Load(sources []Source) ([]*Document, error) {
 	var docs []*Document
 	var problems Problems
+	added := 0                   // bytes, by aliases
 	first := map[string]string{} // domain → where it is
 	for _, src := range sources {
 		for line, piece := range strictyaml.SplitSeq(src.Text) {
@@ -41,6 +45,10 @@ func Load(sources []Source) ([]*Document, error) {
 			problems = append(problems, ps...)
 			if len(ps) > 0 {
 				continue
+			}
+			if added += d.Size() - len(d.Text); added > maxAdded {
+				return docs, append(problems, Problem{File: src.Name, Line: line, Column: 1,
+					Message: fmt.Sprintf("the aliases of the documents up to here add more than %d MiB: repeat less, or give fewer documents", maxAdded>>20)})
 			}
 			here := fmt.Sprintf("%s:%d", src.Name, line)
 			if there, ok := first[d.Domain]; ok {

@@ -139,7 +139,7 @@ func (r *reader) document(text []byte, firstLine int) (*Document, Problems) {
 		r.notForOldNodes(p)
 	}
 	d.Warnings, d.Notes, d.unreadable = r.warnings.Sorted(), r.notes(), r.unreadable.Sorted()
-	d.newFields = r.newFields
+	d.newFields, d.shortForm, d.size = r.newFields, r.Extended, r.Size()
 	return d, r.Problems.Sorted()
 }
 

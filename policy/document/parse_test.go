@@ -174,7 +174,7 @@ func TestProblems(t *testing.T) {
 		{"repeated value", in("match: {a: [b, b]}"), `policies[0].match.a[1]: repeated: "b"`},
 		{"star in a list", in(`match: {a: [b, "*"]}`), `write a: "*" alone`},
 		{"empty list", in("match: {a: []}"), "an empty list matches nothing"},
-		{"unquoted glob", in("match: {host: *.example.com}"), `x.yaml:6:19: YAML aliases are not supported; quote a value that is or begins with a star`},
+		{"unquoted glob", in("match: {host: *.example.com}"), `x.yaml:6:19: this is not the name of a YAML alias; quote a value that is or begins with a star`},
 		{"three stars", in(`match: {path: /a/***}`), "stars in a row mean nothing"},
 		{"host bits", in(`match: {client_ip: 10.1.2.3/8}`), "write 10.0.0.0/8"},
 		{"no address", in(`match: {client_ip: localhost}`), "neither an address nor a network"},
@@ -249,7 +249,7 @@ func TestProblems(t *testing.T) {
 		{"policy twice", in("") + "  - name: a\n    key: []\n    limits: unlimited\n", `x.yaml:7:5: policies[a]: repeated: policy "a" begins on line 3 already`},
 		{"id twice", in("") + "  - name: b\n    id: a\n    key: []\n    limits: unlimited\n", `the id "a" is that of the policy on line 3`},
 		{"blank policy", in("") + "  -\n", "x.yaml:7:"},
-		{"algorithm missing", limit("rate: 1/s"), "policies[0].limits[0].algorithm: missing"},
+		{"algorithm missing", limit("permits: 1"), "policies[0].limits[0].algorithm: missing"},
 		{"algorithm unknown", limit("algorithm: tokenbucket, rate: 1/s"), `did you mean "token_bucket"?`},
 		{"rate missing", limit("algorithm: token_bucket"), "policies[0].limits[0].rate: missing: token_bucket needs it"},
 		{"permits missing", limit("algorithm: concurrency"), "limits[0].permits: missing"},
@@ -292,10 +292,10 @@ func TestProblems(t *testing.T) {
 		{"tab", "domain: shop\npolicies:\n\t- name: a\n", "x.yaml:3:1: the line is indented by a tab"},
 		{"control character", "domain: shop\x00\npolicies: []\n", `x.yaml:1:13: the line holds the control character '\x00'`},
 		{"not UTF-8", "domain: shop # \xff\npolicies: []\n", "x.yaml:1:1: the line is not UTF-8"},
-		{"block text", in("group: |\n      x"), "x.yaml:6:12: block text"},
-		{"anchor", in("group: &x g"), "x.yaml:6:12: YAML anchors are not supported"},
+		{"block text", in("group: |\n      x"), `x.yaml:6:12: policies[0].group: "x\n" is not a name`},
+		{"anchor", in("group: & g"), "x.yaml:6:12: this is not the name of a YAML anchor"},
 		{"tag", in("group: !!str g"), "YAML tags are not supported"},
-		{"merge", in("<<: {mode: off}"), "YAML merge keys are not supported"},
+		{"merge", in("<<: off"), "a merge key needs a mapping"},
 		{"two documents", "domain: a\npolicies: []\n---\ndomain: b\npolicies: []\n", "x.yaml:3:1: the text goes on after its document"},
 	}
 	for _, tt := range tests {
@@ -373,7 +373,7 @@ func TestHostileDocuments(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			began := time.Now()
-			if _, err := document.Parse("x.yaml", []byte(text)); !errtest.Contains(err, "has at most", "not supported", "want the fields", "items, so some") {
+			if _, err := document.Parse("x.yaml", []byte(text)); !errtest.Contains(err, "has at most", "not supported", "want the fields", "items, so some", "unknown field") {
 				t.Errorf("no error, or a wrong one: %v", err)
 			}
 			if took := time.Since(began); took > 20*time.Second {

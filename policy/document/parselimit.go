@@ -9,7 +9,6 @@ import (
 	"github.com/goccy/go-yaml/ast"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/file/filetext"
 	"github.com/weir-io/weir/policy/strictyaml"
 )
 
@@ -58,21 +57,30 @@ func (r *reader) limits(p *Policy, f *strictyaml.Field) {
 func (r *reader) limit(n ast.Node, path, place string) Limit {
 	fields := r.Known(n, path, "want the fields of a limit, as \"rate: 100/s\"", allLimitFields, nil)
 	l := Limit{Name: r.NameOf(fields["name"], place)}
-	f := fields["algorithm"]
-	if f == nil {
-		r.Report(strictyaml.TokenOf(n), path+".algorithm", "missing: take one of token_bucket, leaky_bucket, fixed_window, sliding_window, sliding_log, concurrency")
-		return l
+	named := fields["algorithm"]
+	switch {
+	case named != nil:
+		l.Numbers.Algorithm = bucket.Algorithm(r.word(named, algorithms, 0))
+	case fields["rate"] != nil:
+		l.Numbers.Algorithm = defaultAlgorithm(fields)
+		r.noteShortForm(n, path, "write algorithm: %s", l.Numbers.Algorithm)
+	default:
+		r.Report(strictyaml.TokenOf(n), path+".algorithm", "missing: write a rate, as rate: 100/m, or algorithm: concurrency with permits")
 	}
-	l.Numbers.Algorithm = bucket.Algorithm(r.word(f, algorithms, 0))
 	if l.Numbers.Algorithm == 0 {
 		return l
 	}
 	allowed := limitFields[l.Numbers.Algorithm]
 	for name, f := range fields {
-		if name != "name" && name != "algorithm" && !slices.Contains(allowed, name) {
+		switch {
+		case name == "name" || name == "algorithm" || slices.Contains(allowed, name):
+			continue
+		case named == nil:
+			r.Report(f.Key, f.Path, "the algorithm defaults to %s, which has no %s: write algorithm: %s", l.Numbers.Algorithm, name, algorithmWith(name))
+		default:
 			r.Report(f.Key, f.Path, "%s has no %s: remove it; its fields are %v", l.Numbers.Algorithm, name, allowed)
-			delete(fields, name)
 		}
+		delete(fields, name)
 	}
 	before := len(r.Problems)
 	main := "rate"
@@ -119,7 +127,7 @@ func (r *reader) duration(f *strictyaml.Field, def time.Duration) time.Duration 
 			r.Report(n.Token, f.Path, "%s is not a duration: add a unit, as in %ss", n.Token.Value, n.Token.Value)
 			return def
 		}
-		r.respell(f.Value, f.Path, filetext.Units)
+		r.respellUnits(f)
 	}
 	s, ok := r.TextOf(f)
 	if !ok {
@@ -143,7 +151,7 @@ func (r *reader) rate(l *Limit, fields map[string]*strictyaml.Field) {
 		r.Report(n.Token, f.Path, "%s is not a rate: add a period, as in %s/s", n.Token.Value, n.Token.Value)
 		return
 	}
-	r.respell(f.Value, f.Path, filetext.Units)
+	r.respellUnits(f)
 	s, ok := r.TextOf(f)
 	if !ok {
 		return

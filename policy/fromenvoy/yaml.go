@@ -86,7 +86,7 @@ func (c *config) read(file string, text []byte) (documents []*value, bad *docume
 	}
 	for line, piece := range strictyaml.SplitSeq(text) {
 		r.line = line
-		parsed, p := yamlfile.Parse(piece, yamlfile.Options{Depth: maxDepth, Repeats: true})
+		parsed, p := yamlfile.Parse(piece, yamlfile.Options{Depth: maxDepth, Repeats: true, KeepAliases: true})
 		if p != nil {
 			p.File, p.Line = file, line-1+p.Line
 			return nil, p

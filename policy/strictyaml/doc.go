@@ -3,8 +3,8 @@
 //
 // The YAML parser stops at the first error, and takes quadratic time for some texts: deep nesting,
 // blank values, block text. [Reader.Divide] therefore cuts a document into small pieces, one for
-// each policy, and [Reader.Parse] refuses anchors, tags and other syntax that no policy needs
-// before the parser sees it. The other methods of [Reader] read typed values. After a mistake they
+// each policy, and [Reader.Parse] refuses tags and other syntax that no policy needs before the
+// parser sees it. It writes out aliases and block text. The other methods of [Reader] read typed values. After a mistake they
 // return a default, so that one pass finds all mistakes.
 //
 // The package does no I/O. A Reader belongs to one goroutine.

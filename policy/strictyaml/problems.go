@@ -62,6 +62,7 @@ func (ps Problems) Sorted() Problems {
 	slices.SortStableFunc(ps, func(a, b Problem) int {
 		return cmp.Or(cmp.Compare(a.Line, b.Line), cmp.Compare(a.Column, b.Column))
 	})
+	ps = slices.Compact(ps)
 	if len(ps) > MaxProblems {
 		ps = append(ps[:MaxProblems:MaxProblems], Problem{File: ps[0].File, Message: "and more problems: correct these first"})
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/goccy/go-yaml/token"
 
 	"github.com/weir-io/weir/bounds"
+	"github.com/weir-io/weir/internal/file/yamlforms"
 )
 
 // A Reader reads the values of one document and collects what is wrong with them. The zero Reader
@@ -23,8 +24,13 @@ type Reader struct {
 	CutAtColons bool
 	// Joined is the warning for the first text that CutAtColons would cut; nil if there is none.
 	Joined *Problem
+	// Extended is at the first anchor, alias, merge key or block text, and says how to do without it; nil if there is none.
+	Extended *Problem
 
-	piece *Piece // whose nodes are being read
+	piece   *Piece // whose nodes are being read
+	anchors *yamlforms.Anchors
+	size    int  // see Size
+	refused bool // an earlier piece could not be parsed
 }
 
 // A Field is one name and value of a mapping.
@@ -53,6 +59,10 @@ func (r *Reader) Problem(at *token.Token, path, format string, args ...any) Prob
 	p := Problem{File: r.File, Line: r.piece.line(1), Column: 1, Path: path, Message: fmt.Sprintf(format, args...)}
 	if at != nil && at.Position != nil {
 		p.Line, p.Column = r.piece.line(at.Position.Line), at.Position.Column
+		if from := r.piece.repeated(at.Position.Line); from != nil {
+			p.Column = from.alias.Position.Column
+			p.Message += fmt.Sprintf(" (the alias repeats this from line %d)", from.line)
+		}
 	}
 	return p
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/internal/file/filetext"
+	"github.com/weir-io/weir/internal/file/yamlforms"
 )
 
 // Bounds of what is handed to the YAML parser.
@@ -30,6 +31,10 @@ const (
 type Piece struct {
 	text  strings.Builder
 	lines []int // the line in the file of each line of text
+
+	policies []*Piece // that were cut out of this piece
+	repeats  []repeat
+	added    int // bytes that its aliases have added
 }
 
 func (p *Piece) add(line string, number int) {
@@ -39,6 +44,9 @@ func (p *Piece) add(line string, number int) {
 
 // line returns the line in the file of a line of the piece, both from 1.
 func (p *Piece) line(n int) int {
+	if from := p.repeated(n); from != nil {
+		n = from.alias.Position.Line
+	}
 	return p.lines[max(0, min(n, len(p.lines))-1)]
 }
 
@@ -58,6 +66,7 @@ func (r *Reader) Divide(text []byte, firstLine int) (rest *Piece, policies []*Pi
 		r.ReportAt(policies[0].line(1), 1, fmt.Sprintf(message, maxItems))
 		return nil, nil, false
 	}
+	rest.policies, r.size = policies, len(text)
 	return rest, policies, true
 }
 
@@ -155,40 +164,21 @@ func guard(text string, firstLine int, report func(line, column int, message str
 		if strings.HasPrefix(bare, "%") {
 			say(number, 1, "YAML directives are not supported: remove the line")
 		}
-		if blockText(bare) {
-			say(number, len(bare), "block text (| and >) is not supported: write the value on one line, in quotes")
-		}
 		number++
 	}
 	return found
 }
 
-// blockText reports whether a line ends in the indicator of block text.
-func blockText(line string) bool {
-	if i := strings.Index(line, " #"); i >= 0 && strings.Count(line[:i], `"`)%2 == 0 && strings.Count(line[:i], "'")%2 == 0 {
-		line = line[:i]
-	}
-	line = strings.TrimRight(line, " \t")
-	if strings.HasPrefix(strings.TrimLeft(line, " "), "#") {
-		return false
-	}
-	end := strings.TrimRight(line, "+-0123456789")
-	if end == "" || len(line)-len(end) > 2 || end[len(end)-1] != '|' && end[len(end)-1] != '>' {
-		return false
-	}
-	before := strings.TrimRight(end[:len(end)-1], " \t")
-	return len(before) < len(end)-1 || before == "" || strings.HasSuffix(before, ":") || strings.HasSuffix(before, "-")
-}
+const misplacedBlock = "block text cannot begin here: put | or > right after a name and its colon, or quote the value on one line"
 
 // refused is what is said of YAML that documents do not use.
 var refused = map[token.Type]string{
-	token.AnchorType:        "YAML anchors are not supported: write the value out, or quote a value that begins with &",
-	token.AliasType:         `YAML aliases are not supported; quote a value that is or begins with a star, as "*" or "*.example.com"`,
+	token.AnchorType:        "this is not the name of a YAML anchor: quote a value that begins with &",
+	token.AliasType:         `this is not the name of a YAML alias; quote a value that is or begins with a star, as "*" or "*.example.com"`,
 	token.TagType:           "YAML tags are not supported: quote the value instead",
-	token.MergeKeyType:      "YAML merge keys are not supported: write the fields out",
 	token.MappingKeyType:    `YAML complex keys are not supported: write "name: value", or quote a value that begins with ?`,
-	token.LiteralType:       "block text is not supported: write the value on one line, in quotes",
-	token.FoldedType:        "block text is not supported: write the value on one line, in quotes",
+	token.LiteralType:       misplacedBlock,
+	token.FoldedType:        misplacedBlock,
 	token.DirectiveType:     "YAML directives are not supported: quote a value that begins with %",
 	token.DocumentEndType:   "the document ends here: quote the value",
 	token.InvalidType:       "this is not valid YAML: quote the value",
@@ -206,6 +196,13 @@ func examine(tokens token.Tokens, report func(line, column int, message string))
 	var flows []token.Type // the flow mappings and lists around a token
 	blank, dashes, dashLine := 0, 0, 0
 	for _, tk := range tokens {
+		if (tk.Type == token.AnchorType || tk.Type == token.AliasType) && isNamed(tk) {
+			if tk.Type == token.AnchorType && isAnchor(afterAnchor(tk)) {
+				say(tk, "a value has at most one anchor: remove the others")
+				return true
+			}
+			continue
+		}
 		if message, ok := refused[tk.Type]; ok {
 			if tk.Type == token.InvalidType && tk.Error != "" {
 				message = tk.Error + ": quote the value"
@@ -238,10 +235,20 @@ func examine(tokens token.Tokens, report func(line, column int, message string))
 	return found
 }
 
+func isAnchor(tk *token.Token) bool { return tk != nil && tk.Type == token.AnchorType }
+
+// afterAnchor returns the token behind an anchor and its name, and any other token as it is.
+func afterAnchor(tk *token.Token) *token.Token {
+	if isAnchor(tk) && tk.Next != nil {
+		return tk.Next.Next
+	}
+	return tk
+}
+
 // isBlank reports whether nothing follows a colon or a comma, in a flow mapping or
 // elsewhere.
 func isBlank(tk *token.Token, mapping bool) bool {
-	next := tk.Next
+	next := afterAnchor(tk.Next)
 	if next == nil {
 		return true
 	}
@@ -260,7 +267,17 @@ func isBlank(tk *token.Token, mapping bool) bool {
 // Parse returns the body of a piece, nil if it has none or was refused. Further calls of the
 // reader are about the nodes of this piece.
 func (r *Reader) Parse(p *Piece) (body ast.Node) {
+	if r.piece != nil {
+		r.piece.repeats = nil // they keep its tokens in memory
+	}
 	r.piece = p
+	before := len(r.Problems)
+	body = r.parse(p)
+	r.refused = r.refused || len(r.Problems) > before
+	return body
+}
+
+func (r *Reader) parse(p *Piece) (body ast.Node) {
 	report := func(line, column int, message string) {
 		if len(r.Problems) <= MaxProblems { // further ones would not be shown
 			message = cmp.Or(filetext.Stray(p.text.String(), line), message)
@@ -280,9 +297,22 @@ func (r *Reader) Parse(p *Piece) (body ast.Node) {
 			body = nil
 		}
 	}()
-	tokens := r.tokens(p.text.String())
+	text, blocks := yamlforms.CutBlocks(p.text.String())
+	tokens := r.tokens(text)
+	if !blocks.Restore(tokens) {
+		report(blocks.Line, 1, misplacedBlock)
+		return nil
+	}
 	if examine(tokens, report) {
 		return nil
+	}
+	form := firstForm(tokens)
+	switch {
+	case r.Extended != nil:
+	case form != nil:
+		r.Extended = new(r.Problem(form, "", "write the values out, without anchors, aliases and merge keys"))
+	case blocks.Line > 0:
+		r.Extended = &Problem{File: r.File, Line: p.line(blocks.Line), Column: 1, Message: "write the value on one line, in quotes"}
 	}
 	file, err := parser.Parse(tokens, 0, parser.AllowDuplicateMapKey())
 	if err != nil {
@@ -296,6 +326,9 @@ func (r *Reader) Parse(p *Piece) (body ast.Node) {
 		return nil
 	}
 	for _, d := range file.Docs {
+		if d.Body != nil && form != nil {
+			return r.expand(d.Body)
+		}
 		if d.Body != nil {
 			return d.Body
 		}

@@ -167,6 +167,9 @@ func (cp *Compiler) checkOldNodes(doc *document.Document) error {
 	if err := CheckRoutes(doc); err != nil && !cp.speak(format.Routes) {
 		return err
 	}
+	if err := doc.CheckShortForms(); err != nil && !cp.speak(format.ShortForms) {
+		return err
+	}
 	if cp.speak(max(format.ColonsInNames, format.AnyCase, format.FreshStarts)) {
 		return nil
 	}

@@ -24,6 +24,9 @@ const (
 	maxEmergencyText = 64 << 10 // bytes of all its documents
 )
 
+var errLargeEmergency = fmt.Errorf("%w: the documents of an emergency have at most %d KiB: name only the policies to put on top",
+	state.ErrInvalid, maxEmergencyText>>10)
+
 // StartEmergency returns the change that starts an emergency: documents whose policies are put
 // on top, or policies that count as off, each as DOMAIN/POLICY.
 func StartEmergency(name string, lasts time.Duration, documents []state.Document, bypass []string) (state.Change, error) {
@@ -38,12 +41,15 @@ func StartEmergency(name string, lasts time.Duration, documents []state.Document
 	c := &weirv1.ChangeEmergency{Name: name, ForNanos: int64(lasts), Bypass: bypass}
 	size := 0
 	for _, in := range documents {
-		if size += len(in.Text); size > maxEmergencyText {
-			return state.Change{}, fmt.Errorf("%w: the documents of an emergency have at most %d KiB: name only the policies to put on top", state.ErrInvalid, maxEmergencyText>>10)
+		if size+len(in.Text) > maxEmergencyText {
+			return state.Change{}, errLargeEmergency
 		}
 		doc, err := parse(in.File, []byte(in.Text))
 		if err != nil {
 			return state.Change{}, err
+		}
+		if size += doc.Size(); size > maxEmergencyText {
+			return state.Change{}, errLargeEmergency
 		}
 		if doc.Detect != nil {
 			return state.Change{}, fmt.Errorf("%w: an emergency cannot change detect: remove it, and use weir policy apply", state.ErrInvalid)

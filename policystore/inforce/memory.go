@@ -26,7 +26,7 @@ const (
 
 // footprint estimates how many bytes a document takes, parsed and compiled.
 func footprint(doc *document.Document) int {
-	size := len(doc.Text)
+	size := doc.Size()
 	conditions := map[*when.Condition]bool{}
 	for i := range doc.Policies {
 		p := &doc.Policies[i]

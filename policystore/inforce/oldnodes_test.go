@@ -144,3 +144,16 @@ func TestRoutesWaitForTheUpgrade(t *testing.T) {
 		}
 	}
 }
+
+func TestShortFormsWaitForTheUpgrade(t *testing.T) {
+	doc, err := document.Parse("a.yaml", []byte("domain: a\npolicies: [{name: p, key: [], limits: [{rate: 5/min}]}]"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for protocol, refused := range map[uint32]bool{11: true, 12: false} {
+		err := (&Compiler{cfg: Config{Protocol: func() uint32 { return protocol }}}).checkOldNodes(doc)
+		if got := err != nil && strings.Contains(err.Error(), "finish the upgrade first"); got != refused {
+			t.Errorf("protocol %d: %v", protocol, err)
+		}
+	}
+}

@@ -58,6 +58,7 @@ def test_limit_in_code(connect, node):
     weir, key = connect(node), uuid.uuid4()
     assert [bool(weir.limit(key, rate)) for rate in ("2/m", "2/minute", "2/60s", "2/h")] == [True, True, False, True]
     assert weir.limit("\ud800" * 3000, "1_000/1h30m").window == 5400
+    assert [weir.limit("ann", rate).window for rate in ("9/min", "9/1hr1min5sec")] == [60, 3665]
     for bad in [(key, "2/month"), (key, "2/M"), (key, "0.5/s"), (key, "1/0s"), (None, "1/s"), (key, "1/s", 0),
                 (key, "1/s", True)]:
         with pytest.raises(BadRequest):

@@ -72,5 +72,21 @@ func Units(s string) string {
 	if strings.TrimLeft(s, "0123456789_./") == "M" {
 		return s
 	}
-	return strings.ToLower(s)
+	return ShortUnits(strings.ToLower(s))
+}
+
+// ShortUnits replaces the units sec, min and hr in a duration or rate by s, m and h.
+func ShortUnits(s string) string {
+	const longest = 64 // bytes; no duration or rate has more
+	if len(s) > longest {
+		return s
+	}
+	for end := len(s); end > 0; {
+		start := len(strings.TrimRight(s[:end], "abcdefghijklmnopqrstuvwxyz"))
+		if unit := s[start:end]; unit == "sec" || unit == "min" || unit == "hr" {
+			s = s[:start+1] + s[end:]
+		}
+		end = start - 1
+	}
+	return s
 }

@@ -28,11 +28,9 @@ func Strings(node ast.Node) (_ any, err error) {
 			}
 		}
 		return fields, nil
-	case *ast.LiteralNode:
-		return n.Value.Value, nil
 	case *ast.StringNode, *ast.IntegerNode, *ast.FloatNode, *ast.BoolNode:
 		return n.GetToken().Value, nil
 	}
 	at := node.GetToken()
-	return nil, fmt.Errorf("line %d: %.32q begins an anchor, an alias or a tag: write the value out, in quotes", at.Position.Line, at.Value)
+	return nil, fmt.Errorf("line %d: %.32q is not a plain value: put it in quotes", at.Position.Line, at.Value)
 }

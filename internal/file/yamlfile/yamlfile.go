@@ -1,5 +1,6 @@
 // Package yamlfile parses the YAML files that are not policy documents: settings, test cases and
-// Envoy's configurations. They may use all of YAML.
+// Envoy's configurations. They may use all of YAML but tags, which only a caller with
+// [Options.KeepAliases] gets.
 //
 // The parser's memory grows with the square of the nesting, so depth and size are checked on the
 // tokens, before it runs. All functions are pure and safe for concurrent use.
@@ -18,12 +19,14 @@ import (
 	"github.com/goccy/go-yaml/token"
 
 	"github.com/weir-io/weir/internal/file/filetext"
+	"github.com/weir-io/weir/internal/file/yamlforms"
 	"github.com/weir-io/weir/policy/strictyaml"
 )
 
 const (
 	maxTokens = 2_000_000 // names, values and punctuation of one text
 	firstLook = 16 << 10  // bytes of a text that are checked first
+	maxAdded  = 1 << 20   // bytes that the aliases of one text may add
 )
 
 // Options say how a kind of file is read.
@@ -32,11 +35,40 @@ type Options struct {
 	Repeats bool // a mapping may have a name twice
 	// BareColons reads {user:42} as a name and a value. In YAML it is a name without a value.
 	BareColons bool
+	// KeepAliases leaves anchors, aliases, merge keys, tags and block text to the caller.
+	KeepAliases bool
 }
 
 // Parse returns the documents of a text, or its first problem without the name of the file.
 func Parse(text []byte, o Options) (*ast.File, *strictyaml.Problem) {
 	whole := strings.ReplaceAll(string(filetext.Decode(text)), "\r\n", "\n")
+	if !o.KeepAliases {
+		return parseExpanded(whole, o)
+	}
+	return parse(whole, yamlforms.Blocks{}, o)
+}
+
+// parseExpanded is Parse with aliases and block text written out.
+func parseExpanded(whole string, o Options) (*ast.File, *strictyaml.Problem) {
+	cut, blocks := yamlforms.CutBlocks(whole)
+	file, bad := parse(cut, blocks, o)
+	if bad != nil {
+		return nil, bad
+	}
+	left := maxAdded
+	for _, d := range file.Docs {
+		anchors := yamlforms.Anchors{Depth: o.Depth, Left: left, TooLarge: fmt.Sprintf("the aliases add more than %d MiB: repeat less", maxAdded>>20)}
+		body, err := anchors.Expand(d.Body)
+		if err != nil {
+			return nil, problemAt(err.At, err.Message)
+		}
+		d.Body, left = body, anchors.Left
+	}
+	return file, nil
+}
+
+// parse parses a text out of which blocks were cut.
+func parse(whole string, blocks yamlforms.Blocks, o Options) (*ast.File, *strictyaml.Problem) {
 	// A token takes some hundred bytes. Beginnings of doubling length find a fault before the rest is scanned.
 	for n := firstLook; n < len(whole); n *= 2 {
 		if bad := check(lexer.Tokenize(whole[:n]), o.Depth); bad != nil {
@@ -46,6 +78,9 @@ func Parse(text []byte, o Options) (*ast.File, *strictyaml.Problem) {
 	tokens := strictyaml.Tokenize(whole)
 	if o.BareColons && hasBareColon(tokens) {
 		tokens = lexer.Tokenize(whole)
+	}
+	if !blocks.Restore(tokens) {
+		return nil, &strictyaml.Problem{Line: blocks.Line, Column: 1, Message: "block text cannot begin inside a string: write the string on one line"}
 	}
 	if bad := check(tokens, o.Depth); bad != nil {
 		return nil, bad

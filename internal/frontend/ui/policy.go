@@ -9,6 +9,7 @@ import (
 
 	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/file/filetext"
 	"github.com/weir-io/weir/internal/frontend/ui/chart"
 	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/policy"
@@ -150,7 +151,7 @@ var calendarPeriods = map[bucket.Calendar]time.Duration{bucket.Month: 30 * 24 * 
 
 // estimateRate returns the keys whose checks in a window are more than a rate allows in that time.
 func estimateRate(text string, keys []*weirv1.TopKey, window time.Duration) (*rateEstimate, error) {
-	rate, err := document.ReadRate(text)
+	rate, err := document.ReadRate(filetext.Units(text))
 	if err != nil {
 		return nil, err
 	}

@@ -106,7 +106,7 @@ const seedPatience = 15 * time.Second
 
 func needsNewNodes(d policystore.Document) bool {
 	doc, err := document.Parse(d.File, []byte(d.Text))
-	return err == nil && (doc.CheckNewFields() != nil || inforce.CheckRoutes(doc) != nil || inforce.CheckOldNodes(doc) != nil)
+	return err == nil && (doc.CheckNewFields() != nil || doc.CheckShortForms() != nil || inforce.CheckRoutes(doc) != nil || inforce.CheckOldNodes(doc) != nil)
 }
 
 // seed gives an empty cluster its first documents. It tries until the log says whether it

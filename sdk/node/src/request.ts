@@ -35,8 +35,10 @@ export class Limit {
   ) {}
 }
 
-const MILLISECONDS: Record<string, number> = { ms: 1, s: 1e3, m: 6e4, h: 36e5, d: 864e5, w: 6048e5 };
-const RATE = /^(\d+(?:_\d+)*)\/(?:(second|minute|hour|day|week|[smhdw])|((?:\d+(?:ms|[smhdw]))+))$/;
+const MILLISECONDS: Record<string, number> = {
+  ms: 1, s: 1e3, sec: 1e3, m: 6e4, min: 6e4, h: 36e5, hr: 36e5, d: 864e5, w: 6048e5,
+};
+const RATE = /^(\d+(?:_\d+)*)\/(?:(second|minute|hour|day|week|sec|min|hr|[smhdw])|((?:\d+(?:ms|sec|min|hr|[smhdw]))+))$/;
 
 /** Returns the count and the period in milliseconds. */
 export function parseRate(rate: string): [number, number] {

@@ -31,6 +31,15 @@ type setting struct {
 	value  any
 	line   int
 	column int
+	from   int // the line from which an alias repeats the value; 0 without an alias
+}
+
+// origin returns the end of a message about an aliased value, "" for any other value.
+func (s setting) origin() string {
+	if s.from == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" (the alias repeats this from line %d)", s.from)
 }
 
 // FileFlag is the flag that names the file.
@@ -190,8 +199,11 @@ const tableFlag = "oidc-grants"
 func (f *File) add(node *ast.MappingValueNode, flags []string) error {
 	at := node.Key.GetToken().Position
 	s := setting{key: node.Key.GetToken().Value, line: at.Line, column: at.Column}
+	if line := node.Value.GetToken().Position.Line; line < s.line {
+		s.from = line
+	}
 	bad := func(format string, args ...any) error {
-		return fmt.Errorf("%s:%d:%d: %s: %s", f.path, s.line, s.column, s.key, fmt.Sprintf(format, args...))
+		return fmt.Errorf("%s:%d:%d: %s: %s%s", f.path, s.line, s.column, s.key, fmt.Sprintf(format, args...), s.origin())
 	}
 	flag := strings.ReplaceAll(s.key, "_", "-")
 	if !slices.Contains(flags, flag) || strings.Contains(s.key, "-") {
@@ -268,7 +280,7 @@ func (f *File) Places(err error) string {
 	for name := range f.used {
 		s := f.settings[name]
 		if strings.Contains(text, "--"+name+":") || strings.Contains(text, "--"+name+"=") || strings.HasPrefix(text, s.key+":") {
-			lines = append(lines, fmt.Sprintf("%s:%d: %s is set here", f.path, s.line, s.key))
+			lines = append(lines, fmt.Sprintf("%s:%d: %s is set here%s", f.path, s.line, s.key, s.origin()))
 		}
 	}
 	slices.Sort(lines)

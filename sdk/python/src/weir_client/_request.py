@@ -22,7 +22,9 @@ Attributes = Mapping[str, Value]
 Algorithm = Literal["token_bucket", "leaky_bucket", "fixed_window", "sliding_window", "sliding_log", "concurrency"]
 
 MILLISECONDS = {"ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000, "d": 86_400_000, "w": 604_800_000}
-RATE = re.compile(r"(\d+(?:_\d+)*)/(?:(second|minute|hour|day|week|[smhdw])|((?:\d+(?:ms|[smhdw]))+))", re.ASCII)
+MILLISECONDS |= {"sec": 1000, "min": 60_000, "hr": 3_600_000}
+RATE = re.compile(r"(\d+(?:_\d+)*)/(?:(second|minute|hour|day|week|sec|min|hr|[smhdw])"
+                  r"|((?:\d+(?:ms|sec|min|hr|[smhdw]))+))", re.ASCII)
 COST = re.compile(r"([0-9]{1,40}(\.[0-9]{0,40})?|\.[0-9]{1,40})([eE][-+]?[0-9]{1,3})?")
 
 to_json = json.JSONEncoder(separators=(",", ":"), allow_nan=False).encode

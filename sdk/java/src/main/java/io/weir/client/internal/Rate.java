@@ -5,8 +5,8 @@ import java.util.regex.Pattern;
 
 /** A rate such as "10/m". */
 public record Rate(long count, long periodMillis) {
-    private static final Pattern RATE = Pattern.compile(
-            "(\\d[\\d_]{0,17})/(?:(second|minute|hour|day|week|[smhdw])|((?:\\d{1,9}(?:ms|[smhdw])){1,6}))");
+    private static final Pattern RATE = Pattern.compile("(\\d[\\d_]{0,17})/(?:(second|minute|hour|day|week|sec|min|hr|[smhdw])"
+            + "|((?:\\d{1,9}(?:ms|sec|min|hr|[smhdw])){1,6}))");
     private static final Pattern PART = Pattern.compile("(\\d+)(\\D+)");
 
     /** Nodes refuse more. */
@@ -39,9 +39,9 @@ public record Rate(long count, long periodMillis) {
     private static long millisOf(String unit) {
         return switch (unit) {
             case "ms" -> 1;
-            case "s" -> 1000;
-            case "m" -> 60_000;
-            case "h" -> 3_600_000;
+            case "s", "sec" -> 1000;
+            case "m", "min" -> 60_000;
+            case "h", "hr" -> 3_600_000;
             case "d" -> 86_400_000;
             default -> 604_800_000;
         };

@@ -37,9 +37,11 @@ class ParsersTest {
     void ratesAreParsed() {
         assertEquals(new Rate(1000, 86_400_000), Rate.parse("1_000/day"));
         assertEquals(new Rate(5, 90_005), Rate.parse("5/1m30s5ms"));
+        assertEquals(new Rate(10, 60_000), Rate.parse("10/min"));
+        assertEquals(new Rate(10, 3_665_000), Rate.parse("10/1hr1min5sec"));
         assertEquals(1_000_000_000_000L, Rate.parse("1_000_000_000_000/366d").count());
         for (String text : List.of(
-                "", "10", "10/min", "10/0s", "-1/s", "1/month", "1/367d", "1000000000001/s", "9".repeat(30) + "/s")) {
+                "", "10", "10/mn", "10/0s", "-1/s", "1/month", "1/367d", "1000000000001/s", "9".repeat(30) + "/s")) {
             assertThrows(IllegalArgumentException.class, () -> Rate.parse(text), text);
         }
     }

@@ -475,7 +475,7 @@ class SpringTest {
 
     @RestController
     static class Mistyped {
-        @RateLimit("10/min")
+        @RateLimit("10/mn")
         @GetMapping("/mistyped")
         void handle() {}
     }
@@ -597,7 +597,7 @@ class SpringTest {
 
     @Test
     void aMistakeStopsTheStartAndNamesItsPlace() {
-        assertStops("SpringTest$Mistyped.handle: \"10/min\" is not a rate", () -> start(List.of(Mistyped.class)));
+        assertStops("SpringTest$Mistyped.handle: \"10/mn\" is not a rate", () -> start(List.of(Mistyped.class)));
         assertStops("SpringTest$Service.work would limit nothing", () -> start(List.of(Service.class)));
         assertStops(
                 "cannot guard the AuthenticationManager",
