@@ -115,7 +115,7 @@ func (a *Async) Check(ctx context.Context, r Request) (Verdict, error) {
 		fallsBack := k.fallsBack
 		a.mu.Unlock()
 		if fallsBack {
-			return a.client.decideLocally(&r, down), nil
+			return checked(a.client.decideLocally(&r, down))
 		}
 		return Verdict{}, down
 	}

@@ -106,7 +106,7 @@ func (a *Async) check(ctx context.Context, r Request) (Verdict, error) {
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		err := fmt.Errorf("%w: earlier calls are still under way: %w", ErrNoNode, ctx.Err())
 		if !r.byCounts && (r.fallsBack || a.client.fallsBack()) {
-			return a.client.decideLocally(&r, err), nil
+			return checked(a.client.decideLocally(&r, err))
 		}
 		return Verdict{}, err
 	}

@@ -25,16 +25,17 @@ func (c *Client) Check(ctx context.Context, r Request) (Verdict, error) {
 		r.reservationID = rand.Text()
 	}
 	r.fallsBack = (r.fallsBack || c.fallsBack()) && r.intent != report
-	r.remembered = r.remembered || r.fallsBack
+	r.remembered = r.remembered || (r.fallsBack && c.remembers())
 	asked := c.memory.now()
-	resp, err := c.nodes.Ask(ctx, "check", r.proto(), c.late)
+	var v Verdict
+	described, err := c.ask(ctx, &r, &v)
 	if r.reservationID != "" && errors.Is(err, ErrUnknownOutcome) {
 		c.cancelSoon(r)
 	}
 	leftToAsync := r.byCounts && errors.Is(err, ErrNoNode)
 	if r.fallsBack && lacksAnswer(err) && !leftToAsync {
 		r.sent = sentCheckOf(transport.UnansweredID(err), asked)
-		return c.decideLocally(&r, err), nil
+		return checked(c.decideLocally(&r, err))
 	}
 	if err != nil && r.intent == reserve && (errors.Is(err, ErrNoNode) || errors.Is(err, ErrUnknownOutcome)) {
 		v, err := c.unanswered(unreserved{err, c})
@@ -48,15 +49,22 @@ func (c *Client) Check(ctx context.Context, r Request) (Verdict, error) {
 		}
 		return v, failure
 	}
-	v := verdict(resp)
 	if v.Err != nil {
-		return Verdict{}, fmt.Errorf("check: %w", v.Err)
+		return checked(v)
 	}
 	if r.remembered {
-		v.charges = c.memory.learn(&r, &v, resp.GetDescription(), asked)
+		v.charges = c.memory.learn(&r, &v, described, asked)
 	}
 	if r.intent == reserve || r.followedUp || v.permitTTL() > 0 {
 		v.from = c
+	}
+	return v, nil
+}
+
+// checked returns a verdict, or its Err as the error of a check.
+func checked(v Verdict) (Verdict, error) {
+	if v.Err != nil {
+		return Verdict{}, fmt.Errorf("check: %w", v.Err)
 	}
 	return v, nil
 }
@@ -74,6 +82,9 @@ func lacksAnswer(err error) bool {
 
 // fallsBack reports whether the client's own mode is [FailLocal].
 func (c *Client) fallsBack() bool { return c.noAnswer != nil && *c.noAnswer == FailLocal }
+
+// remembers reports whether [FailLocal] keeps verdicts in the client's memory.
+func (c *Client) remembers() bool { return c.fallback == nil || !c.link.OnlyFallback }
 
 // unanswered returns what a check comes to that failed with err.
 func (c *Client) unanswered(err error) (Verdict, error) {
@@ -175,7 +186,13 @@ func (c *Client) batch(ctx context.Context, requests []Request, together bool) (
 // Release gives permits of concurrency limits back and returns how many of them were
 // still held; the others had reached their ttl or were released before.
 func (c *Client) Release(ctx context.Context, permits ...Permit) (int, error) {
+	ofFallback, permits := c.splitPermits(permits)
 	permits, local := c.memory.release(permits)
+	for _, p := range ofFallback {
+		if c.fallback.Release(p) {
+			local++
+		}
+	}
 	if len(permits) == 0 {
 		return local, nil
 	}

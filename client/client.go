@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/weir-io/weir/client/internal/transport"
+	"github.com/weir-io/weir/internal/base/inprocess"
 )
 
 // DefaultTimeout bounds a call whose context has no deadline.
@@ -32,6 +33,10 @@ type Client struct {
 	hidden  warning // of errors that noAnswer turns into verdicts
 	// readsContexts is set if functions of the program see the context of a call, and so may need its values.
 	readsContexts bool
+
+	// link is nil unless the node runs in this process. fallback is nil unless that node is stateless too.
+	link     *inprocess.Link
+	fallback inprocess.Fallback
 
 	outbox  outbox
 	memory  *memory
@@ -195,6 +200,9 @@ func New(addrs []string, opts ...Option) (*Client, error) {
 	if err != nil {
 		c.life.end()
 		return nil, err
+	}
+	if c.link = c.nodes.Link(); c.link != nil {
+		c.fallback = c.link.Fallback
 	}
 	return c, nil
 }

@@ -17,6 +17,8 @@ type localAdmission struct {
 	request Request
 	charges []charge
 	at      float64
+	// reservation is set if the fallback limiter has reserved the request.
+	reservation []byte
 	// report has the request, perhaps among others. It is nil if there was no room for it.
 	report *lateReport
 }
@@ -24,6 +26,9 @@ type localAdmission struct {
 // decideLocally decides a request by the last verdicts, and reports it later if it is allowed. err is why no node has decided.
 func (c *Client) decideLocally(r *Request, err error) Verdict {
 	c.logRefusal(err)
+	if c.fallback != nil {
+		return c.decideByFallback([]Request{*r}, false, err)[0]
+	}
 	c.memory.mu.Lock()
 	defer c.memory.mu.Unlock()
 	return c.decideLocked(r, err)
@@ -126,7 +131,12 @@ func (c *Client) settleLocally(a *localAdmission, in *weirv1.SettleRequest) {
 	defer c.memory.mu.Unlock()
 	settled, now := a.settled(costsOf(in)), c.memory.now()
 	for _, ch := range a.charges {
-		ch.count.take(ch.limit.cost(&settled, settled.Hits)-ch.limit.cost(&a.request, a.request.Hits), now)
+		if ch.count != nil {
+			ch.count.take(ch.limit.cost(&settled, settled.Hits)-ch.limit.cost(&a.request, a.request.Hits), now)
+		}
+	}
+	if len(a.reservation) > 0 {
+		c.fallback.Settle(a.reservation, costsOf(in))
 	}
 	c.backlog.withdraw(a.report, &a.request)
 	a.request = settled

@@ -18,7 +18,7 @@ func (c *Client) checkAll(ctx context.Context, requests []Request, together bool
 	if c.fallsBack() {
 		requests = slices.Clone(requests)
 		for i := range requests {
-			requests[i].remembered = true
+			requests[i].remembered = c.remembers()
 		}
 	}
 	verdicts, err := c.batch(ctx, requests, together)
@@ -64,6 +64,9 @@ func unansweredItem(err error) error {
 // decideTogether is decideLocally for requests of which all take their hits or none.
 func (c *Client) decideTogether(requests []Request, err error) []Verdict {
 	c.logRefusal(err)
+	if c.fallback != nil {
+		return c.decideByFallback(requests, true, err)
+	}
 	m := c.memory
 	m.mu.Lock()
 	defer m.mu.Unlock()

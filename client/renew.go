@@ -21,7 +21,11 @@ var ErrPermitLost = errors.New("client: a permit was lost")
 // Renew lets permits last for another ttl, and returns the time until the first of them expires. It returns 0 if one has
 // expired or was released. A [Hold], a [Reservation], [Middleware] and the interceptors renew their permits by themselves.
 func (c *Client) Renew(ctx context.Context, permits ...Permit) (ttl time.Duration, _ error) {
+	ofFallback, permits := c.splitPermits(permits)
 	permits, local := c.memory.renew(permits)
+	for _, p := range ofFallback {
+		local = min(local, c.fallback.Renew(p).Seconds())
+	}
 	hasLocal := !math.IsInf(local, 1)
 	if hasLocal && len(permits) == 0 {
 		return duration(local), nil

@@ -56,6 +56,10 @@ func (c *Client) Refund(ctx context.Context, r Request) (Verdict, error) {
 func (c *Client) ResetLimit(ctx context.Context, domain string, limit Limit) error {
 	r := Request{Domain: domain, Limit: &limit, Hits: math.MaxUint32}
 	c.memory.forget(&r)
+	if c.fallback != nil {
+		r.intent = refund
+		c.fallback.Check([]*weirv1.CheckRequest{r.proto()}, false)
+	}
 	_, err := c.Refund(ctx, r)
 	return err
 }

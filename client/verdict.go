@@ -3,6 +3,7 @@ package client
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -90,17 +91,14 @@ type Limit struct {
 	Anchor string
 }
 
-func (l *Limit) proto() *weirv1.InlineLimit {
-	if l == nil {
-		return nil
-	}
-	algorithm := weirv1.Algorithm_value["ALGORITHM_"+strings.ToUpper(l.Algorithm)]
+// fill writes the limit to a message.
+func (l *Limit) fill(p *weirv1.InlineLimit) {
+	algorithm := weirv1.Algorithm(max(slices.Index(algorithmWords, strings.ToLower(l.Algorithm)), 0))
 	if l.Anchor != "" { // an older node must refuse the limit, since it would ignore the anchor
 		algorithm = 0
 	}
-	return &weirv1.InlineLimit{
-		Name: l.Name, Key: l.Key, Algorithm: weirv1.Algorithm(algorithm), Count: l.Count, Period: l.Period.Seconds(), Burst: l.Burst,
-		Anchor: l.Anchor,
+	*p = weirv1.InlineLimit{
+		Name: l.Name, Key: l.Key, Algorithm: algorithm, Count: l.Count, Period: l.Period.Seconds(), Burst: l.Burst, Anchor: l.Anchor,
 	}
 }
 
@@ -145,8 +143,16 @@ func malformed(s string, most int) string {
 }
 
 func (r *Request) proto() *weirv1.CheckRequest {
-	p := &weirv1.CheckRequest{
-		Domain: r.Domain, Hits: r.Hits, Peek: r.Peek, Limit: r.Limit.proto(), IdempotencyKey: r.IdempotencyKey,
+	m := new(checkMessage)
+	r.fill(m)
+	return &m.request
+}
+
+// fill writes the request to m, and reuses the memory that m has.
+func (r *Request) fill(m *checkMessage) {
+	p, pointers := &m.request, m.request.Attributes[:0]
+	*p = weirv1.CheckRequest{
+		Domain: r.Domain, Hits: r.Hits, Peek: r.Peek, IdempotencyKey: r.IdempotencyKey,
 		Report: r.intent == report, Refund: r.intent == refund || r.intent == withdraw,
 		Reserve: r.intent == reserve || r.intent == withdraw, ReservationId: r.reservationID,
 		AllowedLocally: r.local.allowed, DeniedLocally: r.local.denied,
@@ -155,14 +161,26 @@ func (r *Request) proto() *weirv1.CheckRequest {
 	if r.Age != 0 && (r.intent == report || r.intent == refund) && r.requests == 0 {
 		p.Age = r.Age.Seconds()
 	}
-	p.MaxWait = r.maxWait.Seconds()
-	p.Attributes = make([]*weirv1.Attribute, 0, len(r.Attributes))
-	for _, a := range r.Attributes {
+	if r.maxWait != 0 {
+		p.MaxWait = r.maxWait.Seconds()
+	}
+	if r.Limit != nil {
+		if m.limit == nil {
+			m.limit = new(weirv1.InlineLimit)
+		}
+		r.Limit.fill(m.limit)
+		p.Limit = m.limit
+	}
+	if n := len(r.Attributes); len(m.attributes) < n {
+		m.attributes, pointers = make([]weirv1.Attribute, n), make([]*weirv1.Attribute, 0, n)
+	}
+	for i, a := range r.Attributes {
 		if a.Value != "" {
-			p.Attributes = append(p.Attributes, &weirv1.Attribute{Key: a.Key, Value: a.Value})
+			m.attributes[i].Key, m.attributes[i].Value = a.Key, a.Value
+			pointers = append(pointers, &m.attributes[i])
 		}
 	}
-	return p
+	p.Attributes = pointers
 }
 
 // A Reason says why a verdict is what it is.
@@ -303,8 +321,8 @@ func verdict(r *weirv1.CheckResponse) Verdict {
 	return v
 }
 
-// words maps the values of an enum to their words: REASON_LIMITED to limited, and the unspecified value to "".
-type words[E ~int32] map[int32]string
+// words has the words of an enum's values, by their numbers: limited for REASON_LIMITED, and "" for the unspecified value.
+type words[E ~int32] []string
 
 // The words of verdicts are computed once, because each conversion to lower case allocates.
 var (
@@ -313,8 +331,9 @@ var (
 	reasonWords    = newWords[weirv1.Reason](weirv1.Reason_name, "REASON_")
 )
 
+// newWords returns the words of an enum whose numbers have no gaps.
 func newWords[E ~int32](names map[int32]string, prefix string) words[E] {
-	w := words[E]{}
+	w := make(words[E], len(names))
 	for value, name := range names {
 		w[value] = strings.ToLower(strings.TrimSuffix(strings.TrimPrefix(name, prefix), "UNSPECIFIED"))
 	}
@@ -323,8 +342,8 @@ func newWords[E ~int32](names map[int32]string, prefix string) words[E] {
 
 // of returns the word for a value, or its number if only a newer node knows it.
 func (w words[E]) of(value E) string {
-	if word, ok := w[int32(value)]; ok {
-		return word
+	if value >= 0 && int(value) < len(w) {
+		return w[value]
 	}
 	return strconv.Itoa(int(value))
 }

@@ -157,7 +157,7 @@ func (c *Client) book(ctx context.Context, r Request) (Verdict, error) {
 	if r.intent == reserve && !r.Peek {
 		r.reservationID = rand.Text()
 	}
-	r.remembered = c.fallsBack()
+	r.remembered = c.fallsBack() && c.remembers()
 	asked := c.memory.now()
 	resp, err := c.nodes.Ask(call, "wait", r.proto(), late)
 	if transport.NeedsUpgrade(err) {

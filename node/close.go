@@ -65,6 +65,9 @@ func (n *instance) shutdown(ctx context.Context) error {
 	if n.watching != nil {
 		n.watching.Close()
 	}
+	if f := n.fallback(); f != nil { // it uses the geographic databases
+		f.Detach()
+	}
 	if n.sources != nil {
 		errs = append(errs, stopped("the geographic databases", n.sources.Close()))
 	}

@@ -6,7 +6,11 @@ import (
 
 	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/frontend/fallback"
+	"github.com/weir-io/weir/internal/source/follow"
 	"github.com/weir-io/weir/internal/subsystem"
+	"github.com/weir-io/weir/limiter"
+	"github.com/weir-io/weir/policy"
 )
 
 const (
@@ -24,9 +28,48 @@ func (n *instance) serveInProcess(ctx context.Context) {
 	if n.cfg.hasGossipKeys() && n.cfg.PeerAddr == netstack.Unbound {
 		n.log.Warn("this node has a secret for a cluster but no seeds, so it counts alone: give it addresses to join", trouble.UntilRestart)
 	}
-	listener := n.cfg.InProcess.Link.Attach(n.grpc.CheckInProcess)
+	listener := n.cfg.InProcess.Link.Attach(n.grpc.CheckInto)
+	if f := n.fallback(); f != nil {
+		f.Attach(fallback.Instance{Active: n.activePolicies, Geography: n.sources.Geography()})
+	}
 	n.wg.Go(func() { n.served(n.grpc.Serve(listener)) })
 	n.wg.Go(func() { n.warnOfSize(ctx) })
+}
+
+// openFallback gives the client of a stateless node the limiter for the checks that get no verdict. policies may be nil.
+func openFallback(cfg *Config, policies *follow.Stateless) *fallback.Limiter {
+	if cfg.InProcess == nil {
+		return nil
+	}
+	f := fallback.New(fallback.Config{
+		Own: follow.NewCompiled(policies).Snapshot, BucketMemory: cfg.BucketMemory, InlineLimits: cfg.InlineLimits, Clock: cfg.Clock,
+	})
+	cfg.InProcess.Link.Fallback = f
+	return f
+}
+
+// fallback returns the limiter of openFallback, or nil.
+func (n *instance) fallback() *fallback.Limiter {
+	if n.kept == nil {
+		return nil
+	}
+	return n.kept.fallback
+}
+
+// decider returns what decides the charges of the node's limiter.
+func (n *instance) decider() limiter.Decider {
+	if f := n.fallback(); f != nil {
+		return f.Watch(n.member.Cluster)
+	}
+	return n.member.Cluster
+}
+
+// activePolicies is [fallback.Instance.Active].
+func (n *instance) activePolicies() (*policy.Snapshot, policy.Records) {
+	if n.member.Store.ClusterID() == "" || n.sources.InForce() != nil {
+		return nil, nil
+	}
+	return n.member.Store.Policies(), n.records()
 }
 
 func (n *instance) warnOfSize(ctx context.Context) {

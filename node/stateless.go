@@ -16,6 +16,7 @@ import (
 	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/base/stateless"
 	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/frontend/fallback"
 	"github.com/weir-io/weir/internal/security/keyring"
 	"github.com/weir-io/weir/internal/source/follow"
 	"github.com/weir-io/weir/internal/watch/totals"
@@ -38,6 +39,8 @@ var errStartingOver = errors.New("the stateless node is starting over")
 type statelessState struct {
 	// policies is nil if the node has no policy files.
 	policies *follow.Stateless
+	// fallback is nil unless the node runs inside another program.
+	fallback *fallback.Limiter
 	// gossipKeys are the last valid keys. If it is nil, an instance reads them from their file.
 	gossipKeys []keyring.Key
 	// routedHost is the address that an earlier instance has chosen without a guess, if any. Later instances guess it.
@@ -81,6 +84,7 @@ func openStateless(cfg *Config) (kept *statelessState, err error) {
 	if cfg.NodeID == "" && cfg.TLSCert == "" {
 		cfg.NodeID = randomID()
 	}
+	kept.fallback = openFallback(cfg, kept.policies)
 	return kept, nil
 }
 

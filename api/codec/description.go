@@ -1,8 +1,6 @@
 package codec
 
 import (
-	"fmt"
-
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
@@ -20,23 +18,6 @@ func appendDescription(b []byte, d *applied.Description) []byte {
 		return b
 	}
 	return protowire.AppendBytes(protowire.AppendTag(b, fieldDescription, protowire.BytesType), raw)
-}
-
-// VerdictMessage returns the i-th verdict as a message, for a caller in the same process. Its description is not encoded,
-// which would take a sixth of a check's time.
-func (f *Frame) VerdictMessage(i int) (*weirv1.CheckResponse, error) {
-	v, message := &f.Batch.Verdicts[i], new(weirv1.CheckResponse)
-	description := v.Description
-	v.Description = nil
-	f.out = f.appendVerdict(f.out[:0], i)
-	v.Description = description
-	if err := proto.Unmarshal(f.out, message); err != nil {
-		return nil, fmt.Errorf("decode the verdict: %w", err)
-	}
-	if description != nil && v.Err == nil {
-		message.Description = descriptionMessage(description)
-	}
-	return message, nil
 }
 
 // descriptionMessage converts a description. The message shares its slices and maps, so it must not be changed.

@@ -44,18 +44,19 @@ type Frame struct {
 	// AppendHints completes the answer to a batch of a stream that asks for hints; nil = it gets none.
 	AppendHints func([]byte, *limiter.Batch) []byte
 
-	kind       Kind
-	header     [headerBytes]byte
-	cost       int64              // bytes taken for it, or asked for in vain
-	in         []byte             // the message; the strings of requests are views of it
-	out        []byte             // the answer while it is encoded
-	attributes []policy.Attribute // of all requests
-	limits     limitFields
-	id         uint64 // of a stream's batch
-	wantsHints bool
-	client     *admission.Client // takes the memory
-	hold       admission.Hold
-	turn       fairqueue.Turn
+	kind        Kind
+	header      [headerBytes]byte
+	cost        int64              // bytes taken for it, or asked for in vain
+	in          []byte             // the message; the strings of requests are views of it
+	out         []byte             // the answer while it is encoded
+	attributes  []policy.Attribute // of all requests
+	firstInline limiter.Inline     // of the first request that AddRequest appends
+	limits      limitFields
+	id          uint64 // of a stream's batch
+	wantsHints  bool
+	client      *admission.Client // takes the memory
+	hold        admission.Hold
+	turn        fairqueue.Turn
 }
 
 var _ grpccodec.Reader = (*Frame)(nil)

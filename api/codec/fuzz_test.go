@@ -80,5 +80,13 @@ func FuzzCheckRequest(f *testing.F) {
 		for i, r := range requests {
 			checkfields.Compare(t, &ours.Batch.Requests[i], r)
 		}
+		inProcess := NewFrame(kind, nil)
+		defer inProcess.Release()
+		for _, r := range requests {
+			inProcess.AddRequest(r)
+		}
+		for i, r := range requests {
+			checkfields.Compare(t, &inProcess.Batch.Requests[i], r)
+		}
 	})
 }

@@ -63,18 +63,22 @@ func decodeInline(b []byte, r *limiter.Request) bool {
 		}
 	}
 	r.Inline = &in
+	r.Err = setNumbers(&in, algorithm, count, math.Float64frombits(period), burst, anchor)
+	return true
+}
+
+// setNumbers sets the limit of in from the fields of an InlineLimit.
+func setNumbers(in *limiter.Inline, algorithm, count uint64, period float64, burst uint64, anchor string) (err *limiter.Error) {
 	if anchor != "" {
 		if algorithm != 0 {
-			r.Err = errAnchorWithAlgorithm
-			return true
+			return errAnchorWithAlgorithm
 		}
 		algorithm = uint64(bucket.FixedWindow)
 	}
-	in.Limit, r.Err = limiter.InlineLimit(bucket.Algorithm(min(algorithm, math.MaxUint8)), count, math.Float64frombits(period), burst)
-	if r.Err == nil {
-		r.Err = in.SetAnchor(anchor)
+	if in.Limit, err = limiter.InlineLimit(bucket.Algorithm(min(algorithm, math.MaxUint8)), count, period, burst); err != nil {
+		return err
 	}
-	return true
+	return in.SetAnchor(anchor)
 }
 
 var errAnchorWithAlgorithm = &limiter.Error{

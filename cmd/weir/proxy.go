@@ -140,6 +140,9 @@ func (c *proxyCmd) Run(ctx context.Context, s *console.Streams, parsed *kong.Con
 	}
 	cfg.Checker = explaining{cfg.Checker}
 	status := newProxyStatus(weir.Conn(), c.Domain, c.NoAnswer)
+	if own != nil {
+		status.joined = own.joined
+	}
 	status.metrics.MustRegister(log.Dropped)
 	return c.serve(ctx, cfg, status)
 }

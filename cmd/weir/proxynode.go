@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/alecthomas/kong"
 
@@ -178,10 +179,12 @@ const inConfigFile = "the proxy's node takes the settings of weir serve from the
 // An ownNode is the node in a proxy's process.
 type ownNode struct {
 	*node.Node
-	link *inprocess.Link
+	link      *inprocess.Link
+	hasJoined atomic.Bool
 }
 
-// startNode starts the proxy's own node, and waits until that is ready, has failed, or ctx has ended.
+// startNode starts the proxy's own node, and waits until that is ready, has failed, or ctx has ended. It waits for a
+// stateless node only for [inprocess.JoinTimeout].
 func (c *proxyCmd) startNode(ctx context.Context, parsed *kong.Context, file *settings.File, log *slog.Logger) (*ownNode, error) {
 	cfg, err := c.nodeConfig(parsed, file, log)
 	if err != nil {
@@ -194,10 +197,31 @@ func (c *proxyCmd) startNode(ctx context.Context, parsed *kong.Context, file *se
 		}
 		return nil, err
 	}
-	if awaitReady(ctx, n, cfg.Stateless, log) {
-		log.Info("the proxy's node is ready", "node", n.ID(), "grpc", n.Addresses().GRPC, "dashboard", n.Dashboard())
+	own, joining := &ownNode{Node: n, link: cfg.InProcess.Link}, ctx
+	if cfg.Stateless {
+		var cancel context.CancelFunc
+		joining, cancel = context.WithTimeout(ctx, inprocess.JoinTimeout)
+		defer cancel()
 	}
-	return &ownNode{n, cfg.InProcess.Link}, nil
+	if awaitReady(joining, n, cfg.Stateless, log) {
+		own.hasJoined.Store(true)
+		log.Info("the proxy's node is ready", "node", n.ID(), "grpc", n.Addresses().GRPC, "dashboard", n.Dashboard())
+	} else if ctx.Err() == nil && n.Err() == nil {
+		inprocess.WarnNotJoined(log, n.Ready())
+	}
+	return own, nil
+}
+
+// joined returns nil if the node has ever been seen ready, and otherwise what is missing.
+func (n *ownNode) joined() error {
+	if n.hasJoined.Load() {
+		return nil
+	}
+	err := n.Ready()
+	if err == nil {
+		n.hasJoined.Store(true)
+	}
+	return err
 }
 
 // untilFailure returns a context that also ends if the node cannot go on. The caller must call stop.

@@ -36,12 +36,15 @@ type proxyStatus struct {
 	// tokenKeys is Proxy.TokenKeys; nil = no tokens are verified. With needsKeys, some routes fail without keys.
 	tokenKeys func() (usable bool, err error)
 	needsKeys bool
+	// joined returns why the proxy's own node has never been ready. It returns nil for a proxy without one.
+	joined func() error
 }
 
 func newProxyStatus(nodes grpc.ClientConnInterface, domain, noAnswer string) *proxyStatus {
 	s := &proxyStatus{metrics: prometheus.NewRegistry(), refused: prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "weir_proxy_connections_refused_total", Help: "Connections that were closed because of --max-connections.",
 	})}
+	s.joined = func() error { return nil }
 	s.reach.conn, s.reach.domain, s.noAnswer = nodes, domain, noAnswer
 	s.metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "weir_proxy_cluster_up", Help: "1 while a node can be reached and verified, and accepts the proxy's credential.",
@@ -82,9 +85,12 @@ func (s *proxyStatus) serve(ctx context.Context, l net.Listener, log *slog.Logge
 	mux.HandleFunc("GET /healthz", ok)
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
 		keysStatus, keysText := s.keysState()
+		notJoined := s.joined()
 		switch err := s.reach.err(); {
 		case ctx.Err() != nil:
 			http.Error(w, "the proxy is stopping", http.StatusServiceUnavailable)
+		case notJoined != nil:
+			http.Error(w, "the proxy's node has not joined its cluster: "+notJoined.Error(), http.StatusServiceUnavailable)
 		case keysStatus == http.StatusServiceUnavailable, keysText != "" && err == nil:
 			http.Error(w, keysText, keysStatus)
 		case err == nil:

@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"net"
 	"strings"
+	"time"
 
 	"github.com/weir-io/weir/internal/base/advertise"
 	"github.com/weir-io/weir/internal/base/inprocess"
@@ -47,6 +48,10 @@ type Config struct {
 	// GossipAddr and PeerAddr are where the other copies connect, as host:port. The defaults are the ports 7946 and 7071 of
 	// the machine's private address. Without Join, neither is bound.
 	GossipAddr, PeerAddr string
+	// JoinTimeout is how long Start waits for the node to be ready. After that, this copy enforces the policies by itself until
+	// it has joined. Too low, and a new copy admits callers whose limit is used up elsewhere. The default is 30 s, unless
+	// Start's context has a deadline: Start then waits until that deadline, and fails.
+	JoinTimeout time.Duration
 
 	// HTTPAddr serves the dashboard, the metrics and the HTTP API. GRPCAddr serves other clients and weir's commands, such
 	// as weir doctor. Both are off by default. Use loopback addresses, such as 127.0.0.1:7072 and 127.0.0.1:7070.
@@ -69,7 +74,7 @@ func (c *Config) nodeConfig(ctx context.Context) (cfg node.Config, err error) {
 	cfg.HTTPAddr, cfg.GRPCAddr, cfg.GossipAddr, cfg.PeerAddr = c.HTTPAddr, c.GRPCAddr, netstack.Unbound, netstack.Unbound
 	cfg.BucketMemory, cfg.RequestMemory, cfg.WatchMemory = bucketMemory, requestMemory, watchMemory
 	cfg.Logger = cmp.Or(c.Logger, inprocess.Warnings(slog.Default()))
-	cfg.InProcess = &inprocess.Options{Link: new(inprocess.Link), Policies: c.Policies}
+	cfg.InProcess = &inprocess.Options{Link: &inprocess.Link{OnlyFallback: true}, Policies: c.Policies}
 	if c.Secret != "" {
 		key, err := hkdf.Key(sha256.New, []byte(c.Secret), nil, secretLabel, len(cfg.InProcess.GossipKey))
 		if err != nil {
@@ -90,6 +95,8 @@ func (c *Config) nodeConfig(ctx context.Context) (cfg node.Config, err error) {
 
 func (c *Config) validate() error {
 	switch {
+	case c.JoinTimeout < 0:
+		return fmt.Errorf("the Config.JoinTimeout is %v: give a positive duration, or 0 for the default", c.JoinTimeout)
 	case c.Policies != "" && c.PoliciesPath != "":
 		return errors.New("both Config.Policies and Config.PoliciesPath are set: give one of them")
 	case (len(c.Join) > 0 || c.Secret != "") && len(c.Secret) < minSecretBytes:

@@ -9,6 +9,7 @@
 package embedded
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,12 +18,15 @@ import (
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/base/inprocess"
-	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/node"
 )
 
-// readyPoll is how often Start looks whether the node is ready.
-const readyPoll = 10 * time.Millisecond
+const (
+	// DefaultJoinTimeout is the default of [Config.JoinTimeout].
+	DefaultJoinTimeout = inprocess.JoinTimeout
+	// readyPoll is how often Start looks whether the node is ready.
+	readyPoll = 10 * time.Millisecond
+)
 
 // A Node is a node of weir in this process, with a client of it.
 type Node struct {
@@ -31,9 +35,12 @@ type Node struct {
 }
 
 // Start starts a node, and waits until it is ready. That takes about 5 s for the first copy of a service with seeds, and less
-// otherwise. ctx bounds only the start. If the policies are invalid, the error names the line.
+// otherwise. After [Config.JoinTimeout], Start logs the cause and returns, and the node keeps joining. It fails if ctx ends
+// before that; ctx bounds only the start. If the policies are invalid, the error names the line.
 func Start(ctx context.Context, cfg Config) (*Node, error) {
-	settings, err := cfg.nodeConfig(ctx)
+	joining, cancel := cfg.joinContext(ctx)
+	defer cancel()
+	settings, err := cfg.nodeConfig(joining)
 	if err != nil {
 		return nil, fmt.Errorf("start weir: %w", err)
 	}
@@ -41,9 +48,14 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	if n.node, err = node.Start(ctx, settings); err != nil {
 		return nil, fmt.Errorf("start weir: %w", settingError{err})
 	}
-	err = n.awaitReady(ctx)
+	err = n.awaitReady(joining)
+	if err != nil && ctx.Err() == nil && n.node.Err() == nil {
+		inprocess.WarnNotJoined(settings.Logger, n.Ready())
+		err = nil
+	}
 	if err == nil {
-		n.client, err = client.New([]string{inprocess.Target}, clientOptions(&settings)...)
+		link := client.WithGRPC(settings.InProcess.Link)
+		n.client, err = client.New([]string{inprocess.Target}, link, client.WithSharedFrames(), client.WithNoAnswer(client.FailLocal))
 	}
 	if err != nil { // the node may own counts by now, so it is drained
 		return nil, errors.Join(fmt.Errorf("start weir: %w", err), n.node.Close(context.WithoutCancel(ctx)))
@@ -51,14 +63,12 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	return n, nil
 }
 
-// clientOptions returns the options of the node's client. A node without peers never starts over, so its client need not
-// remember verdicts, which takes a third of a check's time.
-func clientOptions(settings *node.Config) []client.Option {
-	options := []client.Option{client.WithGRPC(settings.InProcess.Link), client.WithSharedFrames()}
-	if settings.GossipAddr != netstack.Unbound {
-		options = append(options, client.WithNoAnswer(client.FailLocal))
+// joinContext returns a context that ends when Start stops waiting for the other copies.
+func (c *Config) joinContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	if _, hasDeadline := ctx.Deadline(); hasDeadline && c.JoinTimeout == 0 {
+		return ctx, func() {}
 	}
-	return options
+	return context.WithTimeout(ctx, cmp.Or(c.JoinTimeout, DefaultJoinTimeout))
 }
 
 func (n *Node) awaitReady(ctx context.Context) error {
@@ -73,8 +83,11 @@ func (n *Node) awaitReady(ctx context.Context) error {
 	}
 }
 
-// Client returns the client of the node, which is valid until Close. Its checks are decided in the caller's goroutine. While
-// a node with seeds starts over, the client limits by its last verdicts, as with [client.FailLocal].
+// Client returns the client of the node, which is valid until Close. Its checks are decided in the caller's goroutine.
+//
+// The node gives no verdict before it has joined, while it starts over, and under overload. This process then enforces the
+// last active policies by itself, or else its own, and reports the hits later. Such verdicts are degraded and Local. A caller
+// that the node has denied stays denied until its retry time. Calls that need a node, such as Wait and Report, fail meanwhile.
 func (n *Node) Client() *client.Client { return n.client }
 
 // Ready returns nil while the node decides as a member of its cluster. Otherwise it says what is missing.

@@ -25,35 +25,46 @@ func (cfg *Config) useLink() *inprocess.Link {
 	return nil
 }
 
-// askInProcess is Ask for the node of this process. It returns the same kinds of errors. If ctx has no deadline, the node's
-// own timeout bounds the check.
+// Link returns the link to the node of this process, or nil if the nodes run elsewhere.
+func (c *Client) Link() *inprocess.Link { return c.link }
+
 func (c *Client) askInProcess(ctx context.Context, op string, r *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
+	response := new(weirv1.CheckResponse)
+	if err := c.AskInProcess(ctx, op, r, response); err != nil {
+		return nil, err
+	}
+	return response, nil
+}
+
+// AskInProcess is Ask for a client with a link. It writes the verdict to an empty response, and returns the same kinds of
+// errors. If ctx has no deadline, the node's own timeout bounds the check.
+func (c *Client) AskInProcess(ctx context.Context, op string, r *weirv1.CheckRequest, response *weirv1.CheckResponse) error {
 	if c.life.Context.Err() != nil {
-		return nil, fmt.Errorf("%s: %w", op, ErrClosed)
+		return fmt.Errorf("%s: %w", op, ErrClosed)
 	}
 	if errors.Is(ctx.Err(), context.Canceled) {
-		return nil, fmt.Errorf("%s: %w", op, ctx.Err())
+		return fmt.Errorf("%s: %w", op, ctx.Err())
 	}
 	call := ctx
 	if r.GetReserve() || r.GetMaxWait() > 0 { // only the verdict lets the caller return what the check has taken
 		call = context.WithoutCancel(ctx)
 	}
 	identify(r)
-	response, err := c.link.Check(call, r)
+	err := c.link.Check(call, r, response)
 	if err == nil {
-		return response, nil
+		return nil
 	}
 	code, atNode := status.Code(err), c.nodeError(inprocess.Target, err)
 	mayHaveCounted := code == codes.DeadlineExceeded || code == codes.Canceled
 	switch {
 	case mayHaveCounted && (r.GetReserve() || r.GetReport()):
-		return nil, fmt.Errorf("%s: %w: %w", op, ErrUnknownOutcome, atNode)
+		return fmt.Errorf("%s: %w: %w", op, ErrUnknownOutcome, atNode)
 	case errors.Is(ctx.Err(), context.Canceled):
-		return nil, fmt.Errorf("%s: %w", op, ctx.Err())
+		return fmt.Errorf("%s: %w", op, ctx.Err())
 	case mayHaveCounted:
-		return nil, maybeCounted{&noAnswer{op, []error{atNode}}, r.GetCheckId()}
+		return maybeCounted{&noAnswer{op, []error{atNode}}, r.GetCheckId()}
 	case code == codes.Unavailable:
-		return nil, &noAnswer{op, []error{atNode}}
+		return &noAnswer{op, []error{atNode}}
 	}
-	return nil, fmt.Errorf("%s: %w", op, atNode)
+	return fmt.Errorf("%s: %w", op, atNode)
 }

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"sync/atomic"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -44,13 +45,30 @@ type Options struct {
 	GuessedHost netip.Addr
 }
 
-// A CheckFunc decides a check in the caller's goroutine. Its errors have a gRPC status. Unavailable means that the check
-// took no hits.
-type CheckFunc func(context.Context, *weirv1.CheckRequest) (*weirv1.CheckResponse, error)
+// A CheckFunc decides a check in the caller's goroutine, writes the verdict to an empty response, and keeps neither message.
+// Its errors have a gRPC status. Unavailable means that the check took no hits.
+type CheckFunc func(context.Context, *weirv1.CheckRequest, *weirv1.CheckResponse) error
+
+// A Fallback enforces a stateless node's policies in this process alone, for the checks that get no verdict from the node.
+// Its permits and reservations mean nothing to a node.
+type Fallback interface {
+	// Check returns a response for each request. With together, all take their hits or none does.
+	Check(requests []*weirv1.CheckRequest, together bool) []*weirv1.CheckResponse
+	Release(permit []byte) (wasHeld bool)
+	// Renew returns for how long the permit is held now, which is 0 if it is not.
+	Renew(permit []byte) time.Duration
+	// Settle replaces the estimate of a reservation by its costs, unless those are invalid.
+	Settle(reservation []byte, costs map[string]float64)
+}
 
 // A Link leads to the current instance of a node. It is a dial option so that it can be passed to client.WithGRPC.
 type Link struct {
 	grpc.EmptyDialOption
+	// Fallback is set by the start of a stateless node, before a client gets the link. It is nil for other nodes.
+	Fallback Fallback
+	// OnlyFallback keeps the mode local of the client from remembering verdicts, which takes a lock that all callers share.
+	OnlyFallback bool
+
 	current atomic.Pointer[endpoint]
 }
 
@@ -69,12 +87,12 @@ func (l *Link) Attach(check CheckFunc) net.Listener {
 }
 
 // Check is the [CheckFunc] of the current instance.
-func (l *Link) Check(ctx context.Context, r *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
+func (l *Link) Check(ctx context.Context, r *weirv1.CheckRequest, response *weirv1.CheckResponse) error {
 	e := l.current.Load()
 	if e == nil {
-		return nil, errNoNode
+		return errNoNode
 	}
-	return e.check(ctx, r)
+	return e.check(ctx, r, response)
 }
 
 // Dial opens a connection in memory to the gRPC server of the current instance.

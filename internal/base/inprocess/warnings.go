@@ -3,7 +3,22 @@ package inprocess
 import (
 	"context"
 	"log/slog"
+	"time"
+
+	"github.com/weir-io/weir/internal/base/trouble"
 )
+
+// JoinTimeout is how long a program waits by default for its stateless node to be ready.
+const JoinTimeout = 30 * time.Second
+
+// WarnNotJoined logs that a program starts to serve although its node is not ready. If cause is nil, the node has just become
+// ready, and nothing is logged.
+func WarnNotJoined(log *slog.Logger, cause error) {
+	if cause != nil {
+		log.Warn("the node has not joined its cluster in time, and keeps trying; this process limits by itself meanwhile",
+			"cause", cause, trouble.Event)
+	}
+}
 
 // Warnings returns a logger that passes only warnings and errors to log. A node's other records would drown those of the
 // program that it runs in.

@@ -26,6 +26,8 @@ type set struct {
 	warnings []string
 	skipped  []string    // the names of files that are no policy documents
 	lists    []namedList // those that the policies name
+	// parsed has the documents of a stateless node, and is nil for other nodes.
+	parsed []*document.Document
 }
 
 // A namedList is a list as the policies of a domain name it.
@@ -82,6 +84,7 @@ func (r *reader) load() (*set, error) {
 	}
 	s.digest = fmt.Sprintf("%x", h.Sum(nil)[:8])
 	if r.stateless != nil {
+		s.parsed = parsed
 		r.stateless.last.Store(s)
 	}
 	return s, nil
