@@ -70,7 +70,7 @@ var batches = sync.Pool{New: func() any { return new(route.Batch) }}
 
 // moment returns how things are now.
 func (n *Node) moment(ctx context.Context) route.Moment {
-	m := route.Moment{View: &n.view.Load().View, Ended: ctx.Err()}
+	m := route.Moment{View: &n.view.Load().View, Ended: ctx.Err(), Unlisted: n.unlisted.Load()}
 	n.control.Moment(&m)
 	m.Since = time.Duration(m.Mono)
 	if end, ok := ctx.Deadline(); ok {

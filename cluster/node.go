@@ -94,6 +94,8 @@ type Node struct {
 
 	// sendsMerge is set once this node has begun to tell the members that they have lost a merge.
 	sendsMerge atomic.Bool
+	// unlisted is set from the first check that this node accepts without being in the table, until a table lists it.
+	unlisted atomic.Bool
 	// isAlone is set while this stateless node is a cluster by itself, and its seeds fail.
 	isAlone atomic.Bool
 
@@ -258,8 +260,9 @@ func (n *Node) Warning() error {
 }
 
 // CanAnswer returns nil if the node should answer checks, else the error of Ready. A node answers
-// if it is ready, or if the last table lists it and the cluster has had no leader for some time. In
-// the second case it decides on its right, degraded, until a leader gives it its rows again.
+// if it is ready, or if it has a table and has seen no leader for some time. In the second case it decides
+// on its right, degraded, until a leader gives it its rows again. That includes a node which left the table
+// at its last stop, unless its log says that it was removed from the cluster.
 func (n *Node) CanAnswer() error {
 	err := n.Ready()
 	if err == nil {
@@ -269,11 +272,18 @@ func (n *Node) CanAnswer() error {
 		n.led.Store(int64(time.Since(n.began)))
 		return err
 	}
-	if g := n.gossip.Load(); g == nil || g.Conflict() != nil || g.Stranded() != nil || n.view.Load().Named == ring.None {
+	v := n.view.Load()
+	if g := n.gossip.Load(); g == nil || g.Conflict() != nil || g.Stranded() != nil || len(v.Table.Members) == 0 {
 		return err
 	}
 	if time.Since(n.began)-time.Duration(n.led.Load()) < leaderless {
 		return err
+	}
+	if v.Named == ring.None {
+		if !n.followsLog() {
+			return err
+		}
+		n.unlisted.Store(true)
 	}
 	return nil
 }

@@ -23,6 +23,12 @@ func (n *Node) voters() *quorum.Voters {
 	return &v
 }
 
+// followsLog reports whether raft's configuration has this node, by its own log.
+func (n *Node) followsLog() bool {
+	servers, _ := n.cfg.Quorum.Servers() // none if raft is down
+	return slices.ContainsFunc(servers, func(s ring.Server) bool { return s.ID == n.cfg.Self.ID })
+}
+
 // Abstains reports what gossip knows of another node that answers: that it has lost its log, or that its log
 // gives it no vote.
 func (n *Node) Abstains(id string) (emptied, resigned bool) {

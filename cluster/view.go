@@ -46,6 +46,9 @@ func (n *Node) TableApplied(t *ring.Table) {
 	n.meetLocked(v)
 	n.view.Store(v)
 	n.mu.Unlock()
+	if v.Named != ring.None {
+		n.unlisted.Store(false)
+	}
 	n.tables.Send()
 	if t.MembersEpoch != was.Table.MembersEpoch {
 		n.changed()

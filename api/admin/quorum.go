@@ -44,6 +44,9 @@ func (a *Admin) addQuorum(out *weirv1.ListMembersResponse) {
 	}
 	slices.SortFunc(out.Others, func(a, b *weirv1.Member) int { return strings.Compare(a.GetNodeId(), b.GetNodeId()) })
 	for _, m := range slices.Concat(out.Members, out.Others) {
+		if a.hasResigned(m.GetNodeId()) && m.GetRaftSuffrage() == "voter" {
+			m.RaftSuffrage = "non-voter"
+		}
 		switch boot, answers := q.Answers(m.GetNodeId()); {
 		case !answers:
 			m.Absence = body.Unreachable
@@ -51,4 +54,12 @@ func (a *Admin) addQuorum(out *weirv1.ListMembersResponse) {
 			m.Absence = body.Joining
 		}
 	}
+}
+
+// hasResigned reports whether a node says that it has passed its vote on. The log of a node that stopped earlier lacks that change.
+func (a *Admin) hasResigned(id string) (resigned bool) {
+	if members, ok := a.cfg.Members.(interface{ Abstains(id string) (bool, bool) }); ok {
+		_, resigned = members.Abstains(id)
+	}
+	return resigned
 }

@@ -18,9 +18,12 @@ func (m *Moment) right(c *bucket.Charge) int64 {
 		return most
 	case bucket.PartitionStrict:
 		return 0
-	default:
-		return m.Rights.Of(m.Time, c.Hash, most)
 	}
+	if m.Unlisted && m.View.Named == ring.None {
+		members := int64(len(m.View.Table.Members)) + 1 // as if it were one of them
+		return (most + members - 1) / members
+	}
+	return m.Rights.Of(m.Time, c.Hash, most)
 }
 
 // role returns the role in which this process decides a charge on rights.

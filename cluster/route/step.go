@@ -39,6 +39,7 @@ type Moment struct {
 	Tenure     lease.Tenure  // of that lease
 	Alone      bool          // this node gives itself its leases: if it has none, it was paused
 	Rights     *rights.Held  // on which this process may decide otherwise
+	Unlisted   bool          // this node has a right of its own while the table does not list it
 	Reach      reach.Map
 	RoundTrip  time.Duration // see [event.Timings.RoundTrip]
 	// Deadline is when the caller must have its answer, on the clock of Since; 0 = it has no

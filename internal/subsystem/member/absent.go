@@ -24,6 +24,9 @@ type absences struct {
 	since map[string]int64
 	// inherited is when the node's earlier process last heard all members, or 0.
 	inherited int64
+	// left has the nodes that had left the table when this node last stopped, if it was the only voter then. They may have
+	// run without it since, and admitted hits.
+	left []roster.Absence
 }
 
 // HeardAllAt tells a member that has not started when its earlier process last heard all members. Those that it misses
@@ -47,6 +50,31 @@ func (m *Member) AbsentSince(id string) int64 {
 	return m.cfg.Clock.Now() - int64(silenceLag)
 }
 
+// MayReturnWithHits returns the ids of the nodes that may have hits which their owners lack, although the table need not list them.
+func (m *Member) MayReturnWithHits() []string {
+	ids := m.Replaced()
+	m.absent.mu.Lock()
+	defer m.absent.mu.Unlock()
+	for _, node := range m.absent.left {
+		ids = append(ids, node.ID)
+	}
+	return ids
+}
+
+// nodesThatLeft returns the other servers of raft if this node is its only voter, as absent since a time.
+func nodesThatLeft(servers []ring.Server, self string, since int64) (left []roster.Absence) {
+	for _, s := range servers {
+		switch {
+		case s.ID == self:
+		case s.Voter:
+			return nil
+		default:
+			left = append(left, roster.Absence{ID: s.ID, Since: since})
+		}
+	}
+	return left
+}
+
 // tendLedger keeps the ledger's records of owners, and tells it of the losses that no owner can see.
 func (m *Member) tendLedger(metered bool) {
 	now := m.cfg.Clock.Now()
@@ -67,12 +95,20 @@ func (m *Member) tendLedger(metered bool) {
 // removed, or comes back without its data directory. A member that was replaced counts as removed once it is given up.
 func (m *Member) watchAbsences(now int64) (lostSince int64) {
 	a, table, replaced := &m.absent, m.Cluster.Table(), m.replacer.withSuccessor()
+	servers, raftDown := m.Store.Servers()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	heard := now
 	if a.since == nil && len(table.Members) > 0 {
 		a.since, heard = map[string]int64{}, cmp.Or(a.inherited, now)
+		a.left = nodesThatLeft(servers, m.Self.ID, heard)
 	}
+	a.left = slices.DeleteFunc(a.left, func(node roster.Absence) bool {
+		_, answers := m.Cluster.Answers(node.ID)
+		isServer := raftDown != nil || slices.ContainsFunc(servers, func(s ring.Server) bool { return s.ID == node.ID })
+		return !isServer || (answers && table.Find(node.ID) >= 0)
+	})
+	replaced = append(replaced, a.left...)
 	maps.DeleteFunc(a.since, func(id string, since int64) bool {
 		_, answers := m.Cluster.Answers(id)
 		emptied, _ := m.Cluster.Abstains(id)

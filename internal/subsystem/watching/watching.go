@@ -128,7 +128,7 @@ func (w *Watching) Attach(m *member.Member, changes *audit.Recorder) error {
 			}
 			return names
 		},
-		Customers: w.Customers, Replaced: m.Replaced,
+		Customers: w.Customers, Replaced: m.MayReturnWithHits,
 		Config: w.partConfig(0), Buckets: m.Buckets, InSync: m.Cluster.InSync, Records: m.Store.Records, AbsentSince: m.AbsentSince,
 		UnsentSince: func() int64 { since, _ := m.Cluster.Copies().Unsent(); return since },
 		Joined:      func() bool { return len(m.Store.State().Regions.GetPeers()) > 0 },
