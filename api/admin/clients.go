@@ -36,6 +36,26 @@ func (a *Admin) customers(table *records.Table, domain string) *directory.Client
 	return a.cfg.Customers.Of(a.cfg.Snapshot(), table, domain, a.cfg.Clock.Now())
 }
 
+// maxNotes bounds the notes of one response.
+const maxNotes = 20
+
+// secretIDNotes returns a note for each domain in which a change has made a record whose id is a secret.
+func (a *Admin) secretIDNotes(before *records.Table, changed []records.Position) (notes []string) {
+	after, seen := a.cfg.Policies.Records(), map[string]bool{}
+	for _, at := range changed {
+		isNew := before.GetClient(at.Domain, at.Name) == nil && after.GetClient(at.Domain, at.Name) != nil
+		if !isNew || seen[at.Domain] || records.IsHash(at.Name) || len(notes) == maxNotes {
+			continue
+		}
+		seen[at.Domain] = true
+		if all := a.customers(after, at.Domain); all.Secret(all.Attribute) {
+			notes = append(notes, fmt.Sprintf("the clients of %s are named by the secret %s, which a record stores as it is: "+
+				"name them by a customer id, or encrypt data directories and backups with --data-key", at.Domain, all.Attribute))
+		}
+	}
+	return notes
+}
+
 // shownID returns the id of a client as the caller may see it. Only one that may change the record sees a secret.
 func (a *Admin) shownID(ctx context.Context, c *records.Client) string {
 	if all := a.customers(nil, c.Domain); all.Secret(all.Attribute) && !mayChange(ctx, c.Domain) {

@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -110,6 +111,19 @@ func (a *Admin) Rollback(ctx context.Context, in *weirv1.RollbackRequest) (*weir
 	return out, nil
 }
 
+// previousVersion returns the version that gave a domain the document before its current one.
+func previousVersion(st *state.State, domain string) (bucket.PolicyVersion, *limiter.Error) {
+	d := st.Domain(domain)
+	if d == nil {
+		return 0, noPolicies(domain)
+	}
+	if len(d.Texts) < 2 {
+		message := fmt.Sprintf("domain %q has no earlier document that is kept: `weir policy history %s` lists its changes", domain, domain)
+		return 0, &limiter.Error{Code: limiter.NotFound, Field: "to", Message: message}
+	}
+	return d.Texts[len(d.Texts)-2].Version, nil
+}
+
 // rollbackOf returns the change that a rollback makes.
 func (a *Admin) rollbackOf(ctx context.Context, in *weirv1.RollbackRequest) (*policystore.Change, *limiter.Error) {
 	domain, bad := confine(ctx, in.GetDomain())
@@ -119,7 +133,13 @@ func (a *Admin) rollbackOf(ctx context.Context, in *weirv1.RollbackRequest) (*po
 	if in.GetChangeReason() == "" && !in.GetDryRun() {
 		return nil, &limiter.Error{Code: limiter.InvalidArgument, Field: "change_reason", Message: "is missing: say why the domain goes back, for the history"}
 	}
-	change, err := history.Rollback(a.cfg.Policies.State(), domain, bucket.PolicyVersion(in.GetTo()))
+	st, to := a.cfg.Policies.State(), bucket.PolicyVersion(in.GetTo())
+	if to == 0 {
+		if to, bad = previousVersion(st, domain); bad != nil {
+			return nil, bad
+		}
+	}
+	change, err := history.Rollback(st, domain, to)
 	if err != nil {
 		return nil, versionError(err)
 	}

@@ -74,6 +74,7 @@ func (a *Admin) changeRecords(ctx context.Context, in *weirv1.ChangeRecordsReque
 	out := &weirv1.ChangeRecordsResponse{PolicyVersion: uint64(result.PolicyVersion)}
 	out.Warnings = ignoredSignUps(before, a.cfg.Policies.Records(), in.GetChanges(), time.Unix(0, a.cfg.Clock.Now()))
 	out.Warnings = append(out.Warnings, a.statelessWarnings()...)
+	out.Notes = a.secretIDNotes(before, clients)
 	a.followUp(bound, before, clients, out)
 	if changes := in.GetChanges(); len(changes) == 1 {
 		a.tellAvailable(bound, before, changes[0], out)

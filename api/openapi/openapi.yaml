@@ -1342,6 +1342,15 @@ components:
         series: {type: array, items: {$ref: "#/components/schemas/CheckCounts"}, description: "A point for each step, the oldest first. The last one is still growing."}
         policies: {type: array, items: {$ref: "#/components/schemas/PolicyCounts"}, description: "The policies that applied to checks: the most denying first, then the busiest."}
         accuracy: {$ref: "#/components/schemas/Accuracy"}
+        gaps: {type: array, items: {$ref: "#/components/schemas/StatsGap"}, description: The spans within the window of which members have lost counts in a crash.}
+    StatsGap:
+      description: A span of time of which a node has lost its counts of checks.
+      type: object
+      required: [node_id, from, to]
+      properties:
+        node_id: {type: string}
+        from: {type: string, format: date-time, description: When the node last saved its counts before it crashed.}
+        to: {type: string, format: date-time, description: When it started again.}
     Accuracy:
       description: "The accuracy of the checks of a few sampled keys, over all domains. Only callers with the scope * get it."
       type: object
@@ -1351,6 +1360,7 @@ components:
         over: {type: integer, format: int64, minimum: 0, description: Checks that were allowed although they exceeded the limit.}
         under: {type: integer, format: int64, minimum: 0, description: Checks that were denied although they were within the limit.}
         left_out: {type: integer, format: int64, minimum: 0, description: Checks that could not be evaluated.}
+        degraded: {type: integer, format: int64, minimum: 0, description: "The degraded checks of all keys, sampled or not. None of them is evaluated."}
     CheckCounts:
       description: "The checks of a span of time. Checks are allowed, denied or errors."
       type: object
@@ -1730,9 +1740,8 @@ components:
       description: A return to an earlier document.
       type: object
       additionalProperties: false
-      required: [to]
       properties:
-        to: {type: integer, format: int64, minimum: 0, description: The policy version whose document becomes the newest.}
+        to: {type: integer, format: int64, minimum: 0, description: "The policy version whose document becomes the newest. Default: the domain's previous document."}
         dry_run: {type: boolean, description: Only plan the change.}
         if_version: {type: integer, format: int64, minimum: 0, description: Refuse the change if one of its domains has changed after this version.}
         usage: {$ref: "#/components/schemas/Usage"}

@@ -39,6 +39,27 @@ func testPolicyHistory(t *testing.T) {
 	at("policy", "history", "shop", "--last", "1", "-o", "json").want(t, exitOK, `"kind": "rollback"`, `"rollback_to": 7`, `"change_reason": "too fast"`)
 }
 
+func TestRollbackGoesToThePreviousDocument(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		_, at := policyCommands(t)
+		apply := func(domain, rate string) {
+			text := "domain: " + domain + "\npolicies: [{name: p, key: [user], limits: [{algorithm: fixed_window, rate: " + rate + "}]}]"
+			at("apply", "-f", file(t, "p.yaml", text), "--yes").want(t, exitOK, "applied")
+		}
+		at("rollback", "shop", "--dry-run").want(t, exitError, "no policies of domain")
+		apply("shop", "10/m")
+		at("rollback", "shop", "--dry-run").want(t, exitError, "no earlier document")
+		apply("shop", "20/m")
+		apply("blog", "5/m")
+		apply("shop", "30/m")
+		apply("blog", "6/m")
+		at("rollback", "shop", "--yes", "--reason", "r").want(t, exitOK, "30/m -> 20/m", "applied")
+		at("rollback", "shop", "--dry-run").want(t, exitOK, "20/m -> 30/m")
+		at("delete", "blog", "--yes", "--reason", "r").want(t, exitOK, "applied")
+		at("rollback", "blog", "--yes", "--reason", "r").want(t, exitOK, "+ blog/p", "applied")
+	})
+}
+
 // policyCommands starts a real node, and returns a function that runs weir policy against it.
 func policyCommands(t *testing.T) (*nodetest.Cluster, func(args ...string) result) {
 	c := nodetest.Start(t, 1)

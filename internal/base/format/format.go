@@ -36,6 +36,8 @@ const (
 	Heartbeat = 1
 	// Starts is the version of the times of the latest starts in a data directory.
 	Starts = 1
+	// StatsGaps is the version of the list of spans of which a data directory lacks statistics.
+	StatsGaps = 1
 	// Replaced is the version of the list of replaced nodes in a data directory.
 	Replaced = 1
 	// Awaited is the version of the name of the cluster that a fresh node waits for.

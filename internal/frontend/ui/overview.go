@@ -84,7 +84,7 @@ func loadOverview(ctx context.Context, q *request) (any, error) {
 		into(ctx, &rollouts, q.cfg.Admin.ListRollouts, &weirv1.ListRolloutsRequest{}),
 		into(briefly, &found, q.cfg.Watch.Diagnose, &weirv1.DiagnoseRequest{}),
 	)
-	q.missing(stats.GetMissing())
+	q.incompleteStats(stats)
 	q.missing(keys.GetMissing())
 	q.countedSince(keys.GetSince())
 	alarms, all := openAlarms(ctx, q, domain), found.GetProblems()

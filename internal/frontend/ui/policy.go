@@ -51,7 +51,7 @@ func loadPolicy(ctx context.Context, q *request) (any, error) {
 		into(ctx, &busiest, q.cfg.Watch.GetTopKeys, top("checks", estimatedKeys)),
 		into(ctx, &denied, q.cfg.Watch.GetTopKeys, top("denied", policyKeys)),
 	)
-	q.missing(stats.GetMissing())
+	q.incompleteStats(stats)
 	q.missing(busiest.GetMissing())
 	q.missing(denied.GetMissing())
 	q.countedSince(busiest.GetSince())

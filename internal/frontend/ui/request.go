@@ -2,6 +2,7 @@ package ui
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
@@ -19,6 +20,7 @@ import (
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/limiter"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
 // A request is one visit of a page. Templates use its exported fields and methods.
@@ -132,6 +134,15 @@ func (q *request) missing(members []string) {
 	if len(members) > 0 {
 		q.partial = true
 		q.notice("No response from " + strings.Join(members, ", ") + ": the checks received there are missing.")
+	}
+}
+
+// incompleteStats says which checks are missing from some statistics.
+func (q *request) incompleteStats(stats *weirv1.GetStatsResponse) {
+	q.missing(stats.GetMissing())
+	for _, gap := range stats.GetGaps() {
+		q.notice(fmt.Sprintf("Node %s has crashed: the checks received there from %s to %s UTC are missing.",
+			gap.GetNodeId(), gap.GetFrom().AsTime().Format(time.DateTime), gap.GetTo().AsTime().Format(time.DateTime)))
 	}
 }
 

@@ -113,7 +113,7 @@ func answer[Q, A any](ctx context.Context, s *Service, in Q, part func(context.C
 	}
 }
 
-// GetStats returns exact counts of checks.
+// GetStats returns the counts of checks, and what is missing from them.
 func (s *Service) GetStats(ctx context.Context, in *weirv1.GetStatsRequest) (*weirv1.GetStatsResponse, error) {
 	if err := validNames(in.GetDomain(), in.GetPolicy()); err != nil {
 		return nil, err
@@ -121,22 +121,33 @@ func (s *Service) GetStats(ctx context.Context, in *weirv1.GetStatsRequest) (*we
 	return answer(ctx, s, in, s.stats)
 }
 
-// stats asks the members for counts and for accuracy at the same time, so a slow member is waited for once.
+// stats asks the members for counts, gaps and accuracy at the same time, so a slow member is waited for once.
 func (s *Service) stats(ctx context.Context, in *weirv1.GetStatsRequest) (*weirv1.GetStatsResponse, error) {
 	window, err := watch.ParseWindow(in.GetWindow(), watch.TenMinutes, watch.Week)
 	if err != nil {
 		return nil, err
 	}
 	var totals *weirv1.Accuracy
+	var gaps []*weirv1.StatsGap
+	var ofAllDomains *weirv1.GetStatsResponse
 	var asking sync.WaitGroup
+	asking.Go(func() { gaps = s.cfg.Stats.Gaps(ctx, window) })
 	if !auth.CallerOf(ctx).Limited() { // the figures count the checks of a few keys, which may be another domain's
 		asking.Go(func() { totals = s.cfg.Accuracy.Totals(ctx, window) })
+		if in.GetDomain() != "" {
+			asking.Go(func() {
+				ofAllDomains, _ = s.cfg.Stats.Stats(ctx, &weirv1.GetStatsRequest{Window: window.Name, Limit: 1}) // the request is valid
+			})
+		}
 	}
 	out, err := s.cfg.Stats.Stats(ctx, in)
 	if asking.Wait(); err != nil {
 		return nil, err
 	}
-	out.Accuracy = totals
+	if totals != nil {
+		totals.Degraded = cmp.Or(ofAllDomains, out).GetTotals().GetDegraded()
+	}
+	out.Accuracy, out.Gaps = totals, gaps
 	return out, nil
 }
 

@@ -71,18 +71,25 @@ func (f *file) run() (err error) {
 		f.log.Warn("the saved statistics of checks cannot be read: they start again from zero; limits are not affected", "err", err,
 			trouble.Event)
 	}
+	gaps := &f.series.gaps
+	gaps.load(f.series.now())
 	tick := time.NewTicker(saveInterval)
 	defer tick.Stop()
 	for {
 		select {
 		case <-f.stop:
-			return f.save(err != nil)
+			if err = f.save(err != nil); err == nil && f.checkInTime() == nil {
+				gaps.save(0)
+			}
+			return err
 		case <-tick.C:
+			began := f.series.now()
 			if err = f.save(err != nil); err != nil {
 				f.log.Warn("the statistics of checks are not saved; checks are not affected", "err", err,
 					trouble.Until(f), trouble.Alert("DataDirUnusable"))
 			} else {
 				trouble.End(f.log, f)
+				gaps.save(began)
 			}
 		}
 	}

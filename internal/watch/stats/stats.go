@@ -16,8 +16,10 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/base/ask"
+	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/base/varint"
 	"github.com/weir-io/weir/internal/security/seal"
+	"github.com/weir-io/weir/internal/storage/statefile"
 	"github.com/weir-io/weir/internal/watch"
 )
 
@@ -32,6 +34,7 @@ type Series struct {
 	cfg   watch.Config
 	asker *ask.Asker
 	file  *file // nil without a data directory
+	gaps  gaps
 
 	rows   *rows
 	took   [bins]atomic.Uint64 // calls by their time
@@ -54,7 +57,9 @@ func New(cfg watch.Config, dir string, keys *seal.Keys) *Series {
 	s.asker = ask.NewAsker(cfg.Members, cfg.Logger)
 	if dir != "" {
 		s.file = newFile(s, filepath.Join(dir, seal.Stats), keys)
+		s.gaps.file = statefile.Dir{Path: dir, Keys: keys, Logger: cfg.Logger}.File("stats-gaps", format.StatsGaps)
 	}
+	gapsTopic.Handle(cfg.Members, s.answerGaps)
 	cfg.Members.Handle(topic, s.answer)
 	return s
 }

@@ -1836,7 +1836,9 @@ type ChangeRecordsResponse struct {
 	Period string `protobuf:"bytes,5,opt,name=period,proto3" json:"period,omitempty"`
 	// Of a grant or a withdrawal for one client: what it can now use, by POLICY/LIMIT. A limit is missing if the client
 	// has several keys there, or if the owner did not answer.
-	Available     map[string]int64 `protobuf:"bytes,6,rep,name=available,proto3" json:"available,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	Available map[string]int64 `protobuf:"bytes,6,rep,name=available,proto3" json:"available,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// What is as meant and worth knowing, such as that a new client's id is a secret. At most 20.
+	Notes         []string `protobuf:"bytes,7,rep,name=notes,proto3" json:"notes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1909,6 +1911,13 @@ func (x *ChangeRecordsResponse) GetPeriod() string {
 func (x *ChangeRecordsResponse) GetAvailable() map[string]int64 {
 	if x != nil {
 		return x.Available
+	}
+	return nil
+}
+
+func (x *ChangeRecordsResponse) GetNotes() []string {
+	if x != nil {
+		return x.Notes
 	}
 	return nil
 }
@@ -2813,7 +2822,7 @@ type RollbackRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The domain.
 	Domain string `protobuf:"bytes,1,opt,name=domain,proto3" json:"domain,omitempty"`
-	// The version at which it had the document.
+	// The version at which it had the document; 0 = its previous document, which nodes of v0.9.0 and earlier refuse.
 	To uint64 `protobuf:"varint,2,opt,name=to,proto3" json:"to,omitempty"`
 	// Plan only.
 	DryRun bool `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
@@ -5088,14 +5097,15 @@ const file_weir_v1_admin_proto_rawDesc = "" +
 	"\x14ChangeRecordsRequest\x12/\n" +
 	"\achanges\x18\x01 \x03(\v2\x15.weir.v1.RecordChangeR\achanges\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x12#\n" +
-	"\rchange_reason\x18\x03 \x01(\tR\fchangeReason\"\xb1\x02\n" +
+	"\rchange_reason\x18\x03 \x01(\tR\fchangeReason\"\xc7\x02\n" +
 	"\x15ChangeRecordsResponse\x12%\n" +
 	"\x0epolicy_version\x18\x01 \x01(\x04R\rpolicyVersion\x12\x18\n" +
 	"\acreated\x18\x02 \x01(\bR\acreated\x12\x18\n" +
 	"\achanges\x18\x03 \x03(\tR\achanges\x12\x1a\n" +
 	"\bwarnings\x18\x04 \x03(\tR\bwarnings\x12\x16\n" +
 	"\x06period\x18\x05 \x01(\tR\x06period\x12K\n" +
-	"\tavailable\x18\x06 \x03(\v2-.weir.v1.ChangeRecordsResponse.AvailableEntryR\tavailable\x1a<\n" +
+	"\tavailable\x18\x06 \x03(\v2-.weir.v1.ChangeRecordsResponse.AvailableEntryR\tavailable\x12\x14\n" +
+	"\x05notes\x18\a \x03(\tR\x05notes\x1a<\n" +
 	"\x0eAvailableEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xcc\x01\n" +

@@ -114,7 +114,9 @@ type GetStatsResponse struct {
 	Policies []*PolicyCounts `protobuf:"bytes,7,rep,name=policies,proto3" json:"policies,omitempty"`
 	// How exact the decisions for sampled keys were, over all domains. Only callers with the scope * get it.
 	// Older nodes do not say.
-	Accuracy      *Accuracy `protobuf:"bytes,8,opt,name=accuracy,proto3" json:"accuracy,omitempty"`
+	Accuracy *Accuracy `protobuf:"bytes,8,opt,name=accuracy,proto3" json:"accuracy,omitempty"`
+	// The spans within the window of which members have lost counts in a crash.
+	Gaps          []*StatsGap `protobuf:"bytes,9,rep,name=gaps,proto3" json:"gaps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -205,6 +207,77 @@ func (x *GetStatsResponse) GetAccuracy() *Accuracy {
 	return nil
 }
 
+func (x *GetStatsResponse) GetGaps() []*StatsGap {
+	if x != nil {
+		return x.Gaps
+	}
+	return nil
+}
+
+// A span of time of which a node has lost its counts of checks.
+type StatsGap struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The node.
+	NodeId string `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	// When it last saved its counts before it crashed.
+	From *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
+	// When it started again.
+	To            *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StatsGap) Reset() {
+	*x = StatsGap{}
+	mi := &file_weir_v1_watch_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StatsGap) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StatsGap) ProtoMessage() {}
+
+func (x *StatsGap) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_watch_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StatsGap.ProtoReflect.Descriptor instead.
+func (*StatsGap) Descriptor() ([]byte, []int) {
+	return file_weir_v1_watch_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *StatsGap) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+func (x *StatsGap) GetFrom() *timestamppb.Timestamp {
+	if x != nil {
+		return x.From
+	}
+	return nil
+}
+
+func (x *StatsGap) GetTo() *timestamppb.Timestamp {
+	if x != nil {
+		return x.To
+	}
+	return nil
+}
+
 // What the oracle says of the checks of a few sampled keys. A check counts once for each sampled limit.
 type Accuracy struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -215,14 +288,16 @@ type Accuracy struct {
 	// Checks that were denied although they fitted.
 	Under uint64 `protobuf:"varint,3,opt,name=under,proto3" json:"under,omitempty"`
 	// Checks that could not be judged.
-	LeftOut       uint64 `protobuf:"varint,4,opt,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`
+	LeftOut uint64 `protobuf:"varint,4,opt,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`
+	// The degraded checks of all keys, sampled or not. None of them is evaluated.
+	Degraded      uint64 `protobuf:"varint,5,opt,name=degraded,proto3" json:"degraded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Accuracy) Reset() {
 	*x = Accuracy{}
-	mi := &file_weir_v1_watch_proto_msgTypes[2]
+	mi := &file_weir_v1_watch_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -234,7 +309,7 @@ func (x *Accuracy) String() string {
 func (*Accuracy) ProtoMessage() {}
 
 func (x *Accuracy) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_watch_proto_msgTypes[2]
+	mi := &file_weir_v1_watch_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -247,7 +322,7 @@ func (x *Accuracy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Accuracy.ProtoReflect.Descriptor instead.
 func (*Accuracy) Descriptor() ([]byte, []int) {
-	return file_weir_v1_watch_proto_rawDescGZIP(), []int{2}
+	return file_weir_v1_watch_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Accuracy) GetJudged() uint64 {
@@ -274,6 +349,13 @@ func (x *Accuracy) GetUnder() uint64 {
 func (x *Accuracy) GetLeftOut() uint64 {
 	if x != nil {
 		return x.LeftOut
+	}
+	return 0
+}
+
+func (x *Accuracy) GetDegraded() uint64 {
+	if x != nil {
+		return x.Degraded
 	}
 	return 0
 }
@@ -305,7 +387,7 @@ type CheckCounts struct {
 
 func (x *CheckCounts) Reset() {
 	*x = CheckCounts{}
-	mi := &file_weir_v1_watch_proto_msgTypes[3]
+	mi := &file_weir_v1_watch_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -317,7 +399,7 @@ func (x *CheckCounts) String() string {
 func (*CheckCounts) ProtoMessage() {}
 
 func (x *CheckCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_watch_proto_msgTypes[3]
+	mi := &file_weir_v1_watch_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -330,7 +412,7 @@ func (x *CheckCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckCounts.ProtoReflect.Descriptor instead.
 func (*CheckCounts) Descriptor() ([]byte, []int) {
-	return file_weir_v1_watch_proto_rawDescGZIP(), []int{3}
+	return file_weir_v1_watch_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *CheckCounts) GetTime() *timestamppb.Timestamp {
@@ -415,7 +497,7 @@ type PolicyCounts struct {
 
 func (x *PolicyCounts) Reset() {
 	*x = PolicyCounts{}
-	mi := &file_weir_v1_watch_proto_msgTypes[4]
+	mi := &file_weir_v1_watch_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -427,7 +509,7 @@ func (x *PolicyCounts) String() string {
 func (*PolicyCounts) ProtoMessage() {}
 
 func (x *PolicyCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_watch_proto_msgTypes[4]
+	mi := &file_weir_v1_watch_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -440,7 +522,7 @@ func (x *PolicyCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyCounts.ProtoReflect.Descriptor instead.
 func (*PolicyCounts) Descriptor() ([]byte, []int) {
-	return file_weir_v1_watch_proto_rawDescGZIP(), []int{4}
+	return file_weir_v1_watch_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PolicyCounts) GetDomain() string {
@@ -497,7 +579,7 @@ type GetTopKeysRequest struct {
 
 func (x *GetTopKeysRequest) Reset() {
 	*x = GetTopKeysRequest{}
-	mi := &file_weir_v1_watch_proto_msgTypes[5]
+	mi := &file_weir_v1_watch_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -509,7 +591,7 @@ func (x *GetTopKeysRequest) String() string {
 func (*GetTopKeysRequest) ProtoMessage() {}
 
 func (x *GetTopKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_watch_proto_msgTypes[5]
+	mi := &file_weir_v1_watch_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -522,7 +604,7 @@ func (x *GetTopKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTopKeysRequest.ProtoReflect.Descriptor instead.
 func (*GetTopKeysRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_watch_proto_rawDescGZIP(), []int{5}
+	return file_weir_v1_watch_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *GetTopKeysRequest) GetBy() string {
@@ -579,7 +661,7 @@ type GetTopKeysResponse struct {
 
 func (x *GetTopKeysResponse) Reset() {
 	*x = GetTopKeysResponse{}
-	mi := &file_weir_v1_watch_proto_msgTypes[6]
+	mi := &file_weir_v1_watch_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -591,7 +673,7 @@ func (x *GetTopKeysResponse) String() string {
 func (*GetTopKeysResponse) ProtoMessage() {}
 
 func (x *GetTopKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_watch_proto_msgTypes[6]
+	mi := &file_weir_v1_watch_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -604,7 +686,7 @@ func (x *GetTopKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTopKeysResponse.ProtoReflect.Descriptor instead.
 func (*GetTopKeysResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_watch_proto_rawDescGZIP(), []int{6}
+	return file_weir_v1_watch_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *GetTopKeysResponse) GetNodes() []string {
@@ -667,7 +749,7 @@ type TopKey struct {
 
 func (x *TopKey) Reset() {
 	*x = TopKey{}
-	mi := &file_weir_v1_watch_proto_msgTypes[7]
+	mi := &file_weir_v1_watch_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -679,7 +761,7 @@ func (x *TopKey) String() string {
 func (*TopKey) ProtoMessage() {}
 
 func (x *TopKey) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_watch_proto_msgTypes[7]
+	mi := &file_weir_v1_watch_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -692,7 +774,7 @@ func (x *TopKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TopKey.ProtoReflect.Descriptor instead.
 func (*TopKey) Descriptor() ([]byte, []int) {
-	return file_weir_v1_watch_proto_rawDescGZIP(), []int{7}
+	return file_weir_v1_watch_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *TopKey) GetDomain() string {
@@ -768,7 +850,7 @@ type GetUsageRequest struct {
 
 func (x *GetUsageRequest) Reset() {
 	*x = GetUsageRequest{}
-	mi := &file_weir_v1_watch_proto_msgTypes[8]
+	mi := &file_weir_v1_watch_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -780,7 +862,7 @@ func (x *GetUsageRequest) String() string {
 func (*GetUsageRequest) ProtoMessage() {}
 
 func (x *GetUsageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_watch_proto_msgTypes[8]
+	mi := &file_weir_v1_watch_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -793,7 +875,7 @@ func (x *GetUsageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUsageRequest.ProtoReflect.Descriptor instead.
 func (*GetUsageRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_watch_proto_rawDescGZIP(), []int{8}
+	return file_weir_v1_watch_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *GetUsageRequest) GetBy() string {
@@ -845,7 +927,7 @@ type GetUsageResponse struct {
 
 func (x *GetUsageResponse) Reset() {
 	*x = GetUsageResponse{}
-	mi := &file_weir_v1_watch_proto_msgTypes[9]
+	mi := &file_weir_v1_watch_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -857,7 +939,7 @@ func (x *GetUsageResponse) String() string {
 func (*GetUsageResponse) ProtoMessage() {}
 
 func (x *GetUsageResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_watch_proto_msgTypes[9]
+	mi := &file_weir_v1_watch_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -870,7 +952,7 @@ func (x *GetUsageResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetUsageResponse.ProtoReflect.Descriptor instead.
 func (*GetUsageResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_watch_proto_rawDescGZIP(), []int{9}
+	return file_weir_v1_watch_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *GetUsageResponse) GetNodes() []string {
@@ -932,7 +1014,7 @@ type UsageRow struct {
 
 func (x *UsageRow) Reset() {
 	*x = UsageRow{}
-	mi := &file_weir_v1_watch_proto_msgTypes[10]
+	mi := &file_weir_v1_watch_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -944,7 +1026,7 @@ func (x *UsageRow) String() string {
 func (*UsageRow) ProtoMessage() {}
 
 func (x *UsageRow) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_watch_proto_msgTypes[10]
+	mi := &file_weir_v1_watch_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -957,7 +1039,7 @@ func (x *UsageRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRow.ProtoReflect.Descriptor instead.
 func (*UsageRow) Descriptor() ([]byte, []int) {
-	return file_weir_v1_watch_proto_rawDescGZIP(), []int{10}
+	return file_weir_v1_watch_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *UsageRow) GetValue() string {
@@ -1012,7 +1094,7 @@ type ListViolationsRequest struct {
 
 func (x *ListViolationsRequest) Reset() {
 	*x = ListViolationsRequest{}
-	mi := &file_weir_v1_watch_proto_msgTypes[11]
+	mi := &file_weir_v1_watch_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1024,7 +1106,7 @@ func (x *ListViolationsRequest) String() string {
 func (*ListViolationsRequest) ProtoMessage() {}
 
 func (x *ListViolationsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_watch_proto_msgTypes[11]
+	mi := &file_weir_v1_watch_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1037,7 +1119,7 @@ func (x *ListViolationsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListViolationsRequest.ProtoReflect.Descriptor instead.
 func (*ListViolationsRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_watch_proto_rawDescGZIP(), []int{11}
+	return file_weir_v1_watch_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListViolationsRequest) GetDomain() string {
@@ -1106,7 +1188,7 @@ type ListViolationsResponse struct {
 
 func (x *ListViolationsResponse) Reset() {
 	*x = ListViolationsResponse{}
-	mi := &file_weir_v1_watch_proto_msgTypes[12]
+	mi := &file_weir_v1_watch_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1118,7 +1200,7 @@ func (x *ListViolationsResponse) String() string {
 func (*ListViolationsResponse) ProtoMessage() {}
 
 func (x *ListViolationsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_watch_proto_msgTypes[12]
+	mi := &file_weir_v1_watch_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1131,7 +1213,7 @@ func (x *ListViolationsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListViolationsResponse.ProtoReflect.Descriptor instead.
 func (*ListViolationsResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_watch_proto_rawDescGZIP(), []int{12}
+	return file_weir_v1_watch_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListViolationsResponse) GetNodes() []string {
@@ -1210,7 +1292,7 @@ type Violation struct {
 
 func (x *Violation) Reset() {
 	*x = Violation{}
-	mi := &file_weir_v1_watch_proto_msgTypes[13]
+	mi := &file_weir_v1_watch_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1222,7 +1304,7 @@ func (x *Violation) String() string {
 func (*Violation) ProtoMessage() {}
 
 func (x *Violation) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_watch_proto_msgTypes[13]
+	mi := &file_weir_v1_watch_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1235,7 +1317,7 @@ func (x *Violation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Violation.ProtoReflect.Descriptor instead.
 func (*Violation) Descriptor() ([]byte, []int) {
-	return file_weir_v1_watch_proto_rawDescGZIP(), []int{13}
+	return file_weir_v1_watch_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Violation) GetId() string {
@@ -1390,7 +1472,7 @@ type StreamViolationsRequest struct {
 
 func (x *StreamViolationsRequest) Reset() {
 	*x = StreamViolationsRequest{}
-	mi := &file_weir_v1_watch_proto_msgTypes[14]
+	mi := &file_weir_v1_watch_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1402,7 +1484,7 @@ func (x *StreamViolationsRequest) String() string {
 func (*StreamViolationsRequest) ProtoMessage() {}
 
 func (x *StreamViolationsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_watch_proto_msgTypes[14]
+	mi := &file_weir_v1_watch_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1415,7 +1497,7 @@ func (x *StreamViolationsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamViolationsRequest.ProtoReflect.Descriptor instead.
 func (*StreamViolationsRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_watch_proto_rawDescGZIP(), []int{14}
+	return file_weir_v1_watch_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *StreamViolationsRequest) GetDomain() string {
@@ -1470,7 +1552,7 @@ type ViolationEvent struct {
 
 func (x *ViolationEvent) Reset() {
 	*x = ViolationEvent{}
-	mi := &file_weir_v1_watch_proto_msgTypes[15]
+	mi := &file_weir_v1_watch_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1482,7 +1564,7 @@ func (x *ViolationEvent) String() string {
 func (*ViolationEvent) ProtoMessage() {}
 
 func (x *ViolationEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_watch_proto_msgTypes[15]
+	mi := &file_weir_v1_watch_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1495,7 +1577,7 @@ func (x *ViolationEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ViolationEvent.ProtoReflect.Descriptor instead.
 func (*ViolationEvent) Descriptor() ([]byte, []int) {
-	return file_weir_v1_watch_proto_rawDescGZIP(), []int{15}
+	return file_weir_v1_watch_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ViolationEvent) GetId() string {
@@ -1541,7 +1623,7 @@ type ForgetRequest struct {
 
 func (x *ForgetRequest) Reset() {
 	*x = ForgetRequest{}
-	mi := &file_weir_v1_watch_proto_msgTypes[16]
+	mi := &file_weir_v1_watch_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1553,7 +1635,7 @@ func (x *ForgetRequest) String() string {
 func (*ForgetRequest) ProtoMessage() {}
 
 func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_watch_proto_msgTypes[16]
+	mi := &file_weir_v1_watch_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1566,7 +1648,7 @@ func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetRequest.ProtoReflect.Descriptor instead.
 func (*ForgetRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_watch_proto_rawDescGZIP(), []int{16}
+	return file_weir_v1_watch_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ForgetRequest) GetAttribute() string {
@@ -1610,7 +1692,7 @@ type ForgetResponse struct {
 
 func (x *ForgetResponse) Reset() {
 	*x = ForgetResponse{}
-	mi := &file_weir_v1_watch_proto_msgTypes[17]
+	mi := &file_weir_v1_watch_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1622,7 +1704,7 @@ func (x *ForgetResponse) String() string {
 func (*ForgetResponse) ProtoMessage() {}
 
 func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_watch_proto_msgTypes[17]
+	mi := &file_weir_v1_watch_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1635,7 +1717,7 @@ func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetResponse.ProtoReflect.Descriptor instead.
 func (*ForgetResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_watch_proto_rawDescGZIP(), []int{17}
+	return file_weir_v1_watch_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ForgetResponse) GetNodes() []string {
@@ -1686,7 +1768,7 @@ type GetCostRequest struct {
 
 func (x *GetCostRequest) Reset() {
 	*x = GetCostRequest{}
-	mi := &file_weir_v1_watch_proto_msgTypes[18]
+	mi := &file_weir_v1_watch_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1698,7 +1780,7 @@ func (x *GetCostRequest) String() string {
 func (*GetCostRequest) ProtoMessage() {}
 
 func (x *GetCostRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_watch_proto_msgTypes[18]
+	mi := &file_weir_v1_watch_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1711,7 +1793,7 @@ func (x *GetCostRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCostRequest.ProtoReflect.Descriptor instead.
 func (*GetCostRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_watch_proto_rawDescGZIP(), []int{18}
+	return file_weir_v1_watch_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *GetCostRequest) GetWindow() string {
@@ -1755,7 +1837,7 @@ type GetCostResponse struct {
 
 func (x *GetCostResponse) Reset() {
 	*x = GetCostResponse{}
-	mi := &file_weir_v1_watch_proto_msgTypes[19]
+	mi := &file_weir_v1_watch_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1767,7 +1849,7 @@ func (x *GetCostResponse) String() string {
 func (*GetCostResponse) ProtoMessage() {}
 
 func (x *GetCostResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_watch_proto_msgTypes[19]
+	mi := &file_weir_v1_watch_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1780,7 +1862,7 @@ func (x *GetCostResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCostResponse.ProtoReflect.Descriptor instead.
 func (*GetCostResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_watch_proto_rawDescGZIP(), []int{19}
+	return file_weir_v1_watch_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *GetCostResponse) GetNodes() []string {
@@ -1867,7 +1949,7 @@ type DomainCost struct {
 
 func (x *DomainCost) Reset() {
 	*x = DomainCost{}
-	mi := &file_weir_v1_watch_proto_msgTypes[20]
+	mi := &file_weir_v1_watch_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1879,7 +1961,7 @@ func (x *DomainCost) String() string {
 func (*DomainCost) ProtoMessage() {}
 
 func (x *DomainCost) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_watch_proto_msgTypes[20]
+	mi := &file_weir_v1_watch_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1892,7 +1974,7 @@ func (x *DomainCost) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DomainCost.ProtoReflect.Descriptor instead.
 func (*DomainCost) Descriptor() ([]byte, []int) {
-	return file_weir_v1_watch_proto_rawDescGZIP(), []int{20}
+	return file_weir_v1_watch_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *DomainCost) GetDomain() string {
@@ -1946,7 +2028,7 @@ type ListAlertsRequest struct {
 
 func (x *ListAlertsRequest) Reset() {
 	*x = ListAlertsRequest{}
-	mi := &file_weir_v1_watch_proto_msgTypes[21]
+	mi := &file_weir_v1_watch_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1958,7 +2040,7 @@ func (x *ListAlertsRequest) String() string {
 func (*ListAlertsRequest) ProtoMessage() {}
 
 func (x *ListAlertsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_watch_proto_msgTypes[21]
+	mi := &file_weir_v1_watch_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1971,7 +2053,7 @@ func (x *ListAlertsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAlertsRequest.ProtoReflect.Descriptor instead.
 func (*ListAlertsRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_watch_proto_rawDescGZIP(), []int{21}
+	return file_weir_v1_watch_proto_rawDescGZIP(), []int{22}
 }
 
 // The alerts of the cluster.
@@ -1994,7 +2076,7 @@ type ListAlertsResponse struct {
 
 func (x *ListAlertsResponse) Reset() {
 	*x = ListAlertsResponse{}
-	mi := &file_weir_v1_watch_proto_msgTypes[22]
+	mi := &file_weir_v1_watch_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2006,7 +2088,7 @@ func (x *ListAlertsResponse) String() string {
 func (*ListAlertsResponse) ProtoMessage() {}
 
 func (x *ListAlertsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_watch_proto_msgTypes[22]
+	mi := &file_weir_v1_watch_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2019,7 +2101,7 @@ func (x *ListAlertsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAlertsResponse.ProtoReflect.Descriptor instead.
 func (*ListAlertsResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_watch_proto_rawDescGZIP(), []int{22}
+	return file_weir_v1_watch_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListAlertsResponse) GetJudge() string {
@@ -2084,7 +2166,7 @@ type Alert struct {
 
 func (x *Alert) Reset() {
 	*x = Alert{}
-	mi := &file_weir_v1_watch_proto_msgTypes[23]
+	mi := &file_weir_v1_watch_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2096,7 +2178,7 @@ func (x *Alert) String() string {
 func (*Alert) ProtoMessage() {}
 
 func (x *Alert) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_watch_proto_msgTypes[23]
+	mi := &file_weir_v1_watch_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2109,7 +2191,7 @@ func (x *Alert) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Alert.ProtoReflect.Descriptor instead.
 func (*Alert) Descriptor() ([]byte, []int) {
-	return file_weir_v1_watch_proto_rawDescGZIP(), []int{23}
+	return file_weir_v1_watch_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Alert) GetName() string {
@@ -2192,7 +2274,7 @@ type AlertReceiver struct {
 
 func (x *AlertReceiver) Reset() {
 	*x = AlertReceiver{}
-	mi := &file_weir_v1_watch_proto_msgTypes[24]
+	mi := &file_weir_v1_watch_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2204,7 +2286,7 @@ func (x *AlertReceiver) String() string {
 func (*AlertReceiver) ProtoMessage() {}
 
 func (x *AlertReceiver) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_watch_proto_msgTypes[24]
+	mi := &file_weir_v1_watch_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2217,7 +2299,7 @@ func (x *AlertReceiver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlertReceiver.ProtoReflect.Descriptor instead.
 func (*AlertReceiver) Descriptor() ([]byte, []int) {
-	return file_weir_v1_watch_proto_rawDescGZIP(), []int{24}
+	return file_weir_v1_watch_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *AlertReceiver) GetName() string {
@@ -2257,7 +2339,7 @@ const file_weir_v1_watch_proto_rawDesc = "" +
 	"\x06window\x18\x01 \x01(\tR\x06window\x12\x16\n" +
 	"\x06domain\x18\x02 \x01(\tR\x06domain\x12\x16\n" +
 	"\x06policy\x18\x03 \x01(\tR\x06policy\x12\x14\n" +
-	"\x05limit\x18\x04 \x01(\rR\x05limit\"\xac\x02\n" +
+	"\x05limit\x18\x04 \x01(\rR\x05limit\"\xd3\x02\n" +
 	"\x10GetStatsResponse\x12\x14\n" +
 	"\x05nodes\x18\x01 \x03(\tR\x05nodes\x12\x18\n" +
 	"\amissing\x18\x02 \x03(\tR\amissing\x12\x16\n" +
@@ -2266,12 +2348,18 @@ const file_weir_v1_watch_proto_rawDesc = "" +
 	"\x06totals\x18\x05 \x01(\v2\x14.weir.v1.CheckCountsR\x06totals\x12,\n" +
 	"\x06series\x18\x06 \x03(\v2\x14.weir.v1.CheckCountsR\x06series\x121\n" +
 	"\bpolicies\x18\a \x03(\v2\x15.weir.v1.PolicyCountsR\bpolicies\x12-\n" +
-	"\baccuracy\x18\b \x01(\v2\x11.weir.v1.AccuracyR\baccuracy\"g\n" +
+	"\baccuracy\x18\b \x01(\v2\x11.weir.v1.AccuracyR\baccuracy\x12%\n" +
+	"\x04gaps\x18\t \x03(\v2\x11.weir.v1.StatsGapR\x04gaps\"\x7f\n" +
+	"\bStatsGap\x12\x17\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12.\n" +
+	"\x04from\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04from\x12*\n" +
+	"\x02to\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x02to\"\x83\x01\n" +
 	"\bAccuracy\x12\x16\n" +
 	"\x06judged\x18\x01 \x01(\x04R\x06judged\x12\x12\n" +
 	"\x04over\x18\x02 \x01(\x04R\x04over\x12\x14\n" +
 	"\x05under\x18\x03 \x01(\x04R\x05under\x12\x19\n" +
-	"\bleft_out\x18\x04 \x01(\x04R\aleftOut\"\x84\x02\n" +
+	"\bleft_out\x18\x04 \x01(\x04R\aleftOut\x12\x1a\n" +
+	"\bdegraded\x18\x05 \x01(\x04R\bdegraded\"\x84\x02\n" +
 	"\vCheckCounts\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x16\n" +
 	"\x06checks\x18\x02 \x01(\x04R\x06checks\x12\x18\n" +
@@ -2478,107 +2566,111 @@ func file_weir_v1_watch_proto_rawDescGZIP() []byte {
 	return file_weir_v1_watch_proto_rawDescData
 }
 
-var file_weir_v1_watch_proto_msgTypes = make([]protoimpl.MessageInfo, 30)
+var file_weir_v1_watch_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
 var file_weir_v1_watch_proto_goTypes = []any{
 	(*GetStatsRequest)(nil),         // 0: weir.v1.GetStatsRequest
 	(*GetStatsResponse)(nil),        // 1: weir.v1.GetStatsResponse
-	(*Accuracy)(nil),                // 2: weir.v1.Accuracy
-	(*CheckCounts)(nil),             // 3: weir.v1.CheckCounts
-	(*PolicyCounts)(nil),            // 4: weir.v1.PolicyCounts
-	(*GetTopKeysRequest)(nil),       // 5: weir.v1.GetTopKeysRequest
-	(*GetTopKeysResponse)(nil),      // 6: weir.v1.GetTopKeysResponse
-	(*TopKey)(nil),                  // 7: weir.v1.TopKey
-	(*GetUsageRequest)(nil),         // 8: weir.v1.GetUsageRequest
-	(*GetUsageResponse)(nil),        // 9: weir.v1.GetUsageResponse
-	(*UsageRow)(nil),                // 10: weir.v1.UsageRow
-	(*ListViolationsRequest)(nil),   // 11: weir.v1.ListViolationsRequest
-	(*ListViolationsResponse)(nil),  // 12: weir.v1.ListViolationsResponse
-	(*Violation)(nil),               // 13: weir.v1.Violation
-	(*StreamViolationsRequest)(nil), // 14: weir.v1.StreamViolationsRequest
-	(*ViolationEvent)(nil),          // 15: weir.v1.ViolationEvent
-	(*ForgetRequest)(nil),           // 16: weir.v1.ForgetRequest
-	(*ForgetResponse)(nil),          // 17: weir.v1.ForgetResponse
-	(*GetCostRequest)(nil),          // 18: weir.v1.GetCostRequest
-	(*GetCostResponse)(nil),         // 19: weir.v1.GetCostResponse
-	(*DomainCost)(nil),              // 20: weir.v1.DomainCost
-	(*ListAlertsRequest)(nil),       // 21: weir.v1.ListAlertsRequest
-	(*ListAlertsResponse)(nil),      // 22: weir.v1.ListAlertsResponse
-	(*Alert)(nil),                   // 23: weir.v1.Alert
-	(*AlertReceiver)(nil),           // 24: weir.v1.AlertReceiver
-	nil,                             // 25: weir.v1.TopKey.KeyEntry
-	nil,                             // 26: weir.v1.Violation.KeyEntry
-	nil,                             // 27: weir.v1.Violation.AttributesEntry
-	nil,                             // 28: weir.v1.ForgetResponse.BillsEntry
-	nil,                             // 29: weir.v1.Alert.LabelsEntry
-	(*timestamppb.Timestamp)(nil),   // 30: google.protobuf.Timestamp
-	(*Silence)(nil),                 // 31: weir.v1.Silence
-	(*Billing)(nil),                 // 32: weir.v1.Billing
-	(*GetLedgerRequest)(nil),        // 33: weir.v1.GetLedgerRequest
-	(*PurgeLedgerRequest)(nil),      // 34: weir.v1.PurgeLedgerRequest
-	(*ListLossesRequest)(nil),       // 35: weir.v1.ListLossesRequest
-	(*AcceptLossesRequest)(nil),     // 36: weir.v1.AcceptLossesRequest
-	(*GetLedgerResponse)(nil),       // 37: weir.v1.GetLedgerResponse
-	(*PurgeLedgerResponse)(nil),     // 38: weir.v1.PurgeLedgerResponse
-	(*Losses)(nil),                  // 39: weir.v1.Losses
+	(*StatsGap)(nil),                // 2: weir.v1.StatsGap
+	(*Accuracy)(nil),                // 3: weir.v1.Accuracy
+	(*CheckCounts)(nil),             // 4: weir.v1.CheckCounts
+	(*PolicyCounts)(nil),            // 5: weir.v1.PolicyCounts
+	(*GetTopKeysRequest)(nil),       // 6: weir.v1.GetTopKeysRequest
+	(*GetTopKeysResponse)(nil),      // 7: weir.v1.GetTopKeysResponse
+	(*TopKey)(nil),                  // 8: weir.v1.TopKey
+	(*GetUsageRequest)(nil),         // 9: weir.v1.GetUsageRequest
+	(*GetUsageResponse)(nil),        // 10: weir.v1.GetUsageResponse
+	(*UsageRow)(nil),                // 11: weir.v1.UsageRow
+	(*ListViolationsRequest)(nil),   // 12: weir.v1.ListViolationsRequest
+	(*ListViolationsResponse)(nil),  // 13: weir.v1.ListViolationsResponse
+	(*Violation)(nil),               // 14: weir.v1.Violation
+	(*StreamViolationsRequest)(nil), // 15: weir.v1.StreamViolationsRequest
+	(*ViolationEvent)(nil),          // 16: weir.v1.ViolationEvent
+	(*ForgetRequest)(nil),           // 17: weir.v1.ForgetRequest
+	(*ForgetResponse)(nil),          // 18: weir.v1.ForgetResponse
+	(*GetCostRequest)(nil),          // 19: weir.v1.GetCostRequest
+	(*GetCostResponse)(nil),         // 20: weir.v1.GetCostResponse
+	(*DomainCost)(nil),              // 21: weir.v1.DomainCost
+	(*ListAlertsRequest)(nil),       // 22: weir.v1.ListAlertsRequest
+	(*ListAlertsResponse)(nil),      // 23: weir.v1.ListAlertsResponse
+	(*Alert)(nil),                   // 24: weir.v1.Alert
+	(*AlertReceiver)(nil),           // 25: weir.v1.AlertReceiver
+	nil,                             // 26: weir.v1.TopKey.KeyEntry
+	nil,                             // 27: weir.v1.Violation.KeyEntry
+	nil,                             // 28: weir.v1.Violation.AttributesEntry
+	nil,                             // 29: weir.v1.ForgetResponse.BillsEntry
+	nil,                             // 30: weir.v1.Alert.LabelsEntry
+	(*timestamppb.Timestamp)(nil),   // 31: google.protobuf.Timestamp
+	(*Silence)(nil),                 // 32: weir.v1.Silence
+	(*Billing)(nil),                 // 33: weir.v1.Billing
+	(*GetLedgerRequest)(nil),        // 34: weir.v1.GetLedgerRequest
+	(*PurgeLedgerRequest)(nil),      // 35: weir.v1.PurgeLedgerRequest
+	(*ListLossesRequest)(nil),       // 36: weir.v1.ListLossesRequest
+	(*AcceptLossesRequest)(nil),     // 37: weir.v1.AcceptLossesRequest
+	(*GetLedgerResponse)(nil),       // 38: weir.v1.GetLedgerResponse
+	(*PurgeLedgerResponse)(nil),     // 39: weir.v1.PurgeLedgerResponse
+	(*Losses)(nil),                  // 40: weir.v1.Losses
 }
 var file_weir_v1_watch_proto_depIdxs = []int32{
-	3,  // 0: weir.v1.GetStatsResponse.totals:type_name -> weir.v1.CheckCounts
-	3,  // 1: weir.v1.GetStatsResponse.series:type_name -> weir.v1.CheckCounts
-	4,  // 2: weir.v1.GetStatsResponse.policies:type_name -> weir.v1.PolicyCounts
-	2,  // 3: weir.v1.GetStatsResponse.accuracy:type_name -> weir.v1.Accuracy
-	30, // 4: weir.v1.CheckCounts.time:type_name -> google.protobuf.Timestamp
-	7,  // 5: weir.v1.GetTopKeysResponse.keys:type_name -> weir.v1.TopKey
-	30, // 6: weir.v1.GetTopKeysResponse.since:type_name -> google.protobuf.Timestamp
-	25, // 7: weir.v1.TopKey.key:type_name -> weir.v1.TopKey.KeyEntry
-	10, // 8: weir.v1.GetUsageResponse.rows:type_name -> weir.v1.UsageRow
-	30, // 9: weir.v1.GetUsageResponse.since:type_name -> google.protobuf.Timestamp
-	30, // 10: weir.v1.ListViolationsRequest.since:type_name -> google.protobuf.Timestamp
-	13, // 11: weir.v1.ListViolationsResponse.violations:type_name -> weir.v1.Violation
-	30, // 12: weir.v1.Violation.since:type_name -> google.protobuf.Timestamp
-	30, // 13: weir.v1.Violation.last:type_name -> google.protobuf.Timestamp
-	26, // 14: weir.v1.Violation.key:type_name -> weir.v1.Violation.KeyEntry
-	27, // 15: weir.v1.Violation.attributes:type_name -> weir.v1.Violation.AttributesEntry
-	13, // 16: weir.v1.ViolationEvent.violation:type_name -> weir.v1.Violation
-	28, // 17: weir.v1.ForgetResponse.bills:type_name -> weir.v1.ForgetResponse.BillsEntry
-	20, // 18: weir.v1.GetCostResponse.totals:type_name -> weir.v1.DomainCost
-	20, // 19: weir.v1.GetCostResponse.domains:type_name -> weir.v1.DomainCost
-	30, // 20: weir.v1.ListAlertsResponse.judged:type_name -> google.protobuf.Timestamp
-	23, // 21: weir.v1.ListAlertsResponse.alerts:type_name -> weir.v1.Alert
-	24, // 22: weir.v1.ListAlertsResponse.receivers:type_name -> weir.v1.AlertReceiver
-	31, // 23: weir.v1.ListAlertsResponse.silences:type_name -> weir.v1.Silence
-	29, // 24: weir.v1.Alert.labels:type_name -> weir.v1.Alert.LabelsEntry
-	30, // 25: weir.v1.Alert.since:type_name -> google.protobuf.Timestamp
-	30, // 26: weir.v1.Alert.silenced_until:type_name -> google.protobuf.Timestamp
-	32, // 27: weir.v1.ForgetResponse.BillsEntry.value:type_name -> weir.v1.Billing
-	0,  // 28: weir.v1.Watch.GetStats:input_type -> weir.v1.GetStatsRequest
-	5,  // 29: weir.v1.Watch.GetTopKeys:input_type -> weir.v1.GetTopKeysRequest
-	8,  // 30: weir.v1.Watch.GetUsage:input_type -> weir.v1.GetUsageRequest
-	33, // 31: weir.v1.Watch.GetLedger:input_type -> weir.v1.GetLedgerRequest
-	34, // 32: weir.v1.Watch.PurgeLedger:input_type -> weir.v1.PurgeLedgerRequest
-	35, // 33: weir.v1.Watch.ListLosses:input_type -> weir.v1.ListLossesRequest
-	36, // 34: weir.v1.Watch.AcceptLosses:input_type -> weir.v1.AcceptLossesRequest
-	11, // 35: weir.v1.Watch.ListViolations:input_type -> weir.v1.ListViolationsRequest
-	14, // 36: weir.v1.Watch.StreamViolations:input_type -> weir.v1.StreamViolationsRequest
-	16, // 37: weir.v1.Watch.Forget:input_type -> weir.v1.ForgetRequest
-	18, // 38: weir.v1.Watch.GetCost:input_type -> weir.v1.GetCostRequest
-	21, // 39: weir.v1.Watch.ListAlerts:input_type -> weir.v1.ListAlertsRequest
-	1,  // 40: weir.v1.Watch.GetStats:output_type -> weir.v1.GetStatsResponse
-	6,  // 41: weir.v1.Watch.GetTopKeys:output_type -> weir.v1.GetTopKeysResponse
-	9,  // 42: weir.v1.Watch.GetUsage:output_type -> weir.v1.GetUsageResponse
-	37, // 43: weir.v1.Watch.GetLedger:output_type -> weir.v1.GetLedgerResponse
-	38, // 44: weir.v1.Watch.PurgeLedger:output_type -> weir.v1.PurgeLedgerResponse
-	39, // 45: weir.v1.Watch.ListLosses:output_type -> weir.v1.Losses
-	39, // 46: weir.v1.Watch.AcceptLosses:output_type -> weir.v1.Losses
-	12, // 47: weir.v1.Watch.ListViolations:output_type -> weir.v1.ListViolationsResponse
-	15, // 48: weir.v1.Watch.StreamViolations:output_type -> weir.v1.ViolationEvent
-	17, // 49: weir.v1.Watch.Forget:output_type -> weir.v1.ForgetResponse
-	19, // 50: weir.v1.Watch.GetCost:output_type -> weir.v1.GetCostResponse
-	22, // 51: weir.v1.Watch.ListAlerts:output_type -> weir.v1.ListAlertsResponse
-	40, // [40:52] is the sub-list for method output_type
-	28, // [28:40] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	4,  // 0: weir.v1.GetStatsResponse.totals:type_name -> weir.v1.CheckCounts
+	4,  // 1: weir.v1.GetStatsResponse.series:type_name -> weir.v1.CheckCounts
+	5,  // 2: weir.v1.GetStatsResponse.policies:type_name -> weir.v1.PolicyCounts
+	3,  // 3: weir.v1.GetStatsResponse.accuracy:type_name -> weir.v1.Accuracy
+	2,  // 4: weir.v1.GetStatsResponse.gaps:type_name -> weir.v1.StatsGap
+	31, // 5: weir.v1.StatsGap.from:type_name -> google.protobuf.Timestamp
+	31, // 6: weir.v1.StatsGap.to:type_name -> google.protobuf.Timestamp
+	31, // 7: weir.v1.CheckCounts.time:type_name -> google.protobuf.Timestamp
+	8,  // 8: weir.v1.GetTopKeysResponse.keys:type_name -> weir.v1.TopKey
+	31, // 9: weir.v1.GetTopKeysResponse.since:type_name -> google.protobuf.Timestamp
+	26, // 10: weir.v1.TopKey.key:type_name -> weir.v1.TopKey.KeyEntry
+	11, // 11: weir.v1.GetUsageResponse.rows:type_name -> weir.v1.UsageRow
+	31, // 12: weir.v1.GetUsageResponse.since:type_name -> google.protobuf.Timestamp
+	31, // 13: weir.v1.ListViolationsRequest.since:type_name -> google.protobuf.Timestamp
+	14, // 14: weir.v1.ListViolationsResponse.violations:type_name -> weir.v1.Violation
+	31, // 15: weir.v1.Violation.since:type_name -> google.protobuf.Timestamp
+	31, // 16: weir.v1.Violation.last:type_name -> google.protobuf.Timestamp
+	27, // 17: weir.v1.Violation.key:type_name -> weir.v1.Violation.KeyEntry
+	28, // 18: weir.v1.Violation.attributes:type_name -> weir.v1.Violation.AttributesEntry
+	14, // 19: weir.v1.ViolationEvent.violation:type_name -> weir.v1.Violation
+	29, // 20: weir.v1.ForgetResponse.bills:type_name -> weir.v1.ForgetResponse.BillsEntry
+	21, // 21: weir.v1.GetCostResponse.totals:type_name -> weir.v1.DomainCost
+	21, // 22: weir.v1.GetCostResponse.domains:type_name -> weir.v1.DomainCost
+	31, // 23: weir.v1.ListAlertsResponse.judged:type_name -> google.protobuf.Timestamp
+	24, // 24: weir.v1.ListAlertsResponse.alerts:type_name -> weir.v1.Alert
+	25, // 25: weir.v1.ListAlertsResponse.receivers:type_name -> weir.v1.AlertReceiver
+	32, // 26: weir.v1.ListAlertsResponse.silences:type_name -> weir.v1.Silence
+	30, // 27: weir.v1.Alert.labels:type_name -> weir.v1.Alert.LabelsEntry
+	31, // 28: weir.v1.Alert.since:type_name -> google.protobuf.Timestamp
+	31, // 29: weir.v1.Alert.silenced_until:type_name -> google.protobuf.Timestamp
+	33, // 30: weir.v1.ForgetResponse.BillsEntry.value:type_name -> weir.v1.Billing
+	0,  // 31: weir.v1.Watch.GetStats:input_type -> weir.v1.GetStatsRequest
+	6,  // 32: weir.v1.Watch.GetTopKeys:input_type -> weir.v1.GetTopKeysRequest
+	9,  // 33: weir.v1.Watch.GetUsage:input_type -> weir.v1.GetUsageRequest
+	34, // 34: weir.v1.Watch.GetLedger:input_type -> weir.v1.GetLedgerRequest
+	35, // 35: weir.v1.Watch.PurgeLedger:input_type -> weir.v1.PurgeLedgerRequest
+	36, // 36: weir.v1.Watch.ListLosses:input_type -> weir.v1.ListLossesRequest
+	37, // 37: weir.v1.Watch.AcceptLosses:input_type -> weir.v1.AcceptLossesRequest
+	12, // 38: weir.v1.Watch.ListViolations:input_type -> weir.v1.ListViolationsRequest
+	15, // 39: weir.v1.Watch.StreamViolations:input_type -> weir.v1.StreamViolationsRequest
+	17, // 40: weir.v1.Watch.Forget:input_type -> weir.v1.ForgetRequest
+	19, // 41: weir.v1.Watch.GetCost:input_type -> weir.v1.GetCostRequest
+	22, // 42: weir.v1.Watch.ListAlerts:input_type -> weir.v1.ListAlertsRequest
+	1,  // 43: weir.v1.Watch.GetStats:output_type -> weir.v1.GetStatsResponse
+	7,  // 44: weir.v1.Watch.GetTopKeys:output_type -> weir.v1.GetTopKeysResponse
+	10, // 45: weir.v1.Watch.GetUsage:output_type -> weir.v1.GetUsageResponse
+	38, // 46: weir.v1.Watch.GetLedger:output_type -> weir.v1.GetLedgerResponse
+	39, // 47: weir.v1.Watch.PurgeLedger:output_type -> weir.v1.PurgeLedgerResponse
+	40, // 48: weir.v1.Watch.ListLosses:output_type -> weir.v1.Losses
+	40, // 49: weir.v1.Watch.AcceptLosses:output_type -> weir.v1.Losses
+	13, // 50: weir.v1.Watch.ListViolations:output_type -> weir.v1.ListViolationsResponse
+	16, // 51: weir.v1.Watch.StreamViolations:output_type -> weir.v1.ViolationEvent
+	18, // 52: weir.v1.Watch.Forget:output_type -> weir.v1.ForgetResponse
+	20, // 53: weir.v1.Watch.GetCost:output_type -> weir.v1.GetCostResponse
+	23, // 54: weir.v1.Watch.ListAlerts:output_type -> weir.v1.ListAlertsResponse
+	43, // [43:55] is the sub-list for method output_type
+	31, // [31:43] is the sub-list for method input_type
+	31, // [31:31] is the sub-list for extension type_name
+	31, // [31:31] is the sub-list for extension extendee
+	0,  // [0:31] is the sub-list for field type_name
 }
 
 func init() { file_weir_v1_watch_proto_init() }
@@ -2594,7 +2686,7 @@ func file_weir_v1_watch_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_weir_v1_watch_proto_rawDesc), len(file_weir_v1_watch_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   30,
+			NumMessages:   31,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

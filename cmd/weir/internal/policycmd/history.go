@@ -116,7 +116,7 @@ type rollbackCmd struct {
 	nodes.Flags
 	Domain   string `arg:"" optional:"" help:"The domain."`
 	InDomain string `name:"domain" placeholder:"NAME" help:"The domain, as an alternative to the argument."`
-	To       uint64 `required:"" placeholder:"N" help:"Policy version to go back to."`
+	To       uint64 `placeholder:"N" help:"Policy version to go back to; default: the domain's previous document."`
 	Reason   string `placeholder:"TEXT" help:"Reason to record in the history; required except with --dry-run."`
 	Yes      bool   `short:"y" help:"Do not ask for confirmation."`
 	DryRun   bool   `help:"Print the plan only."`
@@ -126,10 +126,11 @@ type rollbackCmd struct {
 
 // Help is shown by --help.
 func (rollbackCmd) Help() string {
-	return `Applies the document that the domain had at an earlier version as a new version. Counts, other domains, clients and lists are not changed. Prints the plan and asks for confirmation.
+	return `Applies the document that the domain had at an earlier version as a new version. Counts, other domains, clients and lists are not changed. Prints the plan and asks for confirmation. A second rollback without --to undoes the first.
 
-Example:
+Examples:
 
+  weir policy rollback shop-api --reason "checkout is refused"
   weir policy rollback shop-api --to 12 --reason "checkout is refused"`
 }
 
@@ -139,7 +140,7 @@ func (c *rollbackCmd) Run(ctx context.Context, s *console.Streams) error {
 	req.Force = c.Force
 	switch {
 	case req.Domain == "":
-		return console.Usage("name the domain, as weir policy rollback shop-api --to 12")
+		return console.Usage("name the domain, as weir policy rollback shop-api")
 	case req.ChangeReason == "" && !c.DryRun:
 		return console.Usage("give --reason: the history has to say why the domain went back")
 	}

@@ -27,7 +27,7 @@ type Policy struct {
 	Diff      diffCmd      `cmd:"" set:"timeout=60s" help:"Show what applying documents would change, or what changed between versions."`
 	History   historyCmd   `cmd:"" help:"List the changes that were made."`
 	Show      showCmd      `cmd:"" help:"Print a domain's document as it was at a version."`
-	Rollback  rollbackCmd  `cmd:"" set:"timeout=60s" help:"Bring back the document that a domain had at a version."`
+	Rollback  rollbackCmd  `cmd:"" set:"timeout=60s" help:"Bring back an earlier document of a domain."`
 	Rollout   rolloutCmd   `cmd:"" help:"Try documents on a growing part of the keys, and compare."`
 	Emergency emergencyCmd `cmd:"" help:"Tighten limits or switch policies off, for a time."`
 	Explain   explainCmd   `cmd:"" help:"Show which policies apply to a request, and why."`

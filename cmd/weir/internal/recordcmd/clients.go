@@ -74,6 +74,9 @@ func changeRecords(ctx context.Context, s *console.Streams, flags *nodes.Flags, 
 	for _, warning := range r.GetWarnings() {
 		s.Warn("%s", warning)
 	}
+	for _, note := range r.GetNotes() {
+		s.Note("%s", note)
+	}
 	if s.JSON {
 		answer := map[string]any{"policy_version": r.GetPolicyVersion(), "records": 1}
 		if r.GetCreated() || len(r.GetChanges()) > 0 {
@@ -310,6 +313,7 @@ const maxChange = 1 << 20
 // Write makes changes of clients or of lists, as many at a time as fit, and prints the last version.
 func Write(ctx context.Context, s *console.Streams, flags *nodes.Flags, changes []*weirv1.RecordChange, reason string) error {
 	version, begin, size, removed := uint64(0), 0, 0, 0
+	noted := map[string]bool{}
 	for i := range changes {
 		if changes[i].GetRemoveClient() != nil || changes[i].GetRemoveList() != nil {
 			removed++
@@ -324,6 +328,12 @@ func Write(ctx context.Context, s *console.Streams, flags *nodes.Flags, changes 
 		}
 		for _, warning := range r.GetWarnings() {
 			s.Warn("%s", warning)
+		}
+		for _, note := range r.GetNotes() {
+			if !noted[note] {
+				s.Note("%s", note)
+			}
+			noted[note] = true
 		}
 		version, begin, size = r.GetPolicyVersion(), i+1, 0
 	}

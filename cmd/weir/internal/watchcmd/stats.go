@@ -20,7 +20,7 @@ type Stats struct {
 
 // Help is shown by --help.
 func (Stats) Help() string {
-	return `Prints exact counts of the checks of all nodes, in total and by policy. SHADOW counts the checks that a shadow policy would have denied. ACCURACY covers a few sampled keys of all domains, and needs the scope *: OVER counts checks that were allowed wrongly, and UNDER those that were denied wrongly.
+	return `Prints the counts of the checks of all nodes, in total and by policy. They are not sampled. A warning names a node that does not respond, or has lost counts in a crash. SHADOW counts the checks that a shadow policy would have denied. ACCURACY covers a few sampled keys of all domains, and needs the scope *: OVER counts checks that were allowed wrongly, and UNDER those that were denied wrongly.
 
 Examples:
 
@@ -37,6 +37,9 @@ func (c *Stats) Run(ctx context.Context, s *console.Streams) error {
 		return err
 	}
 	warnMissing(s, r.GetMissing())
+	for _, gap := range r.GetGaps() {
+		s.Warn("%s has crashed: the checks received there from %s to %s are left out", gap.GetNodeId(), timeText(gap.GetFrom()), timeText(gap.GetTo()))
+	}
 	if s.JSON {
 		return printJSON(s, r)
 	}
@@ -83,7 +86,7 @@ func printPolicies(s *console.Streams, policies []*weirv1.PolicyCounts) {
 }
 
 func printAccuracy(s *console.Streams, a *weirv1.Accuracy) {
-	if a.GetJudged()+a.GetLeftOut() == 0 {
+	if a.GetJudged()+a.GetLeftOut()+a.GetDegraded() == 0 {
 		return
 	}
 	s.Printf("\n")
@@ -91,4 +94,7 @@ func printAccuracy(s *console.Streams, a *weirv1.Accuracy) {
 	t.Add("sampled keys", console.Grouped(a.GetJudged()), console.Grouped(a.GetOver()), console.Grouped(a.GetUnder()),
 		console.Grouped(a.GetLeftOut()))
 	t.Print(s.Out, "")
+	if a.GetDegraded() > 0 {
+		s.Printf("%s checks of all keys were degraded: they are not evaluated, and may be over or under\n", console.Grouped(a.GetDegraded()))
+	}
 }

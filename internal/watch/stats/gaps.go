@@ -1,0 +1,93 @@
+package stats
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/weir-io/weir/internal/base/ask"
+	"github.com/weir-io/weir/internal/storage/statefile"
+	"github.com/weir-io/weir/internal/watch"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+// maxGaps bounds the gaps of one node. Beyond it, the two oldest become one.
+const maxGaps = 8
+
+// gapsTopic asks a member for the gaps in its counts. Only that field of the response is set.
+var gapsTopic = ask.NewTopic[*weirv1.GetStatsRequest, *weirv1.GetStatsResponse]("watch.stats.gaps")
+
+// A gap is a span of which a crash has lost the counts: from the last save to the next start, in seconds since the Unix epoch.
+type gap struct {
+	From int64 `json:"from"`
+	To   int64 `json:"to"`
+}
+
+// savedGaps is the content of the file of gaps.
+type savedGaps struct {
+	// Saved is the time until which the history on disk is complete. It is 0 after an orderly stop.
+	Saved int64 `json:"saved"`
+	Gaps  []gap `json:"gaps"` // the oldest first
+}
+
+// gaps keeps the gaps of this node. They have a file of their own, so earlier releases can still read the history.
+type gaps struct {
+	file *statefile.File
+
+	mu  sync.Mutex
+	all []gap // guarded by mu, and never changed in place
+}
+
+// load reads the gaps, adds one if the last process has crashed, and records that this one runs.
+func (g *gaps) load(now int64) {
+	var last savedGaps
+	g.file.Load(func(content []byte) error { return json.Unmarshal(content, &last) })
+	oldest := now - int64(watch.Week.Length/time.Second)
+	all := slices.DeleteFunc(last.Gaps, func(old gap) bool { return old.To < oldest })
+	if last.Saved != 0 {
+		all = append(all, gap{From: min(last.Saved, now), To: now})
+	}
+	for len(all) > maxGaps {
+		all[1].From = all[0].From
+		all = all[1:]
+	}
+	g.mu.Lock()
+	g.all = all
+	g.mu.Unlock()
+	g.save(now)
+}
+
+func (g *gaps) list() []gap {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.all
+}
+
+// save records the time until which the history is saved, or 0 if it is saved for good.
+func (g *gaps) save(until int64) {
+	content, _ := json.Marshal(savedGaps{Saved: until, Gaps: g.list()}) // it has only numbers
+	g.file.Save(content)
+}
+
+func (s *Series) answerGaps(context.Context, *weirv1.GetStatsRequest) (*weirv1.GetStatsResponse, error) {
+	out := &weirv1.GetStatsResponse{}
+	for _, g := range s.gaps.list() {
+		from, to := &timestamppb.Timestamp{Seconds: g.From}, &timestamppb.Timestamp{Seconds: g.To}
+		out.Gaps = append(out.Gaps, &weirv1.StatsGap{NodeId: s.cfg.NodeID, From: from, To: to})
+	}
+	return out, nil
+}
+
+// Gaps returns the spans within a window of which members have lost their counts. Nodes of v0.9.0 and earlier report none.
+func (s *Series) Gaps(ctx context.Context, w watch.Window) (found []*weirv1.StatsGap) {
+	answers, _ := watch.Ask(ctx, s.asker, gapsTopic, &weirv1.GetStatsRequest{}) // an empty message can be encoded
+	start := s.now() - int64(w.Length/time.Second)
+	for _, answer := range answers.Of {
+		found = append(found, answer.GetGaps()...)
+	}
+	return slices.DeleteFunc(found, func(g *weirv1.StatsGap) bool { return g.GetTo().GetSeconds() < start })
+}
