@@ -32,6 +32,9 @@ func (c *Client) Check(ctx context.Context, r Request) (Verdict, error) {
 	if r.reservationID != "" && errors.Is(err, ErrUnknownOutcome) {
 		c.cancelSoon(r)
 	}
+	if lacksAnswer(err) && r.Limit.mistake() != nil {
+		return checked(Verdict{Err: r.Limit.mistake()})
+	}
 	leftToAsync := r.byCounts && errors.Is(err, ErrNoNode)
 	if r.fallsBack && lacksAnswer(err) && !leftToAsync {
 		r.sent = sentCheckOf(transport.UnansweredID(err), asked)

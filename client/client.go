@@ -38,6 +38,7 @@ type Client struct {
 	link     *inprocess.Link
 	fallback inprocess.Fallback
 
+	rates   rateCache
 	outbox  outbox
 	memory  *memory
 	backlog backlog

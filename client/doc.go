@@ -16,6 +16,7 @@
 // [Client.Report] and [Client.Refund] correct what was counted. An [Async] answers without waiting
 // for a node while a key is far from its limits. With [FailLocal], limits go on while no node answers.
 //
+// [Client.Limit] and [LimitMiddleware] need only a rate, such as "10/m", and no policy.
 // [Middleware] puts an http.Handler behind limits, [UnaryServerInterceptor] and the other
 // interceptors a gRPC server or client.
 //

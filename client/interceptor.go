@@ -162,6 +162,8 @@ func (g *gate) enter(ctx context.Context, method string) (own context.Context, e
 		switch code := status.Code(err); {
 		case ctx.Err() != nil:
 			return nil, nil, status.FromContextError(ctx.Err()).Err()
+		case isMistake(err):
+			return nil, nil, status.Error(codes.Internal, "the rate limit of this service is misconfigured: its log has the cause")
 		case code == codes.InvalidArgument || code == codes.ResourceExhausted: // it must not be a way around the limit
 			return nil, nil, status.Error(codes.InvalidArgument, "the call cannot be told apart from others: "+status.Convert(err).Message())
 		case g.opts.NoAnswer == FailClosed:

@@ -110,6 +110,8 @@ type MiddlewareOptions struct {
 //     that the node refuses as malformed is answered 400 in either mode: it must not be
 //     a way around the limit. Values of more than 2,048 bytes and those that are not
 //     UTF-8 are replaced by their hash, and [httpattr.Ends] is added for globs.
+//   - If the check is invalid by a mistake of the program, such as a [Limit] without a name, the answer is 500 in
+//     every mode, and OnError gets the cause. A Limit's long key counts by its hash.
 //   - The answer is also 400 if the check has an attribute twice, or has a path and the
 //     request's target is [httpattr.Ambiguous].
 //   - If the check has the request's path and that has "%2F", it counts both with a slash in that place
@@ -299,6 +301,10 @@ func ambiguous(r *http.Request, attributes []Attribute) (name string, cause urlp
 // checkable replaces values that a check would refuse by ones of their own: clients choose
 // most of them, and an error would be a way around the limit.
 func checkable(r Request) Request {
+	if r.Limit != nil && len(r.Limit.Key) > bounds.MaxValue {
+		r.Limit = new(*r.Limit)
+		r.Limit.Key = []byte(httpattr.Value(string(r.Limit.Key)))
+	}
 	if !slices.ContainsFunc(r.Attributes, func(a Attribute) bool {
 		return isEnds(a) || a.Value != "" && httpattr.Value(a.Value) != a.Value
 	}) {
@@ -367,6 +373,9 @@ func (m *middleware) undecided(w http.ResponseWriter, r *http.Request, next http
 	case urlpath.CauseOf(err) != "":
 		refuse(r)
 		write(w, httpverdict.StatusMalformed, httpverdict.Refusal(httpverdict.StatusMalformed, string(urlpath.CauseOf(err))))
+	case isMistake(err):
+		refuse(r)
+		write(w, http.StatusInternalServerError, []byte(mistakeProblem))
 	case code == codes.InvalidArgument, code == codes.ResourceExhausted: // malformed, or too large a message
 		refuse(r)
 		write(w, httpverdict.StatusMalformed, httpverdict.Malformed(httpverdict.StatusMalformed, "value of an attribute"))

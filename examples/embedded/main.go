@@ -15,27 +15,18 @@ import (
 	"github.com/weir-io/weir/node/embedded"
 )
 
-const policies = `
-domain: shop
-policies:
-  - name: per-user
-    key: [user]
-    limits: [{algorithm: fixed_window, rate: 100/d}]
-`
-
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	weir, err := embedded.Start(ctx, embedded.Config{
-		Policies: policies, Join: []string{"shop:7946"}, Secret: os.Getenv("SECRET"),
+		Join: []string{"shop:7946"}, Secret: os.Getenv("SECRET"),
 	})
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer func() { _ = weir.Close(ctx) }() // hands the counts to the other instances
 
-	request := client.HTTPRequest("shop", client.FromHeader("user", "X-User"))
-	limit := client.Middleware(weir.Client(), request, client.MiddlewareOptions{})
+	limit := client.LimitMiddleware(weir.Client(), "shop", "100/d", user, client.LimitOptions{Name: "all"})
 	server := &http.Server{Addr: ":8080", Handler: limit(http.HandlerFunc(hello))}
 	go func() { log.Print(server.ListenAndServe()); stop() }()
 	<-ctx.Done()
@@ -43,5 +34,7 @@ func main() {
 	defer cancel()
 	_ = server.Shutdown(grace)
 }
+
+func user(r *http.Request) string { return r.Header.Get("X-User") }
 
 func hello(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "hello\n") }
