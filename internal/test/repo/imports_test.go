@@ -47,6 +47,7 @@ var apart = []struct {
 		"proto", "bounds", "httpattr", "httpverdict", "internal/base/errreason",
 		"internal/attribute/urlpath", "internal/base/loopback", "internal/base/netstack", "internal/security/usertoken",
 		"internal/base/await", "internal/base/socket", "internal/base/inprocess",
+		"internal/base/ratetext", "internal/file/filetext", "bucket/limit",
 	}, "the client stands apart: it imports the protocol and leaf packages alone"},
 	{"chaos/oracle", "", nil, "the oracle shares no code with what it judges"},
 }
