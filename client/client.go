@@ -119,7 +119,8 @@ func WithSharedFrames() Option {
 }
 
 // WithRoundRobin sends calls to the nodes in turn. By default calls stay at the node that answered
-// last, which puts more of them into each frame.
+// last, which puts more of them into each frame, and clients spread over the addresses of a
+// dns:/// name. Use it if a single client makes more checks than one node can take.
 func WithRoundRobin() Option {
 	return func(s *settings) { s.roundRobin = true }
 }
@@ -163,8 +164,11 @@ func WithLookUp(lookUp func(ctx context.Context, host string) (addrs []string, e
 
 // Dial returns a client of the nodes at the given gRPC addresses. Each is host:port, or
 // dns:///name:port for all addresses that a name has, which are looked up again while the
-// client lives. It does not wait for any node: connections are made by the first calls, and
-// made again when they break.
+// client lives. The given addresses are tried in their order. Those of a name are ranked at
+// random, so that clients spread over them.
+//
+// Dial does not wait for any node: connections are made by the first calls, and made again
+// when they break.
 func Dial(addrs ...string) (*Client, error) {
 	return New(addrs)
 }

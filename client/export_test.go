@@ -16,6 +16,16 @@ func SetCallAge(t *testing.T, age time.Duration) {
 	t.Cleanup(func() { transport.CallAge = before })
 }
 
+// SeedRankings makes the clients of a test that runs alone rank addresses in the same orders in each run.
+func SeedRankings(t *testing.T) {
+	before, clients := transport.NewSeed, 0
+	transport.NewSeed = func() string {
+		clients++
+		return fmt.Sprintf("client %d ", clients)
+	}
+	t.Cleanup(func() { transport.NewSeed = before })
+}
+
 // SetAskTimeout changes how long the requests of an Async wait for a node. None may be under way.
 func SetAskTimeout(a *Async, d time.Duration) { a.askTimeout = d }
 

@@ -155,6 +155,23 @@ func TestRollingUpdateOfANameLosesNoCheck(t *testing.T) {
 	}
 }
 
+func TestCheckReachesAddressesThatHaveReplacedAllKnownOnes(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		var nodes changingName
+		old := nodes.serve(t, "127.0.1.1")
+		nodes.serve(t, "127.0.1.2")
+		nodes.set("127.0.1.1")
+		c := nodes.client(t)
+		failed := failuresDuring(t, c, 2*time.Second)
+		nodes.set("127.0.1.2")
+		old.grpc.Stop()
+		time.Sleep(10 * time.Millisecond)
+		if failed += failuresDuring(t, c, time.Second); failed > 0 {
+			t.Errorf("%d checks got no verdict, want 0", failed)
+		}
+	})
+}
+
 func TestLookupsAreBoundedWhileNodesStayDown(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		var nodes changingName

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"google.golang.org/grpc"
@@ -23,6 +24,8 @@ type server struct {
 	addr   string
 	grpc   *grpc.Server
 	health func(context.Context) // delays answers to probes; set before the first
+
+	unready atomic.Bool // what probes are told
 
 	mu       sync.Mutex
 	check    func(context.Context, *weirv1.CheckRequest) (*weirv1.CheckResponse, error) // guarded by mu
@@ -174,6 +177,9 @@ type probes struct {
 func (p probes) Check(ctx context.Context, _ *healthv1.HealthCheckRequest) (*healthv1.HealthCheckResponse, error) {
 	if p.s.health != nil {
 		p.s.health(ctx)
+	}
+	if p.s.unready.Load() {
+		return &healthv1.HealthCheckResponse{Status: healthv1.HealthCheckResponse_NOT_SERVING}, nil
 	}
 	return &healthv1.HealthCheckResponse{Status: healthv1.HealthCheckResponse_SERVING}, nil
 }

@@ -54,11 +54,11 @@ func (n *instance) makeServers(bound *listeners) error {
 	c, m, guard, tracer := &n.cfg, n.member, n.security.Guard, n.watching.Tracer
 	gate, budget := admission.New(n.answers), n.makeBudget()
 	grpc := grpcapi.New(grpcapi.Config{
-		Limiter: n.limiter, Gate: gate, Budget: budget, Guard: guard, Tracer: tracer, Ready: n.Ready,
+		Limiter: n.limiter, Gate: gate, Budget: budget, Guard: guard, Tracer: tracer, Ready: n.Ready, TakesClients: n.takesClients,
 		AppendHints: ownerhint.Source{Node: n.ID(), Table: m.Cluster.Table, Policies: m.Store.Policies}.Append,
 	})
 	http := httpapi.New(httpapi.Config{
-		Limiter: n.limiter, Gate: gate, Budget: budget, Guard: guard, Tracer: tracer, Ready: n.Ready,
+		Limiter: n.limiter, Gate: gate, Budget: budget, Guard: guard, Tracer: tracer, Ready: n.Ready, TakesClients: n.takesClients,
 		Warning: n.warning, Insecure: c.plaintext(), Unguarded: c.unguarded(), Hosts: c.HTTPHosts,
 		Metrics: n.metrics, Logger: n.log,
 		InService: settle.Probe(settle.Node{

@@ -46,6 +46,20 @@ func (n *instance) Ready() error {
 	return nil
 }
 
+// takesClients returns nil if clients that have a working node may move to this one.
+func (n *instance) takesClients() error {
+	if err := n.Ready(); err != nil {
+		return err
+	}
+	if !n.member.Cluster.Leased() {
+		return errors.New("the node has no lease, so it may be cut off from the cluster")
+	}
+	if n.shed.Overloaded() {
+		return errors.New("the node is overloaded")
+	}
+	return nil
+}
+
 // warning returns what an operator should know of a node that is ready.
 func (n *instance) warning() error {
 	return errors.Join(n.security.Certs.Expired(), n.member.Cluster.Warning())

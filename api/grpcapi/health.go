@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/grpc/health"
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/metadata"
 
 	"github.com/weir-io/weir/clock"
 )
@@ -14,11 +15,16 @@ import (
 // /readyz can then use gRPC at once.
 type currentHealth struct {
 	*health.Server
-	refresh func()
+	refresh      func()
+	takesClients func() error // may be nil
 }
 
 // Check implements the health service.
 func (h currentHealth) Check(ctx context.Context, in *healthv1.HealthCheckRequest) (*healthv1.HealthCheckResponse, error) {
+	rebalances := len(metadata.ValueFromIncomingContext(ctx, "weir-rebalance")) > 0
+	if rebalances && h.takesClients != nil && h.takesClients() != nil {
+		return &healthv1.HealthCheckResponse{Status: healthv1.HealthCheckResponse_NOT_SERVING}, nil
+	}
 	h.refresh()
 	return h.Server.Check(ctx, in)
 }

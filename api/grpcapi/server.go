@@ -46,6 +46,9 @@ type Config struct {
 	// Ready returns nil while the node is ready, else what is missing. Health follows it.
 	// nil = always ready.
 	Ready func() error
+	// TakesClients returns nil if clients may move to the node, else why not. A health check with the metadata
+	// weir-rebalance also follows it. nil = whenever the node is ready.
+	TakesClients func() error
 	// AppendHints appends the fields node and hints to the answer of a stream; nil = there are none.
 	AppendHints func([]byte, *limiter.Batch) []byte
 }
@@ -117,7 +120,7 @@ func New(cfg Config) *Server {
 		grpc.UnknownServiceHandler(handleUnknown),
 	)
 	s.server.RegisterService(recordingErrors(protected(s.guard, s.tracer.Service(limiterService()))), s)
-	healthv1.RegisterHealthServer(guarded{s.server, s.guard}, currentHealth{s.health, s.reportHealth})
+	healthv1.RegisterHealthServer(guarded{s.server, s.guard}, currentHealth{s.health, s.reportHealth, cfg.TakesClients})
 	s.files.serve(guarded{s.server, s.guard})
 	s.reportHealth()
 	return s

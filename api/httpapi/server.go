@@ -53,7 +53,9 @@ type Config struct {
 	Ready func() error
 	// InService takes the place of Ready for /readyz?settled. nil = Ready.
 	InService func(context.Context) error
-	Metrics   prometheus.Gatherer // what /metrics shows; nil = no /metrics
+	// TakesClients takes the place of Ready for /readyz?rebalance. nil = Ready.
+	TakesClients func() error
+	Metrics      prometheus.Gatherer // what /metrics shows; nil = no /metrics
 	// Insecure says that listeners beyond loopback are not encrypted; /healthz shows it.
 	Insecure bool
 	// Unguarded says that callers from beyond loopback need no credentials; /healthz shows it.
@@ -274,6 +276,8 @@ func (s *Server) refuseUnready(w http.ResponseWriter, r *http.Request) bool {
 	var err error
 	if s.cfg.InService != nil && r.URL.Query().Has("settled") {
 		err = s.cfg.InService(r.Context())
+	} else if s.cfg.TakesClients != nil && r.URL.Query().Has("rebalance") {
+		err = s.cfg.TakesClients()
 	} else if s.cfg.Ready != nil {
 		err = s.cfg.Ready()
 	}

@@ -835,6 +835,11 @@ paths:
           allowEmptyValue: true
           schema: {type: string}
           description: With any value, answer 503 after a start until partitions have settled, and then 200 while checks are answered.
+        - name: rebalance
+          in: query
+          allowEmptyValue: true
+          schema: {type: string}
+          description: With any value, also answer 503 while the node is overloaded or has no lease. Clients ask this before they move to the node.
       responses:
         "200": {description: The node is ready., content: {text/plain: {schema: {type: string}}}}
         default: {$ref: "#/components/responses/Problem"}

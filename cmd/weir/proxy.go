@@ -82,7 +82,7 @@ Examples:
 
   weir proxy --policies policies/ --upstream http://127.0.0.1:8080
   weir proxy --upstream http://127.0.0.1:8080 --domain site --no-answer local
-  weir proxy --listen :80 --upstream http://127.0.0.1:8080 --domain site --addr a:7070,b:7070 --attribute api_key=header:X-Api-Key
+  weir proxy --listen :80 --upstream http://127.0.0.1:8080 --domain site --addr dns:///weir.internal:7070 --attribute api_key=header:X-Api-Key
   weir proxy --upstream http://127.0.0.1:8080 --domain llm --api llm
   weir proxy --listen :443 --public-cert fullchain.pem --public-key privkey.pem --upstream http://127.0.0.1:8080 --domain site`
 }

@@ -4,12 +4,14 @@ The clients fail closed, so each check that lacks a verdict shows. The client fo
 """
 
 import contextlib
+import copy
 import functools
 import os
 import socket
 import socketserver
 import subprocess
 import threading
+import time
 import uuid
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future
@@ -77,6 +79,14 @@ class Scene:
         eventually(lambda: any(cable.requests.has_delivered(mark) for cable in self.cables), True)
         return next(cable for cable in self.cables if cable.requests.has_delivered(mark))
 
+    def crowd(self, cables: list[Cable]) -> list["Scene"]:
+        """Opens so many clients of the name that one of three addresses gets none in 1 of 200,000 runs."""
+        clients = [copy.copy(self) for _ in range(33)]
+        for i, client in enumerate(clients):
+            client.name = f"{self.name}-{i}"
+            client.open(cables, self.name)
+        return clients
+
 
 def redirect(cable: Cable, target: str) -> None:
     cable.cut()
@@ -102,6 +112,40 @@ def an_address_leaves(scene: Scene, addresses: int) -> None:
     eventually(lambda: scene.in_use() is left, False, patience=60, pause=0.5)
 
 
+def clients_spread_again(scene: Scene) -> None:
+    clients = scene.crowd(scene.cables)
+    used = [client.in_use() for client in clients]
+    assert set(used) == set(scene.cables)
+    assert [client.in_use() for client in clients] == used
+    for cable in scene.cables:
+        cable.cut()
+        assert all(client.verdicts(1) for client in clients)
+        cable.mend()
+        time.sleep(2)  # the Go client connects again within about a second
+    eventually(lambda: [client.in_use() for client in clients], used, patience=60, pause=2)
+
+
+def an_address_is_added(scene: Scene) -> None:
+    clients = scene.crowd(scene.cables[:2])
+    used = [client.in_use() for client in clients]
+    scene.stage.hosts.set(scene.name, scene.cables)
+    eventually(lambda: scene.cables[2] in [client.in_use() for client in clients], True, patience=60, pause=2)
+    assert all(client.in_use() in (before, scene.cables[2]) for client, before in zip(clients, used))
+
+
+def an_address_stays_unready(scene: Scene) -> None:
+    scene.open(scene.cables)
+    best = scene.in_use()
+    redirect(best, scene.stage.wrong["is unavailable"])
+    assert scene.verdicts(1) == 1
+    for _ in range(25):
+        time.sleep(1)
+        assert scene.in_use() is not best and scene.verdicts(1, "later") == 1
+    assert not best.requests.has_delivered("later")
+    redirect(best, scene.stage.plain[scene.protocol])
+    eventually(lambda: scene.in_use() is best, True, pause=1)
+
+
 def the_ca_changes(scene: Scene) -> None:
     old, new = scene.stage.secure
     for cable in scene.cables:
@@ -119,6 +163,9 @@ CASES: dict[str, Callable[[Scene], None]] = {
        for fault in [*FAULTS, *WRONG_ANSWERS] for when in ("at the start", "later")},
     "the only address is replaced": functools.partial(an_address_leaves, addresses=1),
     "one of three addresses leaves": functools.partial(an_address_leaves, addresses=3),
+    "clients spread again after a rolling restart": clients_spread_again,
+    "an address is added": an_address_is_added,
+    "an address stays unready": an_address_stays_unready,
     "the CA changes": the_ca_changes,
 }
 

@@ -73,10 +73,21 @@ func (c *Client) doAt(ctx context.Context, op string, owner *node, call nodeCall
 	}
 	first := unpaused(nodes, around(nodes, c.pool.turn(nodes)))
 	if owner == nil || owner == nodes[first] {
-		return c.tryInOrder(ctx, op, nodes, first, nil, call)
+		err = c.tryInOrder(ctx, op, nodes, first, nil, call)
+	} else {
+		var room [16]*node
+		err = c.tryInOrder(ctx, op, ownerFirst(room[:0], owner, nodes, first), 0, owner, call)
 	}
-	var room [16]*node
-	return c.tryInOrder(ctx, op, ownerFirst(room[:0], owner, nodes, first), 0, owner, call)
+	if err == nil {
+		return nil
+	}
+	// A client hears only from the node that it uses, so a rolling update may have replaced all others unnoticed.
+	if triedAll := len(Attempts(err)) == len(nodes); triedAll && ctx.Err() == nil {
+		if added := c.pool.awaitAdded(ctx, nodes); len(added) > 0 {
+			return c.tryInOrder(ctx, op, added, 0, nil, call)
+		}
+	}
+	return err
 }
 
 // tryInOrder tries nodes from the place first on. hinted is the node that only a hint has put first, or nil.

@@ -28,6 +28,7 @@ const (
 // A node is one address and its connection.
 type node struct {
 	addr   string
+	given  int // see endpoint
 	conn   *grpc.ClientConn
 	stream stream
 
@@ -56,6 +57,10 @@ type node struct {
 	// identifying is set while keepIdentity runs, which alone uses suspension.
 	identifying atomic.Bool
 	suspension  time.Duration
+
+	// The client does not move to the node before heldUntil, which is hold after its last move there. Only rebalance uses them.
+	heldUntil time.Time
+	hold      time.Duration
 }
 
 func newNode(addr string, conn *grpc.ClientConn) *node {

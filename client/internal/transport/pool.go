@@ -35,6 +35,7 @@ type pool struct {
 	lookUp     func(ctx context.Context, host string) ([]string, error)
 	given      []string
 	roundRobin bool
+	seed       string // of the order in which the client ranks the addresses of a name
 
 	list   atomic.Pointer[[]*node] // replaced whole; nil until there is an address
 	place  atomic.Uint64           // of the node whose turn it is
@@ -42,13 +43,27 @@ type pool struct {
 	demand chan struct{}           // asks for a look-up soon
 	lost   chan struct{}           // tells that a node has become unreachable
 
+	latest atomic.Pointer[publication] // nil until a name was looked up
+
 	mu      sync.Mutex
 	retired []*node // the nodes that have left the list, at which calls may be under way; guarded by mu
 	err     error   // of the last look-up; guarded by mu
 }
 
+// A publication is the moment at which look-ups have last updated the list.
+type publication struct {
+	at time.Time
+	// awaited ends with the next publication, or lookUpPatience after the first call has begun to wait for that.
+	awaited   context.Context
+	end       context.CancelFunc
+	firstWait sync.Once
+}
+
 // An endpoint is the address of one node, and the name that was looked up to find it, if one was.
-type endpoint struct{ addr, name string }
+type endpoint struct {
+	addr, name string
+	given      int // the place of the address or its name in pool.given
+}
 
 // open connects to the addresses that need no look-up, and begins to look names up.
 func (p *pool) open(life *Life) error {
@@ -56,7 +71,7 @@ func (p *pool) open(life *Life) error {
 	if !slices.ContainsFunc(p.given, func(a string) bool { return strings.HasPrefix(a, dnsScheme) }) {
 		all := make([]endpoint, len(p.given))
 		for i, addr := range p.given {
-			all[i].addr = addr
+			all[i] = endpoint{addr: addr, given: i}
 		}
 		return p.set(all)
 	}
@@ -67,7 +82,11 @@ func (p *pool) open(life *Life) error {
 			}
 		}
 	}
+	p.seed = NewSeed()
 	life.Go(p.watch)
+	if !p.roundRobin {
+		life.Go(p.rebalance)
+	}
 	return nil
 }
 
@@ -138,7 +157,7 @@ func (p *pool) watch(ctx context.Context) {
 func (p *pool) resolve(ctx context.Context, i int) lookup {
 	name, ok := strings.CutPrefix(p.given[i], dnsScheme)
 	if !ok {
-		return lookup{at: i, addrs: []endpoint{{addr: name}}}
+		return lookup{at: i, addrs: []endpoint{{addr: name, given: i}}}
 	}
 	host, port, _ := net.SplitHostPort(name) // open has checked it
 	ips, err := p.lookUp(ctx, host)
@@ -149,8 +168,8 @@ func (p *pool) resolve(ctx context.Context, i int) lookup {
 		return lookup{at: i, err: fmt.Errorf("look up %s: %w", host, err)}
 	}
 	found := lookup{at: i}
-	for _, ip := range slices.Sorted(slices.Values(ips)) {
-		found.addrs = append(found.addrs, endpoint{net.JoinHostPort(ip, port), host})
+	for _, ip := range p.ranked(ips) {
+		found.addrs = append(found.addrs, endpoint{net.JoinHostPort(ip, port), host, i})
 	}
 	return found
 }
@@ -169,6 +188,10 @@ func (p *pool) publish(known []lookup) {
 	}
 	if len(addrs) > 0 {
 		err = p.set(addrs)
+	}
+	awaited, end := context.WithCancel(context.Background())
+	if before := p.latest.Swap(&publication{at: time.Now(), awaited: awaited, end: end}); before != nil {
+		before.end()
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -196,6 +219,7 @@ func (p *pool) set(addrs []endpoint) error {
 			}
 			return fmt.Errorf("client: address %q: %w", at.addr, err)
 		}
+		added.given = at.given
 		list = append(list, added)
 	}
 	p.mu.Lock()
@@ -212,6 +236,8 @@ func (p *pool) set(addrs []endpoint) error {
 	}
 	if p.list.Swap(&list) == nil {
 		close(p.found)
+	} else if !slices.Equal(old, list) {
+		p.place.Store(uint64(placeAfterLookup(old, p.turn(old), list)))
 	}
 	return nil
 }
@@ -233,6 +259,19 @@ func (p *pool) nodes(ctx context.Context) ([]*node, error) {
 		}
 		return nil, fmt.Errorf("look up %s: %w", strings.Join(p.given, ", "), ctx.Err())
 	}
+}
+
+// awaitAdded returns the nodes that the list has besides the tried ones. If a look-up is due, it first waits briefly for that.
+func (p *pool) awaitAdded(ctx context.Context, tried []*node) []*node {
+	if last := p.latest.Load(); last != nil && time.Since(last.at) >= lookUpSoon {
+		last.firstWait.Do(func() { time.AfterFunc(lookUpPatience, last.end) })
+		select {
+		case <-last.awaited.Done():
+		case <-ctx.Done():
+			return nil
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(*p.list.Load()), func(n *node) bool { return slices.Contains(tried, n) })
 }
 
 // turn returns the place of the node to ask first.

@@ -110,7 +110,7 @@ func (a *Alerter) readFresh() readings {
 }
 
 // diagnosed are the rules that can be problems.
-var diagnosed = append(slices.DeleteFunc(slices.Concat(rules, doctorRules), func(r rule) bool { return r.severity == info }), zoneRule)
+var diagnosed = append(slices.DeleteFunc(slices.Concat(rules, doctorRules), func(r rule) bool { return r.severity == info }), zoneRule, unevenRule)
 
 // remedyOf returns the remedy of a problem's rule. A node of a later release may report a rule that this one lacks.
 func remedyOf(p *weirv1.ClusterProblem) remedy {

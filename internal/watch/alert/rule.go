@@ -74,7 +74,7 @@ type remedy struct {
 // queries are those of all rules and of their details, each once.
 var queries = func() (all []query) {
 	all = slices.Clone(lackingByPolicy.queries)
-	for _, r := range rules {
+	for _, r := range slices.Concat(rules, []rule{unevenRule}) {
 		for _, q := range r.when.queries {
 			if !slices.ContainsFunc(all, func(other query) bool { return other.name() == q.name() }) {
 				all = append(all, q)

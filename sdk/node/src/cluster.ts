@@ -14,6 +14,9 @@ export const REPEAT_TIME = 15_000; // milliseconds of retries, which cover the r
 const NO_IDS_TIME = 60_000; // milliseconds for which a node of v0.6.0 or earlier gets no ids of checks
 const LOOKUP_SHARE = 0.1; // the part of the timeout for which a call may wait for the addresses of a name
 const ONLY_LOOKUP_SHARE = 0.5; // the same if the name is the only node, so that the call would have to look it up anyway
+const REBALANCE_TIME = 10_000; // milliseconds for which the client stays at a node before it probes better ones
+const FIRST_HOLD = 20_000; // milliseconds between two moves to one node; they double while the client keeps leaving it
+const LONGEST_HOLD = 320_000;
 const PATIENCE = 0.6; // the part of the time left for which a node may be silent before a call moves on
 /** The degraded reasons that another node may not have. */
 export const CUT_OFF = new Set(["unleased", "replica", "own_right", "open", "closed"]);
@@ -45,7 +48,20 @@ async function probe(node: Node, timeout: number): Promise<void> {
   if (unanswered > 0) node.skippedUntil = 0;
 }
 
+/** Reports whether a node is ready, and neither overloaded nor cut off. */
+function takesClients(node: Node, deadline: number): Promise<boolean> {
+  return node.connect(deadline, true)
+    .then((link) => link.exchange({ route: "GET /readyz?rebalance", body: "", key: "", deadline, background: true }))
+    .then(({ status, body }) => status === 200 && body.startsWith("ready"), () => false)
+    .finally(() => node.disconnect());
+}
+
+function byRank(a: Node, b: Node): number {
+  return a.rank - b.rank;
+}
+
 export class Cluster {
+  private nextRebalance = 0;
   private nextDetour = 0;
   private failedAt = 0;
   private readonly names: Name[];
@@ -72,7 +88,10 @@ export class Cluster {
     const key = await this.key();
     deadline += performance.now() - asked; // renewing a token must not count as a node's timeout
     const wait = this.timeout * (this.nodes.length === 1 ? ONLY_LOOKUP_SHARE : LOOKUP_SHARE);
-    if (this.names.length > 0) await Promise.all(this.names.map((name) => name.refresh(this.failedAt, wait)));
+    if (this.names.length > 0) {
+      await Promise.all(this.names.map((name) => name.refresh(this.failedAt, wait)));
+      if (asked >= this.nextRebalance) void this.rebalance();
+    }
     return new Failover(this, call, key, deadline).run();
   }
 
@@ -114,12 +133,30 @@ export class Cluster {
 
   /** Sets the nodes of a URL. Those that stay keep their places, and new ones take that of the first to leave. */
   private replace(url: string, current: Node[]): void {
-    const added = current.filter((node) => !this.nodes.includes(node));
+    const added = current.filter((node) => !this.nodes.includes(node)).sort(byRank);
     const placed = this.nodes.flatMap((node) => (node.url !== url || current.includes(node) ? node : added));
     this.nodes = [...new Set([...placed, ...added])];
   }
 
+  /** Moves to the best address of the preferred node's name that passes a probe. The order of URLs is the user's. */
+  private async rebalance(): Promise<void> {
+    const [current, now] = [this.nodes[0], performance.now()];
+    this.nextRebalance = now + REBALANCE_TIME;
+    if (!current.lookUp) return;
+    const better = this.nodes.filter((node) => node.url === current.url && node.rank < current.rank);
+    for (const node of better.sort(byRank)) {
+      if (now < node.heldUntil || !await takesClients(node, performance.now() + this.timeout)) continue;
+      if (now > node.heldUntil + LONGEST_HOLD) node.hold = 0;
+      node.hold = Math.min(Math.max(2 * node.hold, FIRST_HOLD), LONGEST_HOLD);
+      node.heldUntil = now + node.hold;
+      if (this.nodes.includes(node)) this.nodes = [...new Set([node, ...this.nodes])];
+      current.disconnect();
+      return;
+    }
+  }
+
   private demote(node: Node): void {
+    this.nextRebalance = performance.now() + REBALANCE_TIME;
     if (this.nodes.includes(node)) this.nodes = [...this.nodes.filter((other) => other !== node), node];
   }
 }

@@ -72,6 +72,9 @@ export abstract class Node {
   noIdsUntil = 0; // after it has refused the id of a check
   skippedUntil = 0;
   probedUntil = 0; // a probe renews it, so that it runs out if the runtime ends the probe
+  readonly rank = Math.random(); // the client prefers the address of a name that has the lowest
+  heldUntil = 0; // the client does not move here before
+  hold = 0; // the length of that hold
   protected readonly parts: URL;
 
   constructor(readonly url: string, { key, plaintextKey }: Credentials) {

@@ -1,6 +1,7 @@
 """Fail-over between nodes, back-off under overload, and retries."""
 
 import contextlib
+import os
 import random
 import time
 from collections import deque
@@ -22,6 +23,9 @@ MAX_PROBES = 30  # after which calls try the node again
 LATE_TIME = 600  # seconds for which a late answer is awaited
 REPEAT_TIME = 15  # seconds of retries, which cover the replacement of a crashed owner
 PROBE = "GET /healthz"
+REBALANCE_PROBE = "GET /readyz?rebalance"
+REBALANCE_TIME = 10  # seconds for which the client stays at a node before it probes those that it ranks higher
+FIRST_HOLD, LONGEST_HOLD = 20, 320  # seconds between two moves to one node; they double while the client leaves it
 PATIENCE = 0.6  # the part of the time left for which a node may be silent before a call moves on
 LOOKUP_SHARE = 0.1  # the part of the timeout for which a call may wait for the addresses of a name
 ONLY_LOOKUP_SHARE = 0.5  # the same if the name is the only node, so that the call would have to look it up anyway
@@ -42,13 +46,19 @@ class Cluster:
         self.nodes, self.timeout = nodes, timeout  # the preferred node is the first
         self.key, self.next_detour = key, 0.0
         self.names = [Name(node) for node in nodes if has_name(node)]
-        self.failed_at = 0.0
+        self.failed_at, self.next_rebalance = 0.0, 0.0
+        self.seed = os.urandom(8).hex()
+
+    def rank(self, node: Node) -> float:
+        """Orders the addresses of a name, the best first. Each client has its own order, also in a forked child."""
+        return random.Random(f"{self.seed} {os.getpid()} {node.address}").random()
 
     def replace(self, given: Node, addresses: list[str]) -> None:
         """Sets the addresses of a URL. Nodes that stay keep their order, and new ones follow the last of that URL."""
         nodes = self.nodes
         places = {node.address: place for place, node in enumerate(nodes) if node.url == given.url}
         added, end = [given.at(address) for address in addresses if address not in places], max(places.values()) + 1
+        added.sort(key=self.rank)
         self.nodes = [n for n in nodes[:end] + added + nodes[end:] if n.url != given.url or n.address in addresses]
 
     async def follow_names(self, io: IO) -> None:
@@ -59,16 +69,49 @@ class Cluster:
             await io.sleep(0.001)
         io.keep_only(self.nodes)
 
+    def rebalance(self, io: IO) -> None:
+        """Starts probes of the better addresses of the preferred node's name. The order of the URLs is the user's."""
+        now, nodes = time.monotonic(), self.nodes
+        self.next_rebalance = now + REBALANCE_TIME
+        ranked = sorted((node for node in nodes if node.url == nodes[0].url), key=self.rank)
+        if better := [node for node in ranked[:ranked.index(nodes[0])] if now >= node.held_until]:
+            io.watch(self.move_to_best(io, better, nodes[0]))
+
+    async def move_to_best(self, io: IO, better: list[Node], current: Node) -> None:
+        for node in better:
+            if await self.takes_clients(io, node):
+                now = time.monotonic()
+                if now > node.held_until + LONGEST_HOLD:
+                    node.hold = 0
+                node.hold = min(max(2 * node.hold, FIRST_HOLD), LONGEST_HOLD)
+                node.held_until = now + node.hold
+                self.nodes = sorted(self.nodes, key=lambda other: other is not node)
+                io.disconnect(current)
+                return
+
+    async def takes_clients(self, io: IO, node: Node) -> bool:
+        """Reports whether a node is ready, and neither overloaded nor cut off."""
+        deadline = time.monotonic() + self.timeout
+        with contextlib.suppress(OSError), contextlib.closing(await io.connect(node, deadline)) as link:
+            link.send(node.message(REBALANCE_PROBE, "", ""), deadline)
+            answer = await link.receive(deadline)
+            return answer.status == 200 and answer.body.startswith(b"ready")
+        return False
+
     def demote(self, node: Node) -> None:
+        self.next_rebalance = time.monotonic() + REBALANCE_TIME
         self.nodes = sorted(self.nodes, key=lambda other: other is node)
 
     async def call(self, io: IO, call: Call, deadline: float = 0) -> Json:
         """Tries each node once."""
         left = deadline - time.monotonic() if deadline else self.timeout
         key = await present(self.key)
-        deadline = time.monotonic() + left  # renewing a token must not count as a node's timeout
+        now = time.monotonic()
+        deadline = now + left  # renewing a token must not count as a node's timeout
         if self.names:
             await self.follow_names(io)
+            if now >= self.next_rebalance:
+                self.rebalance(io)
         return await Failover(self, io, call, key, deadline).run()
 
     async def persist(self, io: IO, call: Call, since: float) -> Json:

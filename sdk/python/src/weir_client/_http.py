@@ -34,6 +34,7 @@ class Node:
         self.no_ids_until = 0.0  # after it has refused the id of a check
         self.skipped_until = 0.0
         self.probed_until = 0.0  # a probe renews it, so that it runs out in a forked child
+        self.held_until, self.hold = 0.0, 0.0  # the client does not move here before, and the length of that hold
 
     def at(self, address: str) -> "Node":
         """Returns a new node for another address of the same URL."""

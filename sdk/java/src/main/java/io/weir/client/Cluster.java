@@ -12,10 +12,12 @@ import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Semaphore;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Supplier;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /** The nodes of a client, in the order in which calls try them. Without any, every call is allowed. */
 final class Cluster {
@@ -24,6 +26,11 @@ final class Cluster {
 
     /** After so many probes without an answer, calls try the node again. */
     private static final int MAX_PROBES = 30;
+
+    /** How long the client stays at a node before it probes those that it ranks higher. */
+    private static final double REBALANCE_TIME = 10;
+
+    private static final Comparator<Node> BY_RANK = Comparator.comparingDouble(node -> node.rank);
 
     /** The degraded reasons that another node may not have. */
     private static final Set<String> CUT_OFF = Set.of("unleased", "replica", "own_right", "open", "closed");
@@ -51,6 +58,8 @@ final class Cluster {
     private final Supplier<String> key;
     private volatile String validKey = "";
     private volatile double nextDetour;
+    private volatile double nextRebalance;
+    private final AtomicBoolean rebalancing = new AtomicBoolean();
     private volatile boolean closed;
 
     Cluster(List<Node> nodes, double timeout, Supplier<String> key, Background background) {
@@ -80,8 +89,10 @@ final class Cluster {
     void replace(List<Node> earlier, List<Node> current) {
         List<Node> gone =
                 earlier.stream().filter(node -> !current.contains(node)).toList();
-        List<Node> added =
-                current.stream().filter(node -> !earlier.contains(node)).toList();
+        List<Node> added = current.stream()
+                .filter(node -> !earlier.contains(node))
+                .sorted(BY_RANK)
+                .toList();
         gone.forEach(node -> retired.put(node, Time.now() + 2 * timeout));
         nodes.updateAndGet(order -> Stream.concat(
                         order.stream().flatMap(node -> gone.contains(node) ? added.stream() : Stream.of(node)),
@@ -104,6 +115,10 @@ final class Cluster {
         names.forEach(name -> name.refresh(failedAt));
         names.forEach(Name::await);
         double asked = Time.now();
+        if (asked >= nextRebalance && !names.isEmpty() && rebalancing.compareAndSet(false, true)) {
+            nextRebalance = asked + REBALANCE_TIME;
+            background.execute(this::rebalance);
+        }
         String current = currentKey();
         // Renewing a token must not count as a node's timeout.
         return new Failover(this, call, current, deadline + Time.now() - asked).run();
@@ -190,7 +205,41 @@ final class Cluster {
         }
     }
 
+    /** Moves to the best address of the preferred node's name that passes a probe. The order of URLs is the user's. */
+    private void rebalance() {
+        try {
+            Node current = nodes().get(0);
+            nodes().stream()
+                    .filter(node -> node.address != null && node.url.equals(current.url))
+                    .filter(node -> node.rank < current.rank && Time.now() >= node.heldUntil)
+                    .sorted(BY_RANK)
+                    .filter(this::takesClients)
+                    .findFirst()
+                    .ifPresent(this::moveTo);
+        } finally {
+            rebalancing.set(false);
+        }
+    }
+
+    /** Reports whether a node is ready, and neither overloaded nor cut off. */
+    private boolean takesClients(Node node) {
+        try {
+            Reply reply = ask(node, "GET /readyz?rebalance", Time.now() + timeout);
+            return reply != null && reply.status() == 200 && reply.body().startsWith("ready");
+        } catch (IOException e) {
+            return false;
+        }
+    }
+
+    private void moveTo(Node node) {
+        node.startHold();
+        nodes.updateAndGet(order -> order.stream()
+                .sorted(Comparator.comparing(other -> other != node))
+                .toList());
+    }
+
     private void demote(Node node) {
+        nextRebalance = Time.now() + REBALANCE_TIME;
         nodes.updateAndGet(order -> order.stream()
                 .sorted(Comparator.comparing(other -> other == node))
                 .toList());
@@ -211,15 +260,20 @@ final class Cluster {
     /** A node that refuses the connection is not silent: calls lose no time at it. */
     private static boolean isSilent(Node node, double until) {
         try {
-            Connection connection = node.connect(until);
-            try {
-                connection.write(node.request("GET /healthz", "", ""));
-                return connection.read(until) == null;
-            } finally {
-                node.discard(connection);
-            }
+            return ask(node, "GET /healthz", until) == null;
         } catch (IOException e) {
             return e instanceof SocketTimeoutException || Time.now() >= until;
+        }
+    }
+
+    /** Sends a probe on a connection of its own. It returns null if the response is late. */
+    private static @Nullable Reply ask(Node node, String route, double until) throws IOException {
+        Connection connection = node.connect(until);
+        try {
+            connection.write(node.request(route, "", ""));
+            return connection.read(until);
+        } finally {
+            node.discard(connection);
         }
     }
 }

@@ -16,6 +16,7 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedDeque;
 import java.util.concurrent.Semaphore;
+import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Supplier;
@@ -37,7 +38,15 @@ final class Node {
     /** The mean time for which an overloaded node gets no call. */
     private static final double OVERLOAD_PAUSE = 0.1;
 
+    /** The time between two moves of the client to this node. It doubles while the client keeps leaving the node. */
+    private static final double FIRST_HOLD = 20;
+
+    private static final double LONGEST_HOLD = 320;
+
     final String url;
+
+    /** The client prefers the address of a name that has the lowest rank. */
+    final double rank = ThreadLocalRandom.current().nextDouble();
 
     /** One of the several addresses of the URL's name. If it is null, each connection looks the name up. */
     final @Nullable InetAddress address;
@@ -58,6 +67,10 @@ final class Node {
     /** Until then checks get no ids, because the node has refused one. */
     volatile double noIdsUntil;
 
+    /** The client does not move to this node before then. */
+    volatile double heldUntil;
+
+    private volatile double hold;
     private final String authority;
     private final String host;
     private final int port;
@@ -199,6 +212,13 @@ final class Node {
     void close() {
         closed = true;
         connections.forEach(this::discard);
+    }
+
+    /** Records that the client has moved to this node. */
+    void startHold() {
+        double last = Time.now() > heldUntil + LONGEST_HOLD ? 0 : hold;
+        hold = Math.min(Math.max(2 * last, FIRST_HOLD), LONGEST_HOLD);
+        heldUntil = Time.now() + hold;
     }
 
     /** Starts a pause after an overload, and returns false if one is running. */
