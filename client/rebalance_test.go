@@ -110,7 +110,7 @@ func TestClientsOfANameSpreadOverItsNodes(t *testing.T) {
 		for i, c := range clients {
 			peek := user(i)
 			peek.Peek = true
-			if v, err := c.Check(t.Context(), peek); err != nil || uint64(v.Limit)-uint64(v.Remaining) != allowed[i] {
+			if v, err := c.Check(t.Context(), peek); err != nil || v.Limit-v.Remaining != allowed[i] {
 				t.Errorf("client %d: %d of %d remain, error %v; want %d hits", i, v.Remaining, v.Limit, err, allowed[i])
 			}
 		}
