@@ -197,6 +197,10 @@ docs-test: ## Tests: run the tutorial and the commands of the docs with the real
 examples-test: ## Integrations: run the example middleware and the configurations of nginx, Caddy, HAProxy and Traefik against real nodes
 	$(GO) test -tags slow -p 1 ./deploy/examples ./examples/http ./internal/test/examples
 
+.PHONY: proxy-production
+proxy-production: ## Integrations: the production example of weir proxy behind HAProxy and nginx, with 50 visitors for five minutes
+	$(GO) test -tags slow -count=1 -v -timeout 20m ./deploy/examples -run TestProductionExample -production 5m
+
 SPELLINGS ?= 10000
 
 .PHONY: spellings

@@ -59,6 +59,7 @@ func (n *instance) notes() alert.Notes {
 			notes.Troubles = append(notes.Troubles, t)
 		}
 	}
+	notes.Harmless = append(notes.Harmless, n.findings()...)
 	if err := n.Ready(); err != nil {
 		notes.NotReady = err.Error()
 	}

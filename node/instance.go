@@ -48,8 +48,9 @@ type instance struct {
 	metrics *registry
 
 	// troubles is filled by the warnings of log.
-	troubles *trouble.List
-	refusals *noverdict.Tally
+	troubles    *trouble.List
+	policyNotes policyNotes
+	refusals    *noverdict.Tally
 
 	// The subsystems stand in the order in which they are opened. After a failed start, the later ones are nil.
 	sources  *sources.Sources

@@ -16,6 +16,13 @@ const (
 // hidden warns of policies that can never win their group: an enforcing one that comes before
 // them matches all that they do.
 func (x *index) hidden(file string) (warnings []string) {
+	for _, p := range x.hiddenProblems(file) {
+		warnings = append(warnings, p.String())
+	}
+	return warnings
+}
+
+func (x *index) hiddenProblems(file string) (warnings document.Problems) {
 	steps := hiddenSteps
 	for i := range x.entries {
 		e := &x.entries[i]
@@ -32,7 +39,7 @@ func (x *index) hidden(file string) (warnings []string) {
 					path += fmt.Sprintf(".routes[%s]", e.route)
 				}
 				warnings = append(warnings, document.Problem{File: file, Line: p.Line, Column: p.Column, Path: path,
-					Message: fmt.Sprintf("never applies: policy %q on line %d comes first in group %q and matches all that it does; give it a higher priority, or remove it", by.rank.policy.Name, by.rank.policy.Line, p.Group)}.String())
+					Message: fmt.Sprintf("never applies: policy %q on line %d comes first in group %q and matches all that it does; give it a higher priority, or remove it", by.rank.policy.Name, by.rank.policy.Line, p.Group)})
 				break
 			}
 		}

@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/finding"
 	"github.com/weir-io/weir/internal/billing/metermonth"
 	"github.com/weir-io/weir/internal/billing/rowname"
 	"github.com/weir-io/weir/internal/billing/terms"
@@ -50,6 +51,7 @@ type domainPolicies struct {
 	// calendars is that of doc when it was compiled.
 	calendars string
 	warnings  []string
+	findings  func() []finding.Finding
 	signals   []Signal // in the order of their names
 	metered   bool     // one of its policies is
 	digest    uint64   // of its global policies, 0 for none
@@ -229,6 +231,7 @@ func compileDomain(d *document.Document, keys hashKeys, warm Warm) (*domainPolic
 		c.warnings = append(c.warnings, w.String())
 	}
 	c.warnings = append(append(c.warnings, warnings...), c.hidden(d.File)...)
+	c.findings = sync.OnceValue(c.inspect)
 	c.policies = make([]CompiledPolicy, len(d.Policies))
 	c.named = make(map[string]int32, len(d.Policies))
 	past, births, calendars := d.Past(), d.Births(), terms.ReadCalendars(d.Calendars)

@@ -31,6 +31,7 @@ type exchange struct {
 	fromService  bool        // the final answer is the service's, and not the proxy's own
 	succeeded    bool        // the service has answered with a 2xx status
 	own          ownAnswer
+	policyBody   bool // own has the body of a policy's response
 	api          apiRequest
 	call         *modelCall      // nil unless the usage of the request is billed
 	meter        *modelapi.Meter // nil unless a call of a model has succeeded

@@ -12,7 +12,6 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -38,7 +37,7 @@ type Config struct {
 	// fields reach the service. With none, the client is the peer of the connection.
 	Proxies  httpattr.Proxies
 	NoAnswer client.FailMode // what happens while no node answers
-	// Denied answers denied requests in place of a problem document; nil = that document.
+	// Denied answers denied requests in place of a problem document; nil = that document, or a page for a browser.
 	Denied http.Handler
 	Logger *slog.Logger // nil discards
 	// Metrics takes the proxy's metrics; nil = there are none.
@@ -114,6 +113,8 @@ type Proxy struct {
 	bodies        bodyBudget
 	// missingCosts counts the successful responses since the last one with a field of CostFields.
 	missingCosts atomic.Int64
+	// forwardedScore rises with each request that an untrusted proxy at a private address has forwarded, and falls with the others.
+	forwardedScore atomic.Int64
 
 	metrics   *metrics     // nil if requests are neither counted nor logged
 	accessLog *jsonlog.Log // nil = none
@@ -147,7 +148,7 @@ func New(cfg Config) (*Proxy, error) {
 	}
 	options := client.MiddlewareOptions{
 		NoAnswer: cfg.NoAnswer, Denied: p.denied(), Counts: cfg.Counts, CostFields: cfg.CostFields,
-		OnError: p.logError, OnSettleError: p.logUnsettled,
+		OnError: p.logError, OnSettleError: p.logUnsettled, OnDenied: recordDenial,
 	}
 	if cfg.API == apiLLM {
 		options.Costs = p.usedTokens
@@ -156,6 +157,11 @@ func New(cfg Config) (*Proxy, error) {
 	p.handler = limit(forward) // with nothing between, so that the RateLimit fields outlast interim answers
 	p.tokens.start()
 	return p, nil
+}
+
+// recordDenial records whether the policy has a body of its own, which no page replaces.
+func recordDenial(r *http.Request, v client.Verdict) {
+	exchangeOf(r).policyBody = v.Response != nil && v.Response.Body != ""
 }
 
 // logError logs an error of the middleware.
@@ -293,16 +299,11 @@ func (p *Proxy) describe(r *http.Request, parsed httpsource.Parsed) (attributes 
 	}
 	sources := p.direct
 	peer, field := httpattr.Peer(r.RemoteAddr), httpsource.ClientField(p.proxied)
-	if p.cfg.Proxies.Contains(peer) {
+	trusted := p.cfg.Proxies.Contains(peer)
+	if trusted {
 		sources = p.proxied
-		if !strings.EqualFold(field, httpsource.ForwardedFor) && !httpattr.NamesClient(field, r.Header.Values(field)) {
-			p.log.Warn("a trusted proxy names no client in the field: such requests count as one address",
-				"peer", peer.String(), "field", field)
-		}
-	} else if r.Header.Get(field) != "" {
-		p.log.Warn("a peer that names a client is not a trusted proxy: all its clients count as one address",
-			"peer", peer.String(), "field", field)
 	}
+	p.noticeProxies(r, peer, field, trusted)
 	own := httpattr.Request{Method: r.Method, Target: targetOf(r), Host: r.Host}
 	attributes = make([]client.Attribute, 0, 8)
 	cause = parsed.Read(r, own, sources, p.cfg.Proxies, func(name, value string) {

@@ -61,6 +61,8 @@ func (p *Proxy) sendOwn(x *exchange) {
 	case x.api.isMessage:
 		header.Set("Content-Type", "application/json")
 		a = p.refuseMessage(x.api.message, a)
+	case !x.policyBody && isNavigation(x.request):
+		a = a.asPage(header)
 	}
 	header.Set("Content-Length", strconv.Itoa(len(a.body))) // the client then has the whole response during linger
 	x.sendHead(a.status)

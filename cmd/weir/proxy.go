@@ -41,7 +41,7 @@ type proxyCmd struct {
 	TrustedProxies httpattr.Proxies `placeholder:"CIDR,…" help:"Proxies that are trusted to name the client in X-Forwarded-For, and whose forwarding fields reach the service; default: none."`
 	NoAnswer       string           `enum:"open,closed,local" default:"open" placeholder:"MODE" help:"While no node responds, serve requests (open), refuse them (closed), or go on limiting by the last verdicts and count them later (local) (default ${default}; local with --policies)."`
 	Async          bool             `help:"Let a request wait for a node only near its limit, and count the others afterwards. With several proxies, a client can slightly exceed its limit."`
-	DenyBody       string           `placeholder:"FILE" help:"File with the body of denials; its extension, such as .html, sets the content type. Default: an RFC 9457 problem document."`
+	DenyBody       string           `placeholder:"FILE" help:"File with the body of denials; its extension, such as .html, sets the content type. Default: an RFC 9457 problem document, or a small page for a browser."`
 	MaxConnections int              `default:"20000" placeholder:"N" help:"Maximum number of concurrent client connections; further ones are closed (default ${default})."`
 	StatusListen   string           `placeholder:"ADDR" help:"Where to serve /metrics, /healthz and /readyz, without TLS or a key: HOST:PORT or unix:PATH; default: nowhere."`
 	AccessLog      string           `placeholder:"FILE" help:"Append a line of JSON for each request to this file, or with - to standard output; default: none."`
@@ -62,6 +62,8 @@ type proxyCmd struct {
 	Edge proxyEdge `embed:"" group:"At the edge"`
 
 	nodes.Security `group:"TLS and key"`
+
+	notes *proxyNotes
 }
 
 // Help is shown by --help.
@@ -102,6 +104,9 @@ func (c *proxyCmd) Run(ctx context.Context, s *console.Streams, parsed *kong.Con
 	if err != nil {
 		return err
 	}
+	c.warnOfVariables(logger, parsed)
+	status := newProxyStatus(c.Domain, c.NoAnswer)
+	status.metrics.MustRegister(log.Dropped)
 	denial := &denyPage{path: c.DenyBody}
 	if c.DenyBody != "" {
 		if err := denial.read(); err != nil {
@@ -112,7 +117,7 @@ func (c *proxyCmd) Run(ctx context.Context, s *console.Streams, parsed *kong.Con
 	signals, reload := catchHangups(), denial.reload
 	var own *ownNode
 	if c.Node.Policies != "" {
-		if own, err = c.startNode(ctx, parsed, file, logger); err != nil {
+		if own, err = c.startNode(ctx, parsed, file, logger, status.metrics); err != nil {
 			return err
 		}
 		defer func() { err = errors.Join(err, own.Err(), stop(own.Node)) }() // last, after the requests are settled
@@ -139,11 +144,10 @@ func (c *proxyCmd) Run(ctx context.Context, s *console.Streams, parsed *kong.Con
 		cfg.Checker = async
 	}
 	cfg.Checker = explaining{cfg.Checker}
-	status := newProxyStatus(weir.Conn(), c.Domain, c.NoAnswer)
+	status.watch(weir.Conn())
 	if own != nil {
 		status.joined = own.joined
 	}
-	status.metrics.MustRegister(log.Dropped)
 	return c.serve(ctx, cfg, status)
 }
 
@@ -152,6 +156,7 @@ var failModes = map[string]client.FailMode{"open": client.FailOpen, "closed": cl
 
 // config checks the flags, and returns the settings that they give the proxy.
 func (c *proxyCmd) config(logger *slog.Logger) (cfg proxy.Config, err error) {
+	c.notes = &proxyNotes{began: time.Now()}
 	cfg = proxy.Config{Domain: c.Domain, Proxies: c.TrustedProxies, Logger: logger, AccessLog: c.AccessLog}
 	if cfg.Upstream, err = url.Parse(c.Upstream); err != nil || cfg.Upstream.Host == "" ||
 		!slices.Contains([]string{"http", "https", "h2c"}, cfg.Upstream.Scheme) {
@@ -160,7 +165,7 @@ func (c *proxyCmd) config(logger *slog.Logger) (cfg proxy.Config, err error) {
 	if !bounds.IsName(c.Domain) {
 		return cfg, console.Usage("--domain: %q is not a name: use %s", c.Domain, bounds.NameRule)
 	}
-	if cfg.Attributes, err = proxyAttributes(c.Attribute, logger); err != nil {
+	if cfg.Attributes, err = proxyAttributes(c.Attribute, logger, c.notes); err != nil {
 		return cfg, err
 	}
 	if c.MaxConnections < 1 {
@@ -230,6 +235,7 @@ func (c *proxyCmd) serve(ctx context.Context, cfg proxy.Config, status *proxySta
 		return console.Usage("--attribute or --trusted-proxies: %v", err)
 	}
 	defer p.Close()
+	c.notes.proxy.Store(p)
 	status.tokenKeys, status.needsKeys = p.TokenKeys, len(cfg.RequireToken) > 0
 	listener, leave, err := c.Restart.listen(c.Listen)
 	if err != nil {
@@ -252,6 +258,7 @@ func (c *proxyCmd) serve(ctx context.Context, cfg proxy.Config, status *proxySta
 		started = append(started, "status", listen.Addr(l))
 	}
 	cfg.Logger.Info("proxy started", started...)
+	defer tellSystemdOfProxy(ctx, cfg.Logger)()
 	limited := listen.LimitFunc(socket.Listener(listener), c.MaxConnections, status.refused.Inc)
 	return p.Serve(ctx, netstack.Layered{Listener: limited, Secure: secure, Leave: leave}, c.Restart.Grace)
 }

@@ -20,7 +20,7 @@ var unknownSources = strings.Fields("arg args body claim cookies field hdr head 
 	"params path qs query_param querystring segment uri url")
 
 // proxyAttributes reads the values of --attribute.
-func proxyAttributes(args []string, log *slog.Logger) ([]proxy.Attribute, error) {
+func proxyAttributes(args []string, log *slog.Logger, notes *proxyNotes) ([]proxy.Attribute, error) {
 	var all []proxy.Attribute
 	for _, arg := range args {
 		name, value, _ := strings.Cut(arg, "=")
@@ -30,6 +30,10 @@ func proxyAttributes(args []string, log *slog.Logger) ([]proxy.Attribute, error)
 		switch {
 		case !hasSource && source != "bearer":
 			a.Value = value
+			if looksLikeField(value) {
+				notes.warn(log, "an attribute is the same constant for all requests, but looks like the name of a header: "+
+					"write NAME=header:FIELD, or put value: before a constant", "attribute", name)
+			}
 		case source == "header":
 			a.Header = http.CanonicalHeaderKey(strings.TrimSpace(rest))
 		case source == "bearer" && hasSource:

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"github.com/alecthomas/kong"
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/settings"
@@ -137,7 +138,8 @@ func (c *proxyCmd) nodeConfig(parsed *kong.Context, file *settings.File, log *sl
 		cfg.GossipKeysText = os.Getenv(gossipKeysText)
 	}
 	cfg.Logger, cfg.Version, cfg.InProcess = log, version(), &inprocess.Options{Link: new(inprocess.Link)}
-	cfg.InProcess.Attributes = c.attributeNames()
+	cfg.InProcess.Attributes, cfg.InProcess.Notes = c.attributeNames(), c.notes.all
+	c.notes.warnOfSettings(log, parsed, given)
 	if c.Node.hasDomain {
 		cfg.InProcess.Domain = c.Domain
 	}
@@ -174,7 +176,8 @@ func (c *proxyCmd) attributeNames() []string {
 }
 
 // inConfigFile follows an error that names a flag of weir serve.
-const inConfigFile = "the proxy's node takes the settings of weir serve from the file of --config, such as grpc_addr: 127.0.0.1:7170"
+const inConfigFile = "the proxy's node takes the settings of weir serve from the file of --config. A second proxy on a host needs its own " +
+	"grpc_addr and http_addr, such as 127.0.0.1:7170 and 127.0.0.1:7172, and with data_dir or --join also peer_addr and gossip_addr"
 
 // An ownNode is the node in a proxy's process.
 type ownNode struct {
@@ -185,11 +188,12 @@ type ownNode struct {
 
 // startNode starts the proxy's own node, and waits until that is ready, has failed, or ctx has ended. It waits for a
 // stateless node only for [inprocess.JoinTimeout].
-func (c *proxyCmd) startNode(ctx context.Context, parsed *kong.Context, file *settings.File, log *slog.Logger) (*ownNode, error) {
+func (c *proxyCmd) startNode(ctx context.Context, parsed *kong.Context, file *settings.File, log *slog.Logger, metrics *prometheus.Registry) (*ownNode, error) {
 	cfg, err := c.nodeConfig(parsed, file, log)
 	if err != nil {
 		return nil, err
 	}
+	cfg.Registry = metrics
 	n, err := node.Start(ctx, cfg)
 	if err != nil {
 		if strings.Contains(err.Error(), "-addr: ") {

@@ -166,8 +166,8 @@ func testRecipeWithUsualTokens(t *testing.T) {
 }
 
 func TestRepeatedTokenFlagsAreNoted(t *testing.T) {
-	for _, flag := range []string{"--jwt-issuer", "--jwt-audience"} {
-		weirIn(t.Context(), "", "proxy", "--upstream", "nowhere", "--domain", "site", flag, "a", flag, "b").
+	for _, flag := range []string{"--jwt-issuer", "--jwt-audience", "--policies", "--trusted-proxies"} {
+		weirIn(t.Context(), "", "proxy", "--upstream", "nowhere", "--domain", "site", flag, "private", flag, "loopback").
 			want(t, exitUsage, "only the last "+flag)
 	}
 }

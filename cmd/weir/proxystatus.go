@@ -40,12 +40,19 @@ type proxyStatus struct {
 	joined func() error
 }
 
-func newProxyStatus(nodes grpc.ClientConnInterface, domain, noAnswer string) *proxyStatus {
+func newProxyStatus(domain, noAnswer string) *proxyStatus {
 	s := &proxyStatus{metrics: prometheus.NewRegistry(), refused: prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "weir_proxy_connections_refused_total", Help: "Connections that were closed because of --max-connections.",
 	})}
 	s.joined = func() error { return nil }
-	s.reach.conn, s.reach.domain, s.noAnswer = nodes, domain, noAnswer
+	s.reach.domain, s.noAnswer = domain, noAnswer
+	s.metrics.MustRegister(s.refused, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	return s
+}
+
+// watch names the nodes whose state the status shows. It must be called before serve.
+func (s *proxyStatus) watch(nodes grpc.ClientConnInterface) {
+	s.reach.conn = nodes
 	s.metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "weir_proxy_cluster_up", Help: "1 while a node can be reached and verified, and accepts the proxy's credential.",
 	}, func() float64 {
@@ -54,8 +61,6 @@ func newProxyStatus(nodes grpc.ClientConnInterface, domain, noAnswer string) *pr
 		}
 		return 1
 	}))
-	s.metrics.MustRegister(s.refused, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	return s
 }
 
 // keysState returns what /readyz says of the keys of users' tokens. The text is empty while they can be read.

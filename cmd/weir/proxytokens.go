@@ -43,7 +43,7 @@ func (t *proxyTokens) apply(cfg *proxy.Config) (err error) {
 	return nil
 }
 
-// warnOfRepeatedFlags warns of a second service, issuer or audience, which replaces the first one.
+// warnOfRepeatedFlags warns of a second value of a flag, which replaces the first one.
 func warnOfRepeatedFlags(s *console.Streams, parsed *kong.Context) {
 	given := map[string]int{}
 	for _, step := range parsed.Path {
@@ -53,6 +53,12 @@ func warnOfRepeatedFlags(s *console.Streams, parsed *kong.Context) {
 	}
 	if given["upstream"] > 1 {
 		s.Warn("only the last --upstream counts: run one proxy for each service")
+	}
+	if given["policies"] > 1 {
+		s.Warn("only the last --policies counts: put the files into one folder, and name that")
+	}
+	if given["trusted-proxies"] > 1 {
+		s.Warn("only the last --trusted-proxies counts: give all networks in one, with commas")
 	}
 	if given["jwt-issuer"] > 1 {
 		s.Warn("only the last --jwt-issuer counts: the tokens of other issuers are invalid")

@@ -77,3 +77,12 @@ func tellSystemd(ctx context.Context, n *node.Node, log *slog.Logger) {
 		}
 	}
 }
+
+// tellSystemdOfProxy says that the proxy listens, and that it stops once ctx ends. The caller must call done.
+func tellSystemdOfProxy(ctx context.Context, log *slog.Logger) (done func()) {
+	if err := systemd.Ready("ready"); err != nil {
+		log.Warn("systemd was not told of the proxy's state", "err", err, trouble.Event)
+	}
+	stop := context.AfterFunc(ctx, func() { _ = systemd.Stopping("finishing requests") }) // the process ends anyway
+	return func() { stop() }
+}

@@ -94,13 +94,13 @@ func TestProxyWithItsOwnNode(t *testing.T) {
 			t.Errorf("statuses %s, want 200 200 429", got)
 		}
 		time.Sleep(time.Minute) // the probes of --status-listen are no problem
-		weir(t, "doctor", "--addr", "127.0.0.1:7070").want(t, exitOK)
+		weir(t, "doctor", "--addr", "127.0.0.1:7070").want(t, exitOK, "variable=WEIR_DATA_DIR", "variable=WEIR_CONFIG")
 		poll.Eventually(t, "the policy among the top keys", poll.True(func() bool {
 			return strings.Contains(weir(t, "keys", "top", "--addr", "127.0.0.1:7070").out, "all")
 		}))
 		weir(t, "healthcheck", "--http-addr", "127.0.0.1:7072").want(t, exitOK)
 		second := weir(t, "proxy", "--upstream", "http://127.0.0.1:1", "--policies", file(t, "shop.yaml", shopWith(twoPerDay)))
-		second.want(t, exitError, "127.0.0.1:7070 is taken", "--config")
+		second.want(t, exitError, "127.0.0.1:7070 is taken", "--config", "grpc_addr and http_addr")
 	})
 }
 

@@ -119,7 +119,7 @@ licences() {
 archive() {
 	local os=$1 dir=$2 name=${2##*/}
 	cp -R LICENSE README.md deploy/release/completions "$dir"
-	if [[ $os == linux ]]; then mkdir "$dir/systemd" && cp deploy/systemd/*.{service,yaml} "$dir/systemd"; fi
+	if [[ $os == linux ]]; then mkdir "$dir/systemd" && cp deploy/systemd/*.{service,yaml,env} "$dir/systemd"; fi
 	chmod -R u=rwX,go=rX "$dir"
 	find "$dir" -exec touch -d "@$SOURCE_DATE_EPOCH" {} +
 	if [[ $os == windows ]]; then
@@ -135,7 +135,7 @@ packages() {
 	local arch=$1 dir=$2 nfpm format
 	nfpm=$(tool nfpm)
 	cp -R deploy/release/nfpm.yaml deploy/release/scripts "$dir"
-	sed -i 's|^ExecStart=/usr/local/bin/|ExecStart=/usr/bin/|' "$dir/systemd/weir.service"
+	sed -i 's|^ExecStart=/usr/local/bin/|ExecStart=/usr/bin/|' "$dir"/systemd/*.service
 	for format in deb rpm; do
 		(cd "$dir" && VERSION=$version ARCH=$arch "$nfpm" package --target "$out/${dir##*/}.$format" >/dev/null)
 	done

@@ -17,6 +17,9 @@ contents:
   - {src: weir, dst: /usr/bin/weir}
   - {src: systemd/weir.service, dst: /usr/lib/systemd/system/weir.service}
   - {src: systemd/weir.yaml, dst: /etc/weir/weir.yaml, type: config|noreplace}
+  - {src: systemd/weir-proxy.service, dst: /usr/lib/systemd/system/weir-proxy.service}
+  - {src: systemd/proxy.yaml, dst: /etc/weir/proxy.yaml, type: config|noreplace}
+  - {src: systemd/proxy.env, dst: /etc/weir/proxy.env, type: config|noreplace}
   - {dst: /etc/weir, type: dir}
   - {dst: /etc/weir/policies, type: dir}
   - {src: scripts/needrestart.conf, dst: /etc/needrestart/conf.d/weir.conf, type: config, packager: deb}

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Runs weir.service under a real systemd: the installation of docs/install.md, a crash, restarts with bad settings, and a
-# recovery by root. The container has no network. Its image is made once with debootstrap.
+# recovery by root. It then runs weir-proxy.service.
+# The container has no network. Its image is made once with debootstrap.
 #
 #   deploy/systemd/test.sh BINARY     needs root, Docker and debootstrap; MIRROR names another Debian mirror
 set -euo pipefail
@@ -30,7 +31,7 @@ run() { docker exec "$container" sh -ec "$1"; }
 step() { echo "== $1"; }
 fail() {
 	echo "FAILED: $1" >&2
-	run 'journalctl -u weir -n 30 --no-pager' >&2 || docker logs "$container" >&2
+	run 'journalctl -u weir -u weir-proxy -n 30 --no-pager' >&2 || docker logs "$container" >&2
 	exit 1
 }
 holds() { run "$1" || fail "$1"; }
@@ -104,4 +105,21 @@ weir check shop | grep all'
 step "a file of another user is named with its owner"
 holds 'systemctl stop weir; chown root /var/lib/weir/node.json; ! systemctl start weir'
 await 'journalctl -u weir -p err | grep "node.json belongs to user root.*chown -R weir: /var/lib/weir"'
+step "the proxy listens when its start returns, and a block outlasts a restart"
+holds 'cd /root; systemctl stop weir
+install -m 644 systemd/weir-proxy.service /etc/systemd/system/
+install -m 644 systemd/proxy.yaml /etc/weir/
+sed s/:8000/:80/ systemd/proxy.env >/etc/weir/proxy.env
+install -m 644 shop.yaml /etc/weir/limits.yaml
+systemctl daemon-reload && systemctl enable --now weir-proxy
+get() { bash -c "exec 3<>/dev/tcp/127.0.0.1/80; printf \"GET / HTTP/1.0\r\n\r\n\" >&3; head -1 <&3"; }
+get | grep 502
+weir lists put shop abusers 127.0.0.1 --of client_ip --action block
+systemctl restart weir-proxy
+get | grep 429'
+
+step "a bad policy fails the proxy's unit"
+holds 'echo "limit: 5" >>/etc/weir/limits.yaml; ! systemctl restart weir-proxy'
+sleep 3 # longer than RestartSec
+holds 'systemctl is-failed weir-proxy'
 echo PASS

@@ -8,3 +8,6 @@ fi
 if [ "$1" = purge ] && [ -d /var/lib/weir ]; then
 	echo "weir: /var/lib/weir, /var/log/weir, /etc/weir/keys and the user weir are kept."
 fi
+if [ "$1" = purge ] && [ -d /var/lib/weir-proxy ]; then
+	echo "weir: /var/lib/weir-proxy is kept."
+fi

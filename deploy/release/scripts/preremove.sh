@@ -1,5 +1,5 @@
 #!/bin/sh
-# Stops the node when the package is removed, and leaves it running during an upgrade.
+# Stops the node and the proxy when the package is removed, and leaves them running during an upgrade.
 #
 # For a removal, dpkg passes "remove" and rpm passes 0.
 set -e
@@ -10,6 +10,8 @@ remove | 0) ;;
 esac
 
 # A unit that was installed by hand does not belong to the package.
-if [ -d /run/systemd/system ] && [ ! -f /etc/systemd/system/weir.service ]; then
-	systemctl disable --now weir.service || true
-fi
+for unit in weir-proxy.service weir.service; do
+	if [ -d /run/systemd/system ] && [ ! -f "/etc/systemd/system/$unit" ]; then
+		systemctl disable --now "$unit" || true
+	fi
+done

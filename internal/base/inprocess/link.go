@@ -38,11 +38,19 @@ type Options struct {
 	Domain string
 	// Attributes, unless it is nil, has all attributes of the program's checks. The node warns of policies that name others.
 	Attributes []string
+	// Notes, unless it is nil, returns what the doctor says of the program. Any goroutine may call it.
+	Notes func() []Note
 	// GossipKey replaces the file of gossip keys, unless it is nil.
 	GossipKey *[32]byte
 	// GuessedHost is set if the gossip and peer addresses have this host only because the seeds did not resolve. The node
 	// then moves them once the seeds decide for another address.
 	GuessedHost netip.Addr
+}
+
+// A Note is a state of the program that the doctor prints without failing.
+type Note struct {
+	Message, Details string
+	Since            time.Time
 }
 
 // A CheckFunc decides a check in the caller's goroutine, writes the verdict to an empty response, and keeps neither message.

@@ -225,6 +225,7 @@ func (f *Follower) read() (settled, fresh bool) {
 			}
 			f.wasEqual = f.wasEqual && s.digest == f.now.good.digest
 			f.now.good, f.diff, f.waited = s, nil, 0
+			f.warnProxy()
 		}
 	}
 	if f.now.invalid == nil {
@@ -313,8 +314,10 @@ func (f *Follower) propose(ctx context.Context, st *state.State, diff *differenc
 			f.log.Warn("domains have no policies in the files any more: their requests are not limited",
 				"domains", some(diff.emptied), trouble.Event)
 		}
-		for _, w := range f.now.good.warnings {
-			f.log.Warn("the policy files are applied, but a policy may not do what is meant", "warning", w, trouble.Event)
+		if !f.cfg.Proxy.exists() { // a proxy has logged them when it read the files
+			for _, w := range f.now.good.warnings {
+				f.log.Warn("the policy files are applied, but a policy may not do what is meant", "warning", w, trouble.Event)
+			}
 		}
 		f.update(f.cfg.Store.State())
 		f.now.inForce = f.isActive()

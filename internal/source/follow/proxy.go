@@ -6,6 +6,9 @@ import (
 	"strings"
 
 	"github.com/weir-io/weir/internal/attribute/reserved"
+	"github.com/weir-io/weir/internal/base/finding"
+	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 )
 
@@ -25,22 +28,81 @@ func (p Proxy) checkDomain(path string, docs []*document.Document) error {
 	return fmt.Errorf("this proxy uses the domain %s, which is no longer in %s: to use another domain, restart the proxy", p.Domain, path)
 }
 
-// warnings names the attributes that policies for the proxy look at, and that no check of it has.
-func (p Proxy) warnings(docs []*document.Document) (all []string) {
+func (p Proxy) exists() bool { return p.Attributes != nil }
+
+// uses reports whether the proxy's checks meet the policies of a document.
+func (p Proxy) uses(d *document.Document) bool {
+	return p.exists() && (p.Domain == "" || d.Domain == p.Domain || d.Domain == document.Global)
+}
+
+// withoutEffect returns the warnings on the proxy's exemptions and routes that have no effect.
+func (p Proxy) withoutEffect(compiled *policy.Snapshot, docs []*document.Document) (all []string) {
 	for _, d := range docs {
-		if p.Attributes == nil || (p.Domain != "" && d.Domain != p.Domain && d.Domain != document.Global) {
+		if !p.uses(d) {
 			continue
 		}
-		for i := range d.Policies {
+		for _, f := range compiled.Findings(d.Domain) {
+			if f.Kind == finding.NoEffect {
+				all = append(all, f.String())
+			}
+		}
+	}
+	return all
+}
+
+// An unsentAttribute is an attribute that policies look at, and that no check of the proxy has.
+type unsentAttribute struct{ name, warning string }
+
+// unsent returns each such attribute once, with the first policy that names it.
+func (p Proxy) unsent(docs []*document.Document) (all []unsentAttribute) {
+	client, seen := document.DefaultClientAttribute, map[string]bool{}
+	for _, d := range docs {
+		if p.uses(d) && d.ClientAttribute != "" && (d.Domain != document.Global || client == document.DefaultClientAttribute) {
+			client = d.ClientAttribute
+		}
+	}
+	for _, d := range docs {
+		for i := 0; i < len(d.Policies) && p.uses(d); i++ {
 			for _, name := range attributesOf(&d.Policies[i]) {
-				if !reserved.Name(name) && !slices.Contains(p.Attributes, name) {
-					all = append(all, fmt.Sprintf("%s: policy %s names the attribute %s, which this proxy never sends: use one of %s, "+
-						"or add it with --attribute", d.File, d.Policies[i].Name, name, strings.Join(p.Attributes, ", ")))
+				if why := p.whyUnsent(name, client); why != "" && !seen[name] {
+					seen[name] = true
+					all = append(all, unsentAttribute{name, fmt.Sprintf("%s: policy %s %s", d.File, d.Policies[i].Name, why)})
 				}
 			}
 		}
 	}
 	return all
+}
+
+// whyUnsent says why no check has an attribute, "" if one can have it. client is the attribute that names a client's record.
+func (p Proxy) whyUnsent(name, client string) string {
+	sends := func(name string) bool { return slices.Contains(p.Attributes, name) }
+	switch {
+	case sends(name), strings.HasPrefix(name, "weir."): // the proxy makes those from the path
+	case reserved.OfAgent(name) && !sends("user_agent"):
+		return "needs user_agent for " + name + ", and this proxy never sends it: add --attribute user_agent=header:User-Agent"
+	case reserved.OfClient(name) && !sends(client):
+		return fmt.Sprintf("needs %s for %s, and this proxy never sends it: add it with --attribute, or name another in the field clients", client, name)
+	case !reserved.Name(name):
+		return fmt.Sprintf("names the attribute %s, which this proxy never sends: use one of %s, or add it with --attribute",
+			name, strings.Join(p.Attributes, ", "))
+	}
+	return ""
+}
+
+// warnProxy logs the warnings on the files that a proxy has just read. It does so also if the log has those policies already.
+func (f *Follower) warnProxy() {
+	if !f.cfg.Proxy.exists() {
+		return
+	}
+	good := f.now.good
+	for _, w := range good.warnings {
+		f.log.Warn(finding.Message, "warning", w, trouble.Event)
+	}
+	f.publish()
+	for _, a := range good.unsent {
+		f.log.Warn(finding.Message, "attribute", a.name, "warning", a.warning, trouble.While(func() bool { return f.view.Load().good == good }), trouble.Note)
+	}
 }
 
 // attributesOf returns the attributes in a policy's key and conditions.
@@ -53,6 +115,9 @@ func attributesOf(p *document.Policy) (names []string) {
 	}
 	if p.When != nil {
 		names = append(names, p.When.Names()...)
+	}
+	if p.LeaveFree != nil {
+		names = append(names, p.LeaveFree.When.Names()...)
 	}
 	slices.Sort(names)
 	return slices.Compact(names)

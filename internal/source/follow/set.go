@@ -24,8 +24,9 @@ type set struct {
 	digest   string                    // of the domains and texts; names of files do not count
 	digests  map[string]string         // of each domain's text
 	warnings []string
-	skipped  []string    // the names of files that are no policy documents
-	lists    []namedList // those that the policies name
+	unsent   []unsentAttribute // of the proxy
+	skipped  []string          // the names of files that are no policy documents
+	lists    []namedList       // those that the policies name
 	// parsed has the documents of a stateless node, and is nil for other nodes.
 	parsed []*document.Document
 }
@@ -63,10 +64,11 @@ func (r *reader) load() (*set, error) {
 		}
 	}
 	s := &set{docs: make(map[string]state.Document, len(parsed)), digests: map[string]string{}, skipped: skipped}
-	if _, s.warnings, err = policy.Compile(nil, parsed, 1, policy.Secret{}); err != nil {
+	compiled, warnings, err := policy.Compile(nil, parsed, 1, policy.Secret{})
+	if err != nil {
 		return nil, err
 	}
-	s.warnings = append(s.warnings, r.proxy.warnings(parsed)...)
+	s.warnings, s.unsent = append(warnings, r.proxy.withoutEffect(compiled, parsed)...), r.proxy.unsent(parsed)
 	for _, d := range parsed {
 		doc := state.Document{Domain: d.Domain, File: d.File}
 		if len(d.Policies) > 0 {

@@ -83,7 +83,7 @@ func tryPackage(t *testing.T, r root, zshCompletion string, m manager) {
 	t.Run("unit", func(t *testing.T) {
 		need(t, "systemd-analyze")
 		write(t, r.path("/usr/lib/systemd/system/sysinit.target"), "[Unit]\n", 0o644)
-		if out := run.must(t, "systemd-analyze", "verify", "--man=no", "--root", string(r), "weir.service"); out != "" {
+		if out := run.must(t, "systemd-analyze", "verify", "--man=no", "--root", string(r), "weir.service", "weir-proxy.service"); out != "" {
 			t.Errorf("systemd-analyze verify says:\n%s", out)
 		}
 	})
@@ -104,7 +104,7 @@ func tryPackage(t *testing.T, r root, zshCompletion string, m manager) {
 	}
 
 	run.must(t, m.remove...)
-	contains(t, "what the removal asks of systemctl", r.systemctl(t), "disable --now weir.service")
+	contains(t, "what the removal asks of systemctl", r.systemctl(t), "disable --now weir.service", "disable --now weir-proxy.service")
 	if _, err := os.Stat(r.path(installed)); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("%s is left after the removal, or the error is wrong: %v", installed, err)
 	}

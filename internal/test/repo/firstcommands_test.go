@@ -37,7 +37,11 @@ func TestFirstCommands(t *testing.T) {
 					t.Skip(err)
 				}
 			}
-			_, script, _ := strings.Cut(read(t, c.page), "```sh\n")
+			page := read(t, c.page)
+			if _, section, ok := strings.Cut(page, "\n## With a separate cluster\n"); ok { // deploy/examples runs the proxy's first example
+				page = section
+			}
+			_, script, _ := strings.Cut(page, "```sh\n")
 			script, _, _ = strings.Cut(script, "\n```")
 			grpc, web, redis := freeaddr.Free(t), freeaddr.Free(t), freeaddr.Free(t)
 			_, port, err := net.SplitHostPort(redis)

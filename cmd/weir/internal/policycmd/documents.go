@@ -8,6 +8,7 @@ import (
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/input"
+	"github.com/weir-io/weir/internal/base/finding"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -40,21 +41,36 @@ func (f *fileArgs) documents(s *console.Streams) ([]*weirv1.Document, error) {
 
 // load parses and compiles texts as a cluster would, and returns everything that is wrong
 // with any of them.
-func load(texts []document.Source) (docs []*document.Document, warnings []string, problems document.Problems) {
+func load(texts []document.Source) (docs []*document.Document, compiled *policy.Snapshot, warnings []string, problems document.Problems) {
 	docs, err := document.Load(texts)
 	if err == nil {
-		_, warnings, err = policy.Compile(nil, docs, 1, policy.Secret{})
+		compiled, warnings, err = policy.Compile(nil, docs, 1, policy.Secret{})
 	}
 	if err != nil && !errors.As(err, &problems) {
 		problems = document.Problems{{Message: err.Error()}}
 	}
-	return docs, warnings, problems
+	return docs, compiled, warnings, problems
+}
+
+// findings returns the notes on what has no effect in documents. compiled is nil if they are invalid.
+func findings(docs []*document.Document, compiled *policy.Snapshot) (notes document.Problems) {
+	if compiled == nil {
+		return nil
+	}
+	for _, d := range docs {
+		for _, f := range compiled.Findings(d.Domain) {
+			if f.Kind != finding.Warning {
+				notes = append(notes, f.Problem)
+			}
+		}
+	}
+	return notes
 }
 
 // loaded returns documents, which are sent as they were written, or all that is wrong
 // with them.
 func loaded(texts []document.Source) ([]*weirv1.Document, error) {
-	docs, _, problems := load(texts)
+	docs, _, _, problems := load(texts)
 	if len(problems) > 0 {
 		return nil, problems
 	}

@@ -58,8 +58,8 @@ func (c *validateCmd) Run(s *console.Streams) error {
 	if err != nil {
 		return err
 	}
-	docs, warnings, problems := load(texts)
-	notes := document.Problems{}
+	docs, compiled, warnings, problems := load(texts)
+	notes := append(document.Problems{}, findings(docs, compiled)...)
 	for _, d := range docs {
 		notes = append(notes, d.Notes...)
 		warnings = append(warnings, endedSchedules(d, time.Now())...)

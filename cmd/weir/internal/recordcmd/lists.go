@@ -151,6 +151,9 @@ func (c *listPutCmd) replace(
 	s.Printf("applied: policy version %d\n", r.GetPolicyVersion())
 	s.Note("%s, %s kept, %d removed",
 		console.Counted(len(list.Entries)-kept, "value"), console.Counted(kept, "exception"), len(removed))
+	if len(removed) > 0 && len(c.File) == 0 {
+		s.Note("put replaces the whole list: to keep its values, use weir lists add")
+	}
 	return nil
 }
 

@@ -1,0 +1,85 @@
+package main
+
+import (
+	"log/slog"
+	"os"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/alecthomas/kong"
+
+	"github.com/weir-io/weir/cmd/weir/internal/settings"
+	"github.com/weir-io/weir/internal/base/inprocess"
+	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/proxy"
+)
+
+// proxyNotes holds what the doctor says of a proxy that runs its own node.
+type proxyNotes struct {
+	began   time.Time
+	ofStart []inprocess.Note // complete before the node starts
+	proxy   atomic.Pointer[proxy.Proxy]
+}
+
+// warn logs a flag or setting that has no effect, and keeps it for the doctor.
+func (n *proxyNotes) warn(log *slog.Logger, message, key, value string) {
+	log.Warn(message, key, value, trouble.UntilRestart)
+	n.ofStart = append(n.ofStart, inprocess.Note{Message: message, Details: key + "=" + value, Since: n.began})
+}
+
+// all is safe for concurrent use once the node starts.
+func (n *proxyNotes) all() []inprocess.Note {
+	if p := n.proxy.Load(); p == nil || !p.BehindUntrustedProxy() {
+		return n.ofStart
+	}
+	return append(slices.Clone(n.ofStart), inprocess.Note{
+		Message: "most requests come through another proxy that is not trusted, so all its clients share one limit: add it to --trusted-proxies",
+		Since:   n.began,
+	})
+}
+
+// settingsOfBoth are the settings of a node for which the proxy has a flag of its own with the same name.
+var settingsOfBoth = []string{
+	"trusted-proxies", "public-cert", "public-key", "log-format",
+	"jwt-issuer", "jwt-audience", "jwt-audiences", "jwt-audience-claim", "jwt-keys", "jwt-secret-file",
+}
+
+// warnOfSettings warns of the settings of the proxy's node that look as if they applied to the proxy, and of a lost data directory.
+func (n *proxyNotes) warnOfSettings(log *slog.Logger, ofProxy, ofNode *kong.Context) {
+	for _, name := range settingsOfBoth {
+		if settings.IsGiven(ofNode, name) && !settings.IsGiven(ofProxy, name) {
+			n.warn(log, "a setting of --config reaches only the proxy's node: for the proxy's own requests, give the flag", "flag", "--"+name)
+		}
+	}
+	given := func(name string) bool { return settings.IsGiven(ofNode, name) }
+	if os.Getenv("WEIR_DATA_DIR") != "" && !slices.ContainsFunc([]string{"data-dir", "stateless", "join"}, given) { // the image sets it
+		n.warn(log, "the proxy's node does not read this variable, so a restart forgets counts and blocks: "+
+			"set data_dir in the file of --config", "variable", "WEIR_DATA_DIR")
+	}
+}
+
+// warnOfVariables warns of the variables of weir serve that look as if they applied to the proxy.
+func (c *proxyCmd) warnOfVariables(log *slog.Logger, parsed *kong.Context) {
+	if os.Getenv("WEIR_TRUSTED_PROXIES") != "" && !settings.IsGiven(parsed, "trusted-proxies") {
+		c.notes.warn(log, "the proxy does not read this variable: give --trusted-proxies", "variable", "WEIR_TRUSTED_PROXIES")
+	}
+	if os.Getenv("WEIR_CONFIG") != "" && c.Node.Policies != "" && !settings.IsOnCommandLine(parsed, "config") {
+		c.notes.warn(log, "the proxy's node does not read this variable: give --config", "variable", "WEIR_CONFIG")
+	}
+}
+
+// usualFields are the names of header fields that have no X- and may be written in lower case.
+var usualFields = strings.Fields("authorization cookie host origin referer user-agent api-key apikey cf-connecting-ip true-client-ip")
+
+// looksLikeField reports whether a constant looks like the name of a header field, or like a variable of nginx or Caddy.
+func looksLikeField(value string) bool {
+	lower := strings.ToLower(value)
+	if slices.Contains(usualFields, lower) || strings.HasPrefix(lower, "x-") || strings.HasPrefix(value, "$") || strings.HasPrefix(value, "{") {
+		return true
+	}
+	words := strings.Split(value, "-")
+	lacksCapital := func(word string) bool { return word == "" || word[0] < 'A' || word[0] > 'Z' }
+	return len(words) > 1 && value != strings.ToUpper(value) && !slices.ContainsFunc(words, lacksCapital)
+}

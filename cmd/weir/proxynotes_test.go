@@ -1,0 +1,105 @@
+package main
+
+import (
+	"context"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/test/bubble"
+)
+
+const uselessExemption = "  - {name: health, routes: [/healthz], key: [], limits: unlimited}\n"
+
+func TestProxyAndDoctorSayWhatHasNoEffect(t *testing.T) {
+	for _, c := range []struct {
+		name, policies, flags, config string
+		want                          string // in the doctor's notes; "" for none
+		logged                        bool
+	}{
+		{"an exemption", shopWith(twoPerDay) + uselessExemption, "", "", "exempts nothing", true},
+		{"a route template", shopWith(twoPerDay + `, routes: ["/u/{id}"]`), "", "", "looks like a route template", true},
+		{"a valid glob", shopWith(twoPerDay + ", routes: [/api/*]"), "", "", "is not a prefix", false},
+		{"an attribute", shopWith(twoPerDay + ", match: {usr: a}"), "", "", "names the attribute usr", true},
+		{"an agent", shopWith(twoPerDay + ", match: {agent.class: bot}"), "", "", "user_agent=header:User-Agent", true},
+		{"a tier", shopWith(twoPerDay + ", match: {client.tier: a}"), "", "", "needs client for client.tier", true},
+		{"a constant", shopWith(twoPerDay), "--attribute user=X-User", "", "looks like the name of a header", true},
+		{"a setting", shopWith(twoPerDay), "", "trusted_proxies: private\n", "flag=--trusted-proxies", true},
+		{
+			"nothing", shopWith(twoPerDay + ", match: {agent.class: bot, client.tier: a, zone: eu-west}"),
+			"--attribute user_agent=header:User-Agent --attribute client=header:X-Id --attribute zone=eu-west --trusted-proxies private",
+			"trusted_proxies: private\n", "", false,
+		},
+	} {
+		bubble.Subtest(t, c.name, func(t *testing.T) {
+			ctx, stop := context.WithCancel(t.Context())
+			defer stop()
+			args := []string{"proxy", "--upstream", "http://127.0.0.1:1", "--policies", file(t, "shop.yaml", c.policies), "--config", file(t, "c.yaml", c.config)}
+			done := make(chan result, 1)
+			go func() { done <- weirIn(ctx, "", append(args, strings.Fields(c.flags)...)...) }()
+			time.Sleep(usualStatelessStart)
+			doctor := weir(t, "doctor", "--addr", "127.0.0.1:7070")
+			doctor.want(t, exitOK, c.want)
+			stop()
+			got := <-done
+			log := got.out + got.err
+			if c.want == "" && (strings.Contains(doctor.out, "note:") || strings.Contains(log, "WARN")) {
+				t.Errorf("want no note and no warning:\n%s%s", doctor.out, log)
+			}
+			if c.want != "" && strings.Contains(log, c.want) != c.logged {
+				t.Errorf("the log has %q: want %t:\n%s", c.want, c.logged, log)
+			}
+		})
+	}
+}
+
+func TestFindingsDoNotFailValidate(t *testing.T) {
+	weir(t, "policy", "validate", "--strict", file(t, "shop.yaml", shopWith(twoPerDay)+uselessExemption)).want(t, exitOK, "note: ", "exempts nothing")
+}
+
+func TestDoctorNoticesALoadBalancer(t *testing.T) {
+	for flags, want := range map[string]bool{"": true, "--trusted-proxies loopback": false} {
+		bubble.Subtest(t, flags, func(t *testing.T) {
+			args := []string{"--policies", file(t, "shop.yaml", shopWith(twoPerDay)), "--status-listen", "127.0.0.1:8001"}
+			probe := runProxy(t, "127.0.0.1:8000", append(args, strings.Fields(flags)...)...)
+			transport := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
+				return netstack.Dial(ctx, network, addr)
+			}}
+			get := func(url string, header http.Header) string {
+				r, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil) // the URLs are constants
+				r.Header = header
+				resp, err := transport.RoundTrip(r)
+				if err != nil {
+					t.Fatal(err)
+				}
+				defer func() { _ = resp.Body.Close() }()
+				body, _ := io.ReadAll(resp.Body) // an error shows in the text
+				return string(body)
+			}
+			noted := func() bool {
+				return strings.Contains(weir(t, "doctor", "--addr", "127.0.0.1:7070").out, "--trusted-proxies")
+			}
+			for range 10 {
+				probe()
+				probe()
+				get("http://127.0.0.1:8000/", http.Header{"X-Real-Ip": {"192.0.2.1"}})
+			}
+			if noted() != want {
+				t.Errorf("the doctor names the flag: want %t", want)
+			}
+			for range 10 {
+				get("http://127.0.0.1:8000/", http.Header{"User-Agent": {"curl"}})
+			}
+			if noted() {
+				t.Error("the doctor names the flag although half of the requests come directly")
+			}
+			if metrics := get("http://127.0.0.1:8001/metrics", http.Header{}); !strings.Contains(metrics, "\nweir_policy_files_invalid") {
+				t.Error("--status-listen lacks the node's metrics")
+			}
+		})
+	}
+}

@@ -1,0 +1,52 @@
+package node
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/weir-io/weir/internal/base/finding"
+	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/policy"
+)
+
+// maxFindings bounds the doctor's notes on policies.
+const maxFindings = 16
+
+// policyNotes keeps the doctor's notes on the active policies until those change. It is safe for concurrent use.
+type policyNotes struct {
+	mu    sync.Mutex
+	of    *policy.Snapshot
+	notes []trouble.Trouble
+}
+
+func (p *policyNotes) get(active *policy.Snapshot) []trouble.Trouble {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if active == nil || active.SamePolicies(p.of) {
+		return p.notes
+	}
+	p.of, p.notes = active, nil
+	now := time.Now()
+	for _, domain := range slices.Sorted(maps.Values(active.DomainsByID())) {
+		for _, f := range active.Findings(domain) {
+			if len(p.notes) == maxFindings {
+				return p.notes
+			}
+			p.notes = append(p.notes, trouble.Trouble{Message: finding.Message, Details: f.String(), Note: true, Domains: []string{domain}, Since: now})
+		}
+	}
+	return p.notes
+}
+
+// findings returns the doctor's notes on the policies, and those of the program that runs the node.
+func (n *instance) findings() []trouble.Trouble {
+	all := slices.Clone(n.policyNotes.get(n.member.Store.Policies()))
+	if own := n.cfg.InProcess; own != nil && own.Notes != nil {
+		for _, note := range own.Notes() {
+			all = append(all, trouble.Trouble{Message: note.Message, Details: note.Details, Note: true, Since: note.Since})
+		}
+	}
+	return all
+}
