@@ -71,16 +71,19 @@ func serveManual(w http.ResponseWriter, r *http.Request, inDashboard bool) {
 		redirectRelative(w, manual.Home)
 		return
 	}
+	root := "./" + strings.Repeat("../", min(strings.Count(name, "/"), maxManualDepth))
+	if present := manual.PresentName(name); present != name {
+		// The status is not 301, which a browser would remember after a rollback to a release with the old name.
+		redirectRelative(w, root+present)
+		return
+	}
 	if content, found := manual.File(name); found && rawTypes[path.Ext(name)] != "" {
 		w.Header().Set("Content-Type", rawTypes[path.Ext(name)])
 		w.Header().Set("Content-Security-Policy", "default-src 'none'; style-src 'unsafe-inline'") // plots have their own styles
 		_, _ = w.Write(content)                                                                    // an error means that the browser has disconnected
 		return
 	}
-	v := manualView{
-		Name: name, Root: "./" + strings.Repeat("../", min(strings.Count(name, "/"), maxManualDepth)), Version: staticVersion(),
-		Groups: manual.Groups(), InDashboard: inDashboard,
-	}
+	v := manualView{Name: name, Root: root, Version: staticVersion(), Groups: manual.Groups(), InDashboard: inDashboard}
 	page, found := manual.Open(strings.TrimSuffix(name, "/"))
 	status, query := http.StatusOK, r.URL.Query().Get("q")
 	switch {

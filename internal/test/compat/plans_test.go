@@ -284,10 +284,10 @@ func TestPeriodsOfAReleaseClose(t *testing.T) {
 	})
 }
 
-// The steps of CHANGELOG.md for the switch to row_id bill each period once, whenever the switch is made.
+// The steps of docs/upgrading.md for the switch to row_id bill each period once, whenever the switch is made.
 func TestTheSwitchToRowIDsBillsEachPeriodOnce(t *testing.T) {
 	t.Parallel()
-	manual, err := os.ReadFile("../../../CHANGELOG.md")
+	manual, err := os.ReadFile("../../../docs/upgrading.md")
 	must(t, err)
 	firstSince := string(regexp.MustCompile(`weir billing --domain api --since (\S+)`).FindSubmatch(manual)[1])
 	forReleases(t, "plans", func(t *testing.T, r release) {

@@ -23,6 +23,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/weir-io/weir/internal/frontend/manual"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/internal/test/process"
 	"github.com/weir-io/weir/internal/test/volume"
@@ -44,6 +45,7 @@ func TestRecord(t *testing.T) {
 	}
 	write("surface.txt", surface)
 	recordDashboardRoutes(t)
+	write("manual.txt", manual.Names()) // of this tree, which has just been released; a test of package ui opens each
 	if r.has("clients") {
 		for _, c := range clientPackages {
 			write(c.name+".txt", c.facts(t, c.dir(t, r)))
