@@ -27,6 +27,8 @@ type Charge struct {
 	// CheckDigest is a hash of that check's request, or 0 if it is not known. Another digest makes another check.
 	// A reservation has that of [chargekind.ReservationDigest]. Without one, it is never a repeat.
 	CheckDigest uint32
+	// Eventual is set if the charge's policy has eventual consistency. Only the asked node reads it.
+	Eventual bool
 }
 
 // Bucket returns the name of the bucket that c charges.

@@ -40,6 +40,7 @@ var (
 	OverAdmitted         = report.Figure{Name: "admitted too much", Unit: "%"}
 	IdleExcess           = report.Figure{Name: "hits admitted too much to idle keys"}
 	Uncounted            = report.Figure{Name: "hits on rights that no owner has counted in the end"}
+	Unreported           = report.Figure{Name: "hits of an eventual policy that owners lack or have twice"}
 	Shortfall            = report.Figure{Name: "hits admitted too little"}
 )
 
@@ -99,7 +100,7 @@ var figures = []report.Figure{
 	Offered, BalancedFirst, BalancedDuring, BalancedAfter, StrictFirst, StrictLater,
 	Accuracy, AccuracyBefore, AccuracyFull, AccuracyDegraded,
 	FalseDenials, FalseDenialsBefore, FalseDenialsSure, FalseDenialsAfter, FalseDenialsAll, FalseDenialsDegraded, FalseDenialsReal, ColdDenials,
-	FalseAllowsFull, FalseAllowsDegraded, Excess, OverAdmitted, IdleExcess, Uncounted, Shortfall,
+	FalseAllowsFull, FalseAllowsDegraded, Excess, OverAdmitted, IdleExcess, Uncounted, Unreported, Shortfall,
 	QuotasWrong, QuotasLate, QuotasAtFirst, QuotasBack, ModestAsked, ModestDenied,
 	Availability, AvailabilityBefore, Within100, Within25, BadSeconds, Unanswered, Degraded, DegradedDuring, OnRights, Recovered, P99Before, P99During, Slowdown, Interrupted, KeptEach,
 	Moved, GapP99, LongestGap, Settled, Vacated, Written, WriteFailed, Forced, Tables, Counted, Lag, Goroutines, Files, Memory, Processor, Late,

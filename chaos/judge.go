@@ -61,6 +61,9 @@ func (r *run) judge(ctx context.Context, dir string) (*report.Result, error) {
 	if err == nil && r.s.judges(Uncounted) {
 		err = r.addedUp(ctx, events)
 	}
+	if err == nil && r.s.judges(Unreported) {
+		err = r.reported(ctx, events)
+	}
 	if err := errors.Join(err, r.cluster.Close()); err != nil {
 		return nil, err
 	}
@@ -219,6 +222,23 @@ func (r *run) addedUp(ctx context.Context, events []oracle.Event) error {
 			return e.Limit == ledgerStream.Name && e.Key == load.Key(k) && e.Allowed && (e.Degraded || e.Recv <= copied || e.Send >= demoted)
 		})
 		r.values[Uncounted] += float64(max(len(due)-hits, 0))
+	}
+	return nil
+}
+
+// reported compares what owners have counted of the eventual policy with what clients were admitted.
+func (r *run) reported(ctx context.Context, events []oracle.Event) error {
+	r.values[Unreported] = 0
+	for k := range eventualStream.Keys {
+		peek := &weirv1.CheckRequest{Domain: domain, Attributes: attributes(eventualStream.Name, load.Key(k)), Peek: true}
+		left, err := r.cluster.Running()[0].Limiter.Check(ctx, peek)
+		if err != nil {
+			return fmt.Errorf("read the count of %s at /%s: %w", load.Key(k), eventualStream.Name, err)
+		}
+		sent := where(events, func(e *oracle.Event) bool { return e.Limit == eventualStream.Name && e.Key == load.Key(k) })
+		admitted := len(where(sent, func(e *oracle.Event) bool { return e.Allowed }))
+		hits := int(left.GetLimit() - left.GetRemaining())
+		r.values[Unreported] += float64(max(admitted-hits, hits-len(sent), 0)) // a call without a response may have counted
 	}
 	return nil
 }

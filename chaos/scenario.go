@@ -122,7 +122,7 @@ var scenarios = []Scenario{
 	{
 		Number: 13, Title: "every node is restarted, one after the other",
 		Steps:  []Step{{Do: Restart, To: Each}, {Do: Settle}},
-		Bounds: Bounds{Excess: 0, Shortfall: 0, Availability: 99.99, Degraded: 0, FalseDenials: 0.001},
+		Bounds: Bounds{Excess: 0, Shortfall: 0, Availability: 99.99, Degraded: 0, FalseDenials: 0.001, Unreported: 0},
 	},
 	{
 		Number: 14, Title: "three nodes become five, and three again", Nodes: 3, Later: 2,

@@ -43,6 +43,8 @@ var (
 	pairStream = load.Stream{Name: "pair", Weight: 300, Keys: 40, Limit: ceilingLimit}
 	// ledgerStream denies none and forgets none, so its counts show whether the hits of all sides were added up.
 	ledgerStream = load.Stream{Name: "ledger", Weight: 2, Keys: 40, Limit: oracle.Limit{Algorithm: oracle.SlidingLog, Count: 10_000, Period: time.Hour}}
+	// eventualStream is ledgerStream with eventual consistency, so its counts show whether the asked nodes have reported all hits.
+	eventualStream = load.Stream{Name: "eventual", Weight: 10, Keys: 40, Limit: ledgerStream.Limit}
 	// idleStream is asked for before and after all that happens only.
 	idleStream = load.Stream{
 		Name: "idle", Keys: idleKeys,
@@ -56,7 +58,7 @@ const wideOnly = "pair-wide"
 // base are the streams of a scenario that says nothing else, and streams are all there are.
 var (
 	base    = []load.Stream{hotStream, pageStream, searchStream, busyStream, balancedStream, strictStream}
-	streams = append([]load.Stream{idleStream, pairStream, ledgerStream}, base...)
+	streams = append([]load.Stream{idleStream, pairStream, ledgerStream, eventualStream}, base...)
 )
 
 // sparse returns a load of 10,000 keys by Zipf's law, of which some 45 exceed their limits, and 20 hot
@@ -74,6 +76,9 @@ func (s *Scenario) asked() []load.Stream {
 	}
 	if s.Pairs {
 		return append([]load.Stream{pairStream}, base...)
+	}
+	if s.judges(Unreported) {
+		return append([]load.Stream{eventualStream}, base...)
 	}
 	if _, judged := s.Bounds[Uncounted]; judged {
 		return append([]load.Stream{ledgerStream}, base...)
@@ -101,6 +106,9 @@ func policies() string {
 			fmt.Fprintf(&b, ", burst: %d", s.Limit.Burst)
 		}
 		b.WriteString("}\n")
+		if s.Name == eventualStream.Name {
+			b.WriteString("    consistency: eventual\n")
+		}
 		if s.Name == strictStream.Name {
 			b.WriteString("    partition_mode: strict\n    cold_start: empty\n")
 		} else {

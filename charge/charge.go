@@ -21,12 +21,15 @@ const RepeatTime = 100 * time.Millisecond
 type Item struct {
 	First, End int32 // the item's charges are Batch.Charges[First:End]
 	Peek       bool  // only report whether the charges fit; take nothing
+	// MayEstimate is set for a plain check whose charges are all eventual. It may be allowed without their owners.
+	MayEstimate bool
 
 	// The decider sets the rest.
 
 	Allowed   bool  // every enforcing charge fits
 	Forwarded bool  // another node owns the bucket of at least one charge
 	Repeated  bool  // the statuses are those of a denial that the owners gave at most RepeatTime ago
+	Estimated bool  // it was allowed without its owners, which are told later; the statuses are estimates
 	Err       error // why nothing was decided: an error of this package or of the context
 }
 

@@ -233,6 +233,7 @@ type Verdict struct {
 	Reason        Reason
 	PolicyVersion uint64
 	Others        []LimitStatus // the other limits charged, shadow ones too
+	Estimated     bool          // it was allowed without its owners, as `consistency: eventual` permits: Remaining and Reset may be off
 	Borrowed      bool          // it is allowed beyond one of its limits, because a cap had room to spare
 	Repeated      bool          // a limit knew the IdempotencyKey, perhaps from a retry, and did not count the call again
 	By            string        // what decided if no limit did: "client", or "list:NAME"
@@ -304,6 +305,7 @@ func verdict(r *weirv1.CheckResponse) Verdict {
 		Reason:        Reason(reasonWords.of(r.GetReason())),
 		PolicyVersion: r.GetPolicyVersion(), By: r.GetBy(), reservation: r.GetReservation(), turn: r.GetTurn(),
 		Borrowed: r.GetBorrowed(), Repeated: r.GetRepeated(), PathReadings: r.GetPathReadings(), metered: r.GetMetered(),
+		Estimated: r.GetEstimated(),
 	}
 	if a := r.GetResponse(); a != nil {
 		v.Response = &Response{Status: int(a.GetStatus()), ContentType: a.GetContentType(), Body: a.GetBody(), Headers: a.GetHeaders()}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/charge"
+	"github.com/weir-io/weir/cluster/internal/eventual"
 	"github.com/weir-io/weir/cluster/peer"
 	"github.com/weir-io/weir/cluster/route"
 )
@@ -16,7 +17,7 @@ import (
 // Allowed, Err and the statuses. Charges this node owns are decided here, on one reading
 // of the clock; the others travel to their owners. Charges that no owner answers are
 // decided on rights or by their limits' fail modes, and the statuses say so. Metered reservations, and
-// metered charges that act once, also wait for their replicas.
+// metered charges that act once, also wait for their replicas. An item that may be estimated need not wait for its owners.
 func (n *Node) Decide(ctx context.Context, b *charge.Batch) {
 	v, tenure := n.view.Load(), n.control.Tenure()
 	if len(v.Table.Members) > 1 {
@@ -36,6 +37,11 @@ func (n *Node) Decide(ctx context.Context, b *charge.Batch) {
 		return
 	}
 	asked := reading{mono: time.Since(n.began), now: n.clock.Now(), epoch: v.Table.Epoch}
+	if tenure != 0 && withheld == 0 { // a node without a lease may be cut off
+		if rest = n.estimate(eventual.Moment{Now: asked.now, Members: int64(len(v.Table.Members))}, b, rest); len(rest) == 0 {
+			return
+		}
+	}
 	if !frees && withheld == 0 {
 		if rest = n.denials.repeat(asked, b, rest); len(rest) == 0 {
 			return
@@ -44,7 +50,9 @@ func (n *Node) Decide(ctx context.Context, b *charge.Batch) {
 	r := batches.Get().(*route.Batch)
 	defer batches.Put(r)
 	n.carryOut(ctx, r, r.Take(&n.routing, n.moment(ctx), b, rest))
-	n.denials.record(asked, n.clock.Now(), b, rest)
+	answered := n.clock.Now()
+	n.denials.record(asked, answered, b, rest)
+	n.learnCounts(n.endOfCall(asked.mono, answered), b, rest)
 	if unsure := withheld + r.Unsure(); unsure > 0 {
 		n.metrics.refundsUnsure.Add(float64(unsure))
 	}

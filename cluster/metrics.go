@@ -17,7 +17,7 @@ type metrics struct {
 	queueItems, breakerState               *prometheus.Desc
 	epoch, members, buckets, bytes, rights *prometheus.Desc
 	policyConflicts, skew, cancelsIgnored  *prometheus.Desc
-	protocol, repeated, alone              *prometheus.Desc
+	protocol, repeated, estimated, alone   *prometheus.Desc
 }
 
 var _ prometheus.Collector = (*metrics)(nil)
@@ -48,6 +48,7 @@ func newMetrics(n *Node) *metrics {
 		cancelsIgnored:  desc("weir_cancels_ignored_total", "Cancellations from other nodes that were ignored because they were repeated or came too late."),
 		protocol:        desc("weir_peer_protocol", "Newest version of the peer protocol that all members speak."),
 		repeated:        desc("weir_denials_repeated_total", "Checks that this node denied without asking their owner, which had just denied the same check."),
+		estimated:       desc("weir_checks_estimated_total", "Checks of eventual policies that this node allowed without waiting for their owner."),
 		alone:           desc("weir_alone", "1 while this stateless node is a cluster by itself, and its seeds fail."),
 		epoch:           desc("weir_table_epoch", "Epoch of the newest applied table."),
 		members:         desc("weir_members", "Members in the table's list, by state.", "state"),
@@ -68,7 +69,7 @@ func (m *metrics) Describe(ch chan<- *prometheus.Desc) {
 	m.unreplicated.Describe(ch)
 	for _, d := range []*prometheus.Desc{
 		m.queueItems, m.breakerState, m.epoch, m.members, m.buckets, m.bytes, m.rights, m.policyConflicts, m.skew,
-		m.cancelsIgnored, m.protocol, m.repeated, m.alone,
+		m.cancelsIgnored, m.protocol, m.repeated, m.estimated, m.alone,
 	} {
 		ch <- d
 	}
@@ -86,6 +87,7 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	n := m.node
 	ch <- prometheus.MustNewConstMetric(m.cancelsIgnored, prometheus.CounterValue, float64(n.inboxes.cancelsIgnored()))
 	ch <- prometheus.MustNewConstMetric(m.repeated, prometheus.CounterValue, float64(n.denials.repeated.Load()))
+	ch <- prometheus.MustNewConstMetric(m.estimated, prometheus.CounterValue, float64(n.estimates.admitted.Load()))
 	n.mu.Lock()
 	peers := n.peers
 	n.mu.Unlock()

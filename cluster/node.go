@@ -92,6 +92,8 @@ type Node struct {
 	topics  sync.Map     // topic → Handler
 	led     atomic.Int64 // when CanAnswer saw a leader last, nanoseconds since began
 
+	estimates estimates
+
 	// sendsMerge is set once this node has begun to tell the members that they have lost a merge.
 	sendsMerge atomic.Bool
 	// unlisted is set from the first check that this node accepts without being in the table, until a table lists it.
@@ -135,6 +137,7 @@ func New(cfg Config) (*Node, error) {
 		cfg: cfg, log: cfg.Logger, clock: cfg.Clock, stores: route.Stores{Own: cfg.Store, Overlay: overlay.New(cfg.Store, cfg.OverlayMemory)},
 		peers: map[string]*peer.Peer{}, oneWay: oneWayPeers{all: map[event.Process]oneWayPeer{}},
 	}
+	n.estimates.due, n.estimates.last, n.estimates.done = make(chan struct{}, 1), make(chan struct{}), make(chan struct{})
 	n.stores.Overlay.OnDefer = cfg.AtRisk
 	n.routing = route.Config{Stores: n.stores, Hop: cfg.ForwardTimeout, Overloaded: overload(cfg.Overloaded), HoldsAnswers: true}
 	n.view.Store(&view{View: route.View{Table: &ring.Table{}, Self: ring.None, Named: ring.None}})
@@ -188,6 +191,7 @@ func (n *Node) Start() error {
 	n.stop = stop
 	n.control.Start()
 	n.wg.Go(func() { n.watchCold(ctx) })
+	n.wg.Go(func() { n.reportEstimates(ctx) })
 	n.wg.Go(func() { n.serve() })
 	n.wg.Go(func() { n.cfg.Listener.ServeStreams(n.serveFrames) })
 	n.wg.Go(func() { n.keeper.run(ctx) })
@@ -305,6 +309,7 @@ func (n *Node) leader() string {
 // Close stops all the node started and waits for it. Hits on rights may be delivered, and hand-overs
 // and calls of peers may finish, until ctx ends.
 func (n *Node) Close(ctx context.Context) error {
+	n.finishReports(ctx)
 	n.control.Finish(ctx)
 	if g := n.gossip.Load(); g != nil {
 		if left := timeLeft(ctx); left > 0 {

@@ -145,6 +145,8 @@ type Verdict struct {
 	Borrowed bool // it is allowed beyond one of its limits, because a cap had room to spare
 	Repeated bool // a limit knew its IdempotencyKey or ReservationID, so the call had no effect on that limit
 	Metered  bool // the ledger shows its reservation as unsettled, and all members can settle that as it was reserved
+	// Estimated is set if the request was allowed without its owners. The numbers of its limits may be off.
+	Estimated bool
 	// PathReadings is set if the request has its raw path, and was counted under each reading of it.
 	PathReadings bool
 	Reason       Reason

@@ -323,7 +323,7 @@ func (b *Batch) ambiguousBill(r *Request) *Error {
 // those that the decision sets are left as they are: copying would cost as much as
 // hashing the key. It is an error if the request does not say what it costs a limit.
 func (b *Batch) charge(r *Request, extra *bucket.Extra, check checkID, peek, join bool) *Error {
-	first, asked := len(b.limits), r.hits()
+	first, asked, allEventual := len(b.limits), r.hits(), true
 	for i := range b.choice.Winners {
 		w := &b.choice.Winners[i]
 		if w.Policy.Scheduled() {
@@ -332,6 +332,7 @@ func (b *Batch) charge(r *Request, extra *bucket.Extra, check checkID, peek, joi
 		if w.Policy.Borrows() {
 			b.borrows = true
 		}
+		eventual := w.Policy.Eventual()
 		for j := range w.Limits {
 			if countsPermits(&w.Limits[j]) {
 				if r.Intent != bucket.Ask {
@@ -357,6 +358,7 @@ func (b *Batch) charge(r *Request, extra *bucket.Extra, check checkID, peek, joi
 			}
 			c.Day, c.Extra, c.Leave = s.day, extra, w.Leave
 			c.CheckID, c.CheckAge, c.CheckDigest = check.id, check.age, check.digest
+			c.Eventual, allEventual = eventual, allEventual && eventual
 			if extra != nil && r.Reserve && !settles(s.Limit) {
 				c.Extra = nil
 			}
@@ -365,14 +367,16 @@ func (b *Batch) charge(r *Request, extra *bucket.Extra, check checkID, peek, joi
 	if len(b.limits) == first {
 		return nil
 	}
+	mayEstimate := allEventual && r.operation() == opTake
 	if join && len(b.decision.Items) > 0 {
-		b.decision.Items[len(b.decision.Items)-1].End = int32(len(b.limits))
+		joined := &b.decision.Items[len(b.decision.Items)-1]
+		joined.End, joined.MayEstimate = int32(len(b.limits)), joined.MayEstimate && mayEstimate
 		return nil
 	}
 	b.decision.Items = extended(b.decision.Items)
 	item := &b.decision.Items[len(b.decision.Items)-1]
 	*item = charge.Item{}
-	item.First, item.End, item.Peek = int32(first), int32(len(b.limits)), peek
+	item.First, item.End, item.Peek, item.MayEstimate = int32(first), int32(len(b.limits)), peek, mayEstimate
 	return nil
 }
 

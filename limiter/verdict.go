@@ -15,6 +15,7 @@ func (v *Verdict) compose(item *charge.Item, together bool) {
 		v.Err, v.Limits = undecided(item.Err), nil
 		return
 	}
+	v.Estimated = item.Estimated
 	enforced, allowed := false, item.Allowed || together && v.fits()
 	for i := range v.Limits {
 		s := &v.Limits[i]

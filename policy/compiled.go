@@ -69,6 +69,7 @@ type CompiledPolicy struct {
 	scheduled bool // a policy of its group has a schedule
 	leaves    bool // spec has LeaveFree
 	borrows   bool // spec has Borrow
+	eventual  bool // spec has Eventual
 	// fewKeys is set if each bucket is of one client, and a client cannot invent further keys.
 	fewKeys bool
 	// sharedID is the id by which a record changes all policies that share it. It is empty if a policy has it as its name.
@@ -88,6 +89,9 @@ func (p *CompiledPolicy) Spec() *document.Policy { return p.spec }
 
 // Borrows reports whether one of the policy's limits may borrow from a cap.
 func (p *CompiledPolicy) Borrows() bool { return p.borrows }
+
+// Eventual reports whether the policy's checks may pass without waiting for their owners.
+func (p *CompiledPolicy) Eventual() bool { return p.eventual }
 
 // OfOneClient reports whether each bucket of the policy is of one client, so that its record can change the limits.
 func (p *CompiledPolicy) OfOneClient() bool { return p.months != nil }

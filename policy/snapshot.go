@@ -241,7 +241,7 @@ func compileDomain(d *document.Document, keys hashKeys, warm Warm) (*domainPolic
 		cp := &c.policies[i]
 		c.named[p.Name] = int32(i)
 		*cp = CompiledPolicy{Domain: d.Domain, Name: p.Name, Mode: p.Mode, Unlimited: p.Unlimited, Ordinal: i, spec: p, leaves: p.LeaveFree != nil}
-		cp.borrows = p.Borrow != nil
+		cp.borrows, cp.eventual = p.Borrow != nil, p.Eventual
 		if d.Domain != document.Global && c.countsClients(p) { // records are of a domain
 			cp.months, cp.periods = new(sync.Map), new(sharedLimits)
 			cp.fewKeys = c.boundsKeys(p)

@@ -37,6 +37,7 @@ type Verdict struct {
 	Repeated       bool      `json:"repeated,omitempty"`
 	PathReadings   bool      `json:"path_readings,omitempty"`
 	Metered        bool      `json:"metered,omitempty"`
+	Estimated      bool      `json:"estimated,omitempty"`
 	By             string    `json:"by,omitempty"`       // what decided if no limit did
 	Response       *Response `json:"response,omitempty"` // to be answered to a denied request
 }
@@ -86,7 +87,7 @@ func OfCheck(r *weirv1.CheckResponse) Verdict {
 		v.RetryAfter = new(r.GetRetryAfter())
 	}
 	v.Turn = r.GetTurn()
-	v.By, v.Borrowed, v.Repeated = r.GetBy(), r.GetBorrowed(), r.GetRepeated()
+	v.By, v.Borrowed, v.Repeated, v.Estimated = r.GetBy(), r.GetBorrowed(), r.GetRepeated(), r.GetEstimated()
 	v.PathReadings, v.Metered = r.GetPathReadings(), r.GetMetered()
 	if a := r.GetResponse(); a != nil {
 		v.Response = &Response{cmp.Or(a.GetStatus(), 429), a.GetContentType(), a.GetBody(), a.GetHeaders()}

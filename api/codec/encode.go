@@ -159,6 +159,9 @@ func (f *Frame) appendVerdict(b []byte, i int) []byte {
 	if v.Metered {
 		b = append(protowire.AppendTag(b, 42, protowire.VarintType), 1)
 	}
+	if v.Estimated {
+		b = append(protowire.AppendTag(b, 43, protowire.VarintType), 1)
+	}
 	return b
 }
 

@@ -57,6 +57,7 @@ func (f *Frame) CopyVerdict(out *weirv1.CheckResponse, i int) {
 	out.Allowed, out.Reason, out.By = v.Allowed, weirv1.Reason(v.Reason), v.By
 	out.Degraded, out.DegradedReason = v.Degraded != 0, weirv1.DegradedReason(v.Degraded)
 	out.Borrowed, out.PathReadings, out.Repeated, out.Metered = v.Borrowed, v.PathReadings, v.Repeated, v.Metered
+	out.Estimated = v.Estimated
 	out.PolicyVersion, out.Wait = uint64(f.Batch.VersionOf(v)), seconds(v.Wait)
 	for place := range v.Limits {
 		s := &v.Limits[place]

@@ -70,6 +70,9 @@ func appendVerdict(b []byte, batch *limiter.Batch, i int) []byte {
 	if v.Metered {
 		b = append(b, `,"metered":true`...)
 	}
+	if v.Estimated {
+		b = append(b, `,"estimated":true`...)
+	}
 	if v.By != "" {
 		b = appendString(append(b, `,"by":`...), v.By)
 	}

@@ -996,6 +996,7 @@ components:
         policy_version: {type: integer, format: int64, minimum: 0}
         others: {type: array, items: {$ref: "#/components/schemas/LimitStatus"}}
         reservation: {type: string, contentEncoding: base64}
+        estimated: {type: boolean, description: "The request was allowed without waiting for its owners, so remaining and reset may be off."}
         borrowed: {type: boolean, description: A cap had room for a request beyond its own limit.}
         repeated: {type: boolean, description: "A limit knew the idempotency_key or reservation_id, so the call had no effect on it."}
         metered: {type: boolean, description: The ledger shows the hits of the reservation as unsettled until it is settled.}

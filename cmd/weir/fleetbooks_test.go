@@ -20,6 +20,7 @@ const (
 	fleetDocument = `domain: fleet
 policies:
   - {name: counted, key: [counted], limits: [{algorithm: fixed_window, rate: 1000/d}]}
+  - {name: eventual, key: [eventual], consistency: eventual, limits: [{algorithm: fixed_window, rate: 1000/d}]}
   - {name: steady, key: [steady], limits: [{algorithm: token_bucket, rate: 10/s, burst: 100}]}
   - {name: tight, key: [tight], limits: [{algorithm: token_bucket, rate: 10/s, burst: 10}]}
   - {name: unused, key: [unused], limits: [{algorithm: fixed_window, rate: 5/m}]}
@@ -35,7 +36,11 @@ func (f *fleet) change() {
 	time.Sleep(time.Second) // for all nodes to apply it
 }
 
+// check asks for one key of a policy. Every second counted key has eventual consistency.
 func (m *machine) check(ctx context.Context, policy string, key int, peek bool) (*weirv1.CheckResponse, error) {
+	if policy == "counted" && key%2 == 1 {
+		policy = "eventual"
+	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	return weirv1.NewLimiterClient(m.conn).Check(ctx, &weirv1.CheckRequest{

@@ -164,6 +164,7 @@ func change(o, p *Policy) PlanEntry {
 	}
 	c.limits(o, p)
 	c.add("global", strconv.FormatBool(o.Global), strconv.FormatBool(p.Global))
+	c.add("consistency", consistencyText(o), consistencyText(p))
 	c.add("adapt", adaptText(o.Adapt), adaptText(p.Adapt))
 	c.add("group", o.Group, p.Group)
 	c.add("priority", strconv.Itoa(o.Priority), strconv.Itoa(p.Priority))

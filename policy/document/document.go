@@ -93,6 +93,7 @@ type Policy struct {
 	Borrow        *Borrow        // nil unless one of the limits may borrow from a cap
 	Lends         bool           // another policy borrows from its token bucket
 	Global        bool           // the hits of all regions count
+	Eventual      bool           // consistency: eventual
 	// By is what its denials say in by: "emergency:NAME" for a policy of an emergency, else nothing.
 	By string
 

@@ -21,7 +21,7 @@ const maxLimits = 64
 
 var (
 	documentFields = []string{"domain", "clients", "respond", "detect", "templates", "policies"}
-	policyFields   = []string{"name", "id", "labels", "match", "routes", "when", "schedule", "key", "limits", "adapt", "group", "priority", "mode", "partition_mode", "fail_mode", "cold_start", "response", "meter", "leave_free", "global"}
+	policyFields   = []string{"name", "id", "labels", "match", "routes", "when", "schedule", "key", "limits", "adapt", "group", "priority", "mode", "partition_mode", "fail_mode", "cold_start", "response", "meter", "leave_free", "global", "consistency"}
 )
 
 // Fields that belong to later versions, and what to do without them. They are refused by
@@ -132,6 +132,7 @@ func (r *reader) document(text []byte, firstLine int) (*Document, Problems) {
 	r.unique(d)
 	if len(r.Problems) == 0 { // a cap with a mistake of its own may be incomplete
 		r.linkBorrowers(d)
+		r.checkEventual(d)
 	}
 	if r.Joined != nil {
 		p := *r.Joined
@@ -258,6 +259,7 @@ func (r *reader) policy(d *Document, n ast.Node, path string) {
 	p.LeaveFree = r.leaveFree(fields["leave_free"])
 	p.Meter = r.meter(&p, fields["meter"])
 	r.global(&p, fields["global"])
+	r.consistency(&p, fields["consistency"])
 	d.Policies = append(d.Policies, p)
 }
 

@@ -12,7 +12,7 @@ import (
 )
 
 // CheckShortForms returns [Problems] if the document has an anchor, an alias, a merge key, block text, a limit without
-// an algorithm, or one of the units sec, min and hr. Nodes of v0.9.0 refuse those.
+// an algorithm, one of the units sec, min and hr, or the field consistency. Nodes of v0.9.0 refuse those.
 func (d *Document) CheckShortForms() error {
 	if d.shortForm == nil {
 		return nil

@@ -79,7 +79,7 @@ const (
 	LateRefunds = 10 // they free nothing in a later window for a refund with an age
 	Routes      = 11 // they know the field routes
 	Repeats     = 11 // they know a repeated reservation by its id and its attributes
-	ShortForms  = 12 // they read anchors, aliases and block text in documents, limits without an algorithm, and sec, min and hr
+	ShortForms  = 12 // they read anchors, aliases and block text in documents, limits without an algorithm, sec, min and hr, and consistency
 )
 
 // A NewerError is returned for data that a newer release wrote. The data must be left as it is.

@@ -59,7 +59,7 @@ func (p *page) learnLocked(v *tap.View, s *limiter.LimitStatus, at note) {
 	p.rule, p.source, p.version, p.obstacle = r, s.Limit.Rule, v.Batch.Version, 0
 	p.most = p.source.Limit.Most()
 	spec := s.Policy.Spec()
-	shared := spec != nil && (spec.LeaveFree != nil || spec.Borrow != nil || spec.Lends) // its answers depend on more than its count
+	shared := spec != nil && (spec.LeaveFree != nil || spec.Borrow != nil || spec.Lends || spec.Eventual) // its answers depend on more than its count
 	if !supported(p.source) || p.source.Global || shared {
 		p.obstacle = byUnsupported
 	} else if v.Policies.Rollout(s.Policy.Domain) != nil { // its arms share buckets

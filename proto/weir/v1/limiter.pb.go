@@ -745,7 +745,10 @@ type CheckResponse struct {
 	Repeated bool `protobuf:"varint,41,opt,name=repeated,proto3" json:"repeated,omitempty"`
 	// The reservation has hits of a metered limit, which the ledger shows as unsettled until it is settled. It is set only
 	// if all nodes know the cost "=" of SettleCosts.
-	Metered       bool `protobuf:"varint,42,opt,name=metered,proto3" json:"metered,omitempty"`
+	Metered bool `protobuf:"varint,42,opt,name=metered,proto3" json:"metered,omitempty"`
+	// The request was allowed without waiting for its owners, since its policies have eventual consistency. remaining and
+	// reset may be off.
+	Estimated     bool `protobuf:"varint,43,opt,name=estimated,proto3" json:"estimated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -958,6 +961,13 @@ func (x *CheckResponse) GetRepeated() bool {
 func (x *CheckResponse) GetMetered() bool {
 	if x != nil {
 		return x.Metered
+	}
+	return false
+}
+
+func (x *CheckResponse) GetEstimated() bool {
+	if x != nil {
+		return x.Estimated
 	}
 	return false
 }
@@ -2907,7 +2917,7 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\x05count\x18\x04 \x01(\x04R\x05count\x12\x16\n" +
 	"\x06period\x18\x05 \x01(\x01R\x06period\x12\x14\n" +
 	"\x05burst\x18\x06 \x01(\x04R\x05burst\x12\x16\n" +
-	"\x06anchor\x18\a \x01(\tR\x06anchor\"\xeb\x06\n" +
+	"\x06anchor\x18\a \x01(\tR\x06anchor\"\x89\a\n" +
 	"\rCheckResponse\x12\x18\n" +
 	"\aallowed\x18\x01 \x01(\bR\aallowed\x12'\n" +
 	"\x06reason\x18\x02 \x01(\x0e2\x0f.weir.v1.ReasonR\x06reason\x12\x16\n" +
@@ -2937,7 +2947,8 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\bborrowed\x18\x1e \x01(\bR\bborrowed\x12#\n" +
 	"\rpath_readings\x18( \x01(\bR\fpathReadings\x12\x1a\n" +
 	"\brepeated\x18) \x01(\bR\brepeated\x12\x18\n" +
-	"\ametered\x18* \x01(\bR\ametered\"A\n" +
+	"\ametered\x18* \x01(\bR\ametered\x12\x1c\n" +
+	"\testimated\x18+ \x01(\bR\testimated\"A\n" +
 	"\vDescription\x122\n" +
 	"\bpolicies\x18\x01 \x03(\v2\x16.weir.v1.AppliedPolicyR\bpolicies\"\xaa\x04\n" +
 	"\rAppliedPolicy\x12\x12\n" +

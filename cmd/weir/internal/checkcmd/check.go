@@ -101,6 +101,9 @@ func PrintVerdict(s *console.Streams, r *weirv1.CheckResponse) {
 	if r.GetBorrowed() {
 		reason += ", borrowed from a cap"
 	}
+	if r.GetEstimated() {
+		reason += ", estimated"
+	}
 	if r.GetRepeated() {
 		reason += ", repeated and not counted again"
 	}
