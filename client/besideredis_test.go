@@ -6,6 +6,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -31,11 +32,7 @@ var programs = flag.String("programs", "../dist/bench-client", "the folder that 
 //
 //	make bench-client
 func BenchmarkBesideRedis(b *testing.B) {
-	keys := make([]string, 20_000)
-	for i := range keys {
-		keys[i] = fmt.Sprint("key-", i)
-	}
-	systems := redisClients(b, keys)
+	systems := redisClients(b, benchKeys())
 	one, three := startNodes(b, "weir", 1), startNodes(b, "weir", 3)
 	oldOne, oldThree := startNodes(b, "released-weir", 1), startNodes(b, "released-weir", 3)
 	released := map[string]string{} // the name of the system that each one is compared with
@@ -73,10 +70,6 @@ func BenchmarkBesideRedis(b *testing.B) {
 // redisClients starts redis-server, and returns go-redis with a connection for each caller and with shared pipelines.
 // The third system has a server with a replica.
 func redisClients(b *testing.B, keys []string) []turns.System {
-	source, err := os.ReadFile("../deploy/bench/single/gcra.lua")
-	if err != nil {
-		b.Fatal(err)
-	}
 	plain := redis.NewClient(&redis.Options{Addr: snapshottest.StartRedis(b).Addr, PoolSize: 64})
 	b.Cleanup(func() { _ = plain.Close() })
 	pipelined, err := plain.AutoPipeline()
@@ -84,21 +77,36 @@ func redisClients(b *testing.B, keys []string) []turns.System {
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { _ = pipelined.Close() })
-	script := redis.NewScript(string(source))
-	through := func(c redis.Scripter) func(int, int) error {
-		return func(_, n int) error {
-			const interval, burst = 1_000_000, 1_000_000
-			verdict, err := script.Run(b.Context(), c, []string{keys[n%len(keys)]}, interval, burst).Int64Slice()
-			if err == nil && verdict[0] != 1 {
-				return errors.New("denied")
-			}
-			return err
-		}
-	}
+	through := func(c redis.Scripter) func(int, int) error { return redisChecks(b, c, keys) }
 	return []turns.System{
 		{Name: "go-redis", Call: through(plain)}, {Name: "go-redis, AutoPipeline", Call: through(pipelined)},
 		{Name: "go-redis, with a replica", Call: through(replicatedRedis(b))},
 	}
+}
+
+// redisChecks returns a function that runs the script for the n-th key.
+func redisChecks(b *testing.B, c redis.Scripter, keys []string) func(caller, n int) error {
+	source, err := os.ReadFile("../deploy/bench/single/gcra.lua")
+	if err != nil {
+		b.Fatal(err)
+	}
+	script := redis.NewScript(string(source))
+	return func(_, n int) error {
+		const interval, burst = 1_000_000, 1_000_000
+		verdict, err := script.Run(b.Context(), c, []string{keys[n%len(keys)]}, interval, burst).Int64Slice()
+		if err == nil && verdict[0] != 1 {
+			return errors.New("denied")
+		}
+		return err
+	}
+}
+
+func benchKeys() []string {
+	keys := make([]string, 20_000)
+	for i := range keys {
+		keys[i] = fmt.Sprint("key-", i)
+	}
+	return keys
 }
 
 // replicatedRedis starts redis-server and its replica, and returns a client of the first.
@@ -152,9 +160,15 @@ func startCopies(b *testing.B) (last turns.System) {
 	return last
 }
 
-// startCaller starts a build of testdata/caller, and waits until it has used each key.
-func startCaller(b *testing.B, name, program string, addrs []string, flags ...string) turns.System {
-	cmd := exec.CommandContext(b.Context(), filepath.Join(*programs, program), append(flags, addrs...)...)
+// A benchCaller is a running build of testdata/caller.
+type benchCaller struct {
+	process *os.Process
+	in      io.Writer
+	out     io.Reader
+}
+
+// launchCaller starts a caller, and waits until it has used each key.
+func launchCaller(b *testing.B, cmd *exec.Cmd) benchCaller {
 	cmd.Stderr = os.Stderr
 	in, inErr := cmd.StdinPipe()
 	out, outErr := cmd.StdoutPipe()
@@ -162,15 +176,30 @@ func startCaller(b *testing.B, name, program string, addrs []string, flags ...st
 		b.Fatal(err)
 	}
 	b.Cleanup(func() { _ = cmd.Wait() }) // the end of the context has killed it
-	turn := func(callers int, length time.Duration) (rate float64, err error) {
-		if _, err := fmt.Fprintln(in, callers, int64(length)); err != nil {
-			return 0, err
-		}
-		_, err = fmt.Fscanln(out, &rate)
+	c := benchCaller{cmd.Process, in, out}
+	if _, err := c.system("", "bench").Turn(1, time.Millisecond); err != nil {
+		b.Fatalf("%s: %v", cmd, err)
+	}
+	return c
+}
+
+// run has the caller make checks in a domain, and reads the figures that it prints.
+func (c benchCaller) run(domain string, callers int, length time.Duration, figures ...any) error {
+	if _, err := fmt.Fprintln(c.in, domain, callers, int64(length)); err != nil {
+		return err
+	}
+	_, err := fmt.Fscanln(c.out, figures...)
+	return err
+}
+
+func (c benchCaller) system(name, domain string) turns.System {
+	return turns.System{Name: name, Turn: func(callers int, length time.Duration) (rate float64, err error) {
+		err = c.run(domain, callers, length, &rate)
 		return rate, err
-	}
-	if _, err := turn(1, time.Millisecond); err != nil {
-		b.Fatalf("%s: %v", name, err)
-	}
-	return turns.System{Name: name, Turn: turn}
+	}}
+}
+
+func startCaller(b *testing.B, name, program string, addrs []string, flags ...string) turns.System {
+	cmd := exec.CommandContext(b.Context(), filepath.Join(*programs, program), append(flags, addrs...)...)
+	return launchCaller(b, cmd).system(name, "bench")
 }

@@ -28,9 +28,10 @@ bench-proxies: build ## Measurements: nginx, HAProxy and weir proxy before a ser
 	$(GO) test -tags slow ./deploy/examples -run='^$$' -bench=Proxies -benchtime=25x -v
 
 .PHONY: bench-client
-bench-client: build ## Measurements: the Go client at one node and three, beside the last release and go-redis; ROUNDS=25, OLD=path for that release's binary
+bench-client: build ## Measurements: the Go client at separate and embedded nodes, also 1 ms apart, beside the last release and go-redis; ROUNDS=25, OLD=path for that release's binary
 	GO='$(GO)' deploy/bench/client.sh '$(abspath $(OLD))'
-	$(GO) test -tags slow ./client -run='^$$' -bench=BesideRedis -benchtime=$(or $(ROUNDS),25)x -v
+	$(GO) test -tags slow ./client -run='^$$' -bench='BesideRedis|Eventual' -benchtime=$(or $(ROUNDS),25)x -v -timeout=1h
+	deploy/bench/zones.sh $(GO) test -tags slow ./client -run='^$$' -bench=Eventual -benchtime=$(or $(ROUNDS),25)x -v -timeout=1h
 
 .PHONY: bench-cores
 bench-cores: build ## Measurements: one node with 1, 2, 4 and more cores, as far as the machine has them (needs wrk)

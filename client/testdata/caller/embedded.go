@@ -13,6 +13,7 @@ func init() {
 	var cfg embedded.Config
 	flag.StringVar(&cfg.GossipAddr, "gossip-addr", "", "of the embedded node; the arguments are then its seeds")
 	flag.StringVar(&cfg.PeerAddr, "peer-addr", "", "of the embedded node")
+	flag.StringVar(&cfg.HTTPAddr, "http-addr", "", "of the embedded node")
 	flag.Func("embed", "run a node with these policies in this process", func(path string) error {
 		connect = func() (*client.Client, error) {
 			cfg.PoliciesPath, cfg.Join = path, flag.Args()

@@ -1,7 +1,7 @@
 // Command caller makes the checks of BenchmarkBesideRedis. This file is also built with the client of the last release.
 //
-// Its arguments are the addresses of nodes. For each line of input with a number of callers and a time in nanoseconds, it
-// prints their checks a second.
+// Its arguments are the addresses of nodes. For each line of input with a domain, a number of callers and a time in
+// nanoseconds, it prints their checks a second. With 0 callers, it prints the latencies of paced checks.
 package main
 
 import (
@@ -24,6 +24,9 @@ var (
 	options = []client.Option{client.WithTimeout(10 * time.Second)}
 	connect = func() (*client.Client, error) { return client.New(flag.Args(), options...) }
 	checks  atomic.Int64
+	domain  = "bench"
+	// printLatencies is set by another file.
+	printLatencies func(*client.Client, time.Duration)
 )
 
 func main() {
@@ -38,10 +41,14 @@ func main() {
 	for {
 		var callers int
 		var length time.Duration
-		if _, err := fmt.Scanln(&callers, &length); err != nil {
+		if _, err := fmt.Scanln(&domain, &callers, &length); err != nil {
 			return
 		}
-		fmt.Println(rate(c, callers, length))
+		if callers == 0 {
+			printLatencies(c, length)
+		} else {
+			fmt.Println(rate(c, callers, length))
+		}
 	}
 }
 
@@ -66,7 +73,7 @@ func check(c *client.Client, n int64) {
 		n %= keys
 	}
 	key := client.Attr("key", strconv.FormatInt(n, 10))
-	v, err := c.Check(context.Background(), client.Request{Domain: "bench", Attributes: []client.Attribute{key}})
+	v, err := c.Check(context.Background(), client.Request{Domain: domain, Attributes: []client.Attribute{key}})
 	if err != nil || v.Reason != client.OK || v.Degraded {
 		log.Fatalf("got %+v, %v; want an exact verdict that allows", v, err)
 	}
