@@ -51,7 +51,7 @@ func TestCopyVerdictEqualsTheEncodedOne(t *testing.T) {
 	}
 	l.Check(t.Context(), &f.Batch)
 	rare := &f.Batch.Verdicts[len(f.Batch.Verdicts)-1]
-	rare.Borrowed, rare.Repeated, rare.Metered, rare.PathReadings = true, true, true, true
+	rare.Borrowed, rare.Repeated, rare.Metered, rare.PathReadings, rare.Estimated = true, true, true, true, true
 	rare.By, rare.BlockedFor, rare.Degraded, rare.Limits[1].Degraded = "client", 5e9, bucket.Cold, bucket.Cold
 
 	seen := map[protoreflect.Name]bool{}
