@@ -2,7 +2,7 @@
 
 package client_test
 
-// The tests of this file print the figures of docs/performance.md. Each client has its own connection and memory, as a
+// The tests of this file print the figures of docs/internals/benchmarks.md. Each client has its own connection and memory, as a
 // process has.
 
 import (

@@ -86,11 +86,11 @@ func TestSearchFindsTheGuide(t *testing.T) {
 		"429": "weir-proxy", "zone": "fleets", "Stripe": "webhooks", "Spring": "java", "nginx": "proxies", "Helm": "kubernetes",
 		"password": "login", "JWT": "tokens", "rolling restart": "operations", "WeirNodeDown": "runbooks", "bucket_memory": "sizing",
 		"getting started": "tutorial", "troubleshooting": "runbooks", "high availability": "operations", "mTLS": "security",
-		"RBAC": "security", "SSO": "credentials", "allowlist": "policies", "brute force": "login", "environment variables": "settings",
+		"RBAC": "security", "SSO": "credentials", "allowlist": "lists", "brute force": "login", "environment variables": "settings",
 		"dry run": "simulate", "fail open": "no-answer", "reverse proxy": "weir-proxy",
 		"audit logs": "audit", "GraphQL rate limiting": "recipes", "custom response": "policies", "spend limit": "plans",
 		"credit expiry": "balances", "certificate renewal": "encryption", "canary release": "rollouts", "quota exceeded": "quotas",
-		"custom counting expression": "weir-proxy", "IP access rules": "policies",
+		"custom counting expression": "weir-proxy", "IP access rules": "lists",
 	} {
 		var first []string
 		for _, r := range Search(query) {
