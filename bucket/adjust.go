@@ -64,8 +64,8 @@ func (s *Store) adjustFull(status *Status, now int64, c *Charge) {
 	if c.Rule.FailMode == FailLocal {
 		r := &s.reserve
 		r.Lock()
+		defer r.Unlock()
 		s.adjustIn(status, r, s.reserveOf(c), now, c)
-		r.Unlock()
 	}
 	status.Degraded = Memory
 }

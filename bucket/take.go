@@ -85,12 +85,11 @@ func (a *Lookahead) advance(s *Store, charges []Charge, end int) {
 func (s *Store) decideOne(now int64, c *Charge, status *Status, take bool) (allowed bool, in PartitionState) {
 	p := s.of(c)
 	p.Lock()
+	defer p.Unlock() // a program with an embedded node may recover from a panic
 	if in = p.State(); in != Serving {
-		p.Unlock()
 		return false, in
 	}
 	s.charge(status, p, limit.Clamp(now), c, c.Hits, take)
-	p.Unlock()
 	return status.Allowed || c.Shadow, Serving
 }
 

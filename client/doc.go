@@ -20,6 +20,9 @@
 // [Middleware] puts an http.Handler behind limits, [UnaryServerInterceptor] and the other
 // interceptors a gRPC server or client.
 //
+// gRPC adds /debug/requests to [net/http.DefaultServeMux], where the pattern "GET /" then panics. Use [net/http.NewServeMux], or
+// the build tag grpcnotrace.
+//
 // # TLS and credentials
 //
 // [WithTLS] encrypts, and [WithKey] or a client certificate says who calls. A node that refuses the

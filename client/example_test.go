@@ -148,7 +148,8 @@ func ExampleFromJWT() {
 	defer tokens.Close()
 	user := client.FromJWT(tokens, map[string]string{"user": "sub", "client.tier": "account.plan"})
 	limit := client.Middleware(weir, client.HTTPRequest("users", client.FromHTTP(nil), user), client.MiddlewareOptions{})
-	log.Print(http.ListenAndServe("127.0.0.1:8080", tokens.Require(limit(http.DefaultServeMux))))
+	mux := http.NewServeMux() // add your routes here
+	log.Print(http.ListenAndServe("127.0.0.1:8080", tokens.Require(limit(mux))))
 }
 
 func ExampleClient_Transport() {

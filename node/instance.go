@@ -74,6 +74,8 @@ type instance struct {
 	closing sync.Once
 	done    chan struct{} // closed when nothing of the node runs any more
 
+	// openStore is nil for a node of StartStateless.
+	openStore storage.StoreOpener
 	// fail reports that the node cannot go on. It does not block.
 	fail func(why error)
 	// kept is nil unless the node is stateless. startOver then carries the cluster's request to replace this instance.
@@ -82,8 +84,8 @@ type instance struct {
 }
 
 // startInstance starts an instance. cfg is valid, and has a logger and a registry.
-func startInstance(ctx context.Context, cfg Config, kept *statelessState, fail func(error)) (*instance, error) {
-	n := &instance{cfg: cfg, done: make(chan struct{}), fail: fail, kept: kept, startOver: make(chan stateless.Restart, 1)}
+func startInstance(ctx context.Context, cfg Config, kept *statelessState, openStore storage.StoreOpener, fail func(error)) (*instance, error) {
+	n := &instance{cfg: cfg, done: make(chan struct{}), fail: fail, kept: kept, openStore: openStore, startOver: make(chan stateless.Restart, 1)}
 	n.log, n.troubles = trouble.Attach(cfg.Logger)
 	n.refusals = noverdict.New(n.log)
 	var system *clock.System

@@ -12,6 +12,7 @@ import (
 
 	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/subsystem/storage"
 	"github.com/weir-io/weir/policystore/probation"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -35,7 +36,18 @@ type Node struct {
 
 // Start starts a node. It returns once all listeners are bound and the node answers,
 // maybe "starting": [Node.Ready] tells when it decides. ctx bounds the start only.
-func Start(ctx context.Context, cfg Config) (*Node, error) {
+func Start(ctx context.Context, cfg Config) (*Node, error) { return start(ctx, cfg, storage.OpenStore) }
+
+// StartStateless is [Start] for a stateless node. A program that calls only this one is some megabytes smaller, because it
+// links no store of snapshots.
+func StartStateless(ctx context.Context, cfg Config) (*Node, error) {
+	if !cfg.Stateless {
+		return nil, errors.New("--stateless: it is off, and an embedded node needs it: for a node with a disk, call node.Start")
+	}
+	return start(ctx, cfg, nil)
+}
+
+func start(ctx context.Context, cfg Config, openStore storage.StoreOpener) (*Node, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
@@ -52,7 +64,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 		return nil, err
 	}
 	n := &Node{broken: make(chan struct{})}
-	first, err := startInstance(ctx, cfg, kept, n.fail)
+	first, err := startInstance(ctx, cfg, kept, openStore, n.fail)
 	if err != nil {
 		return nil, err
 	}

@@ -56,6 +56,7 @@ func (n *instance) makeServers(bound *listeners) error {
 	grpc := grpcapi.New(grpcapi.Config{
 		Limiter: n.limiter, Gate: gate, Budget: budget, Guard: guard, Tracer: tracer, Ready: n.Ready, TakesClients: n.takesClients,
 		AppendHints: ownerhint.Source{Node: n.ID(), Table: m.Cluster.Table, Policies: m.Store.Policies}.Append,
+		NoWorkers:   bound.grpc == nil,
 	})
 	http := httpapi.New(httpapi.Config{
 		Limiter: n.limiter, Gate: gate, Budget: budget, Guard: guard, Tracer: tracer, Ready: n.Ready, TakesClients: n.takesClients,

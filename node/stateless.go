@@ -165,7 +165,7 @@ func logStartOver(cfg *Config, why stateless.Restart) {
 // startNext starts the next instance. It tries until that succeeds or ctx ends.
 func (n *Node) startNext(ctx context.Context, cfg Config, kept *statelessState) {
 	for ctx.Err() == nil {
-		next, err := startInstance(ctx, cfg, kept, n.fail)
+		next, err := startInstance(ctx, cfg, kept, nil, n.fail)
 		if err == nil {
 			n.current.Store(next)
 			n.restarting.Store(nil)

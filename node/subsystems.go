@@ -75,7 +75,7 @@ func (n *instance) storageConfig() storage.Config {
 		Env: n.env(), NodeID: c.NodeID, DataDir: c.DataDir, DataKey: c.DataKey, NoLocalCopy: c.NoLocalCopy,
 		Snapshot: c.Snapshot, SnapshotPasswordFile: c.SnapshotPasswordFile, SnapshotInterval: c.SnapshotInterval,
 		CountsWait:   c.CountsWait,
-		BucketMemory: c.BucketMemory,
+		BucketMemory: c.BucketMemory, OpenStore: n.openStore,
 	}
 }
 

@@ -51,6 +51,8 @@ type Config struct {
 	TakesClients func() error
 	// AppendHints appends the fields node and hints to the answer of a stream; nil = there are none.
 	AppendHints func([]byte, *limiter.Batch) []byte
+	// NoWorkers keeps no idle goroutines for calls. It suits a server that has no socket.
+	NoWorkers bool
 }
 
 // Server is the gRPC server of a node.
@@ -104,6 +106,10 @@ func New(cfg Config) *Server {
 	s := &Server{limiter: cfg.Limiter, gate: cfg.Gate, budget: cfg.Budget, lanes: newLanes(), ready: cfg.Ready, health: health.NewServer(), services: []string{"", weirv1.Limiter_ServiceDesc.ServiceName}, draining: make(chan struct{})}
 	s.guard, s.tracer, s.hints = cfg.Guard, cfg.Tracer, cfg.AppendHints
 	s.services = append(s.services, "ratelimit") // the name that probes of envoyproxy/ratelimit ask for
+	workers := uint32(streamWorkers)
+	if cfg.NoWorkers {
+		workers = 0
+	}
 	s.server = grpc.NewServer(
 		grpc.ForceServerCodecV2(grpccodec.New()),
 		grpc.MaxRecvMsgSize(bounds.MaxAdminMessage), // Limiter's messages are refused earlier, by the codec
@@ -115,7 +121,7 @@ func New(cfg Config) *Server {
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: minPing, PermitWithoutStream: true}),
 		// An old connection takes no new calls. No call is cancelled for that, so an open stream keeps it.
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: pingIdle, Timeout: pingTimeout, MaxConnectionAge: connections.MaxAge}),
-		grpc.NumStreamWorkers(streamWorkers),
+		grpc.NumStreamWorkers(workers),
 		grpc.WaitForHandlers(true),
 		grpc.UnknownServiceHandler(handleUnknown),
 	)

@@ -148,7 +148,7 @@ func check(c *connection, p *pipeline, args [][]byte) {
 	hits, err := strconv.ParseInt(view(args[2]), 10, 64)
 	switch {
 	case err != nil || hits < -bounds.MaxHits || hits > bounds.MaxHits:
-		p.fail(fmt.Sprintf("hits: %.32q is not a whole number from %d to %d", args[2], -bounds.MaxHits, bounds.MaxHits))
+		p.fail(fmt.Sprintf("hits: %.32q is not a whole number from %d to %d", args[2], int64(-bounds.MaxHits), int64(bounds.MaxHits)))
 		return
 	case len(args)%2 == 0:
 		p.fail(fmt.Sprintf("attribute %.64q has no value: give WEIR.CHECK domain hits name value …", args[len(args)-1]))

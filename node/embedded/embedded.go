@@ -4,8 +4,12 @@
 // stateless cluster, and share their limits. Counts survive rolling deployments and scaling. If most copies are lost at once,
 // the others start over with empty counts. Above 50 copies, run a separate cluster instead.
 //
-// The package changes nothing for the whole process. It handles no signals, does not tune the garbage collector, and does not
-// use Prometheus's default registry. A [Node] is safe for concurrent use.
+// The package handles no signals, does not tune the garbage collector, and does not use Prometheus's default registry. But its
+// dependencies add routes to [net/http.DefaultServeMux], so serve your own [net/http.NewServeMux]. On the default one, /debug/vars
+// shows the command line to any caller, and the pattern "GET /" panics because it conflicts with gRPC's /debug/requests. The build
+// tag grpcnotrace removes only that conflict.
+//
+// A [Node] is safe for concurrent use.
 package embedded
 
 import (
@@ -13,6 +17,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"time"
 
 	"github.com/weir-io/weir/client"
@@ -45,12 +50,12 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 		return nil, fmt.Errorf("start weir: %w", err)
 	}
 	n := new(Node)
-	if n.node, err = node.Start(ctx, settings); err != nil {
+	if n.node, err = node.StartStateless(ctx, settings); err != nil {
 		return nil, fmt.Errorf("start weir: %w", settingError{err})
 	}
 	err = n.awaitReady(joining)
 	if err != nil && ctx.Err() == nil && n.node.Err() == nil {
-		inprocess.WarnNotJoined(settings.Logger, n.Ready())
+		inprocess.WarnNotJoined(cmp.Or(settings.Logger, slog.New(slog.DiscardHandler)), n.Ready())
 		err = nil
 	}
 	if err == nil {

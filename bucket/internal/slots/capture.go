@@ -100,7 +100,7 @@ const eachSlot = ^uint64(0) / (1<<markBits - 1)
 // false if there is none.
 func (c *capture) next(receiver, from int) (slot, at int, ok bool) {
 	for word := from / perWord; word < len(c.marks); word++ {
-		place := word * stride & (len(c.marks) - 1)
+		place := int(uint(word)*stride) & (len(c.marks) - 1)
 		skip := max(from-word*perWord, 0)
 		if left := c.marks[place].Load() & (eachSlot << receiver) >> (skip * markBits); left != 0 {
 			skip += bits.TrailingZeros64(left) / markBits

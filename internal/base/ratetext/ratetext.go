@@ -60,7 +60,7 @@ func ParseDuration(s string) (time.Duration, error) {
 // A Rate is COUNT per PERIOD.
 type Rate struct {
 	Count    int64
-	Period   time.Duration   // 0 where only a calendar knows the length
+	Period   time.Duration  // 0 where only a calendar knows the length
 	Calendar limit.Calendar // set where the period was a word of the calendar
 }
 

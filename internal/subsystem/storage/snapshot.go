@@ -27,18 +27,29 @@ func (c *Config) snapshotLocation() (location.Location, error) {
 	return at, nil
 }
 
+// A StoreOpener returns the store of snapshots that the settings name, or nil, and its name for messages.
+type StoreOpener func(*Config) (store snapshot.Store, name string, err error)
+
+// OpenStore is the [StoreOpener] for all kinds of stores. A program that does not refer to it links no client of Redis.
+func OpenStore(c *Config) (snapshot.Store, string, error) {
+	at, err := c.snapshotLocation()
+	if err != nil {
+		return nil, "", err
+	}
+	return at.Open(), at.String(), nil
+}
+
 // openSnapshots makes what copies the node's partitions and the policies to the place that the
 // settings name, if they name one.
 func (s *Storage) openSnapshots(m *member.Member) error {
-	at, err := s.cfg.snapshotLocation()
+	if s.cfg.Snapshot == "" {
+		return nil
+	}
+	store, at, err := s.cfg.OpenStore(&s.cfg)
 	if err != nil {
 		return err
 	}
-	store := at.Open()
-	if store == nil {
-		return nil
-	}
-	store = snapshot.Sealed(store, s.Keys, at.String())
+	store = snapshot.Sealed(store, s.Keys, at)
 	s.snapshots, err = snapshot.New(snapshot.Config{
 		Store: store, Cluster: m.Store.ClusterID, Buckets: m.Buckets, Interval: s.cfg.SnapshotInterval,
 		Merger: merger{m.Cluster.Copies()},

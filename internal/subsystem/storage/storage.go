@@ -28,6 +28,8 @@ import (
 // Config holds the settings of storage. Its fields mean what those of node.Config do.
 type Config struct {
 	subsystem.Env
+	// OpenStore is needed with Snapshot.
+	OpenStore                      StoreOpener
 	NodeID, DataDir, DataKey       string
 	NoLocalCopy                    bool
 	Snapshot, SnapshotPasswordFile string
