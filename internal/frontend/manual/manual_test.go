@@ -91,6 +91,8 @@ func TestSearchFindsTheGuide(t *testing.T) {
 		"audit logs": "audit", "GraphQL rate limiting": "recipes", "custom response": "policies", "spend limit": "plans",
 		"credit expiry": "balances", "certificate renewal": "encryption", "canary release": "rollouts", "quota exceeded": "quotas",
 		"custom counting expression": "weir-proxy", "IP access rules": "lists",
+		"per endpoint limit": "recipes", "exempt health checks": "recipes", "reset a counter": "recipes", "custom 429 response": "recipes",
+		"firewall ports": "operations", "uninstall": "install", "retry-after": "http", "X-RateLimit-Remaining": "http",
 	} {
 		var first []string
 		for _, r := range Search(query) {

@@ -16,7 +16,7 @@ import (
 )
 
 var (
-	fencedBlock = regexp.MustCompile("(?s)(?:Save this as `([\\w.]+)`:\n\n)?```(\\w+)\n(.*?)```")
+	fencedBlock = regexp.MustCompile("(?s)(?:Save this as `([\\w.]+)`:\n\n)?```([\\w ]+)\n(.*?)```")
 	blockEnd    = "== end of block =="
 )
 
@@ -24,7 +24,7 @@ var (
 // print, in that order, and … stands for any text.
 func TestGuides(t *testing.T) {
 	t.Parallel()
-	for _, page := range []string{"docs/costs.md", "docs/balances.md"} {
+	for _, page := range []string{"docs/costs.md", "docs/balances.md", "docs/recipes.md"} {
 		t.Run(page, func(t *testing.T) {
 			t.Parallel()
 			for _, program := range []string{"bash", "curl"} {
@@ -48,7 +48,8 @@ func TestGuides(t *testing.T) {
 
 // guideScript returns the commands of a guide, and a pattern for the output of each of their blocks.
 func guideScript(t *testing.T, page string) (script string, want []string) {
-	for _, m := range fencedBlock.FindAllStringSubmatch(read(t, page), -1) {
+	guide, _, _ := strings.Cut(read(t, page), "\n## The user of a token\n") // from that recipe on, commands need other servers
+	for _, m := range fencedBlock.FindAllStringSubmatch(guide, -1) {
 		switch file, kind, text := m[1], m[2], m[3]; {
 		case file != "":
 			script += fmt.Sprintf("cat > %s <<'END'\n%sEND\n", file, text)
