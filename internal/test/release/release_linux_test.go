@@ -110,14 +110,17 @@ func TestArchive(t *testing.T) {
 	host(t).must(t, "tar", "-C", dir, "-xzf", archive)
 	dir = filepath.Join(dir, stem())
 	for file, want := range map[string]string{
-		"LICENSE":               "Apache License",
-		"README.md":             "# weir",
-		"completions/_weir":     "#compdef weir",
-		"completions/weir.bash": "complete",
-		"completions/weir.fish": "complete",
-		"systemd/cluster.yaml":  "bootstrap_expect: 3",
-		"systemd/weir.service":  "ExecStart=/usr/local/bin/weir ",
-		"systemd/weir.yaml":     "data_dir: /var/lib/weir",
+		"LICENSE":                    "Apache License",
+		"README.md":                  "# weir",
+		"completions/_weir":          "#compdef weir",
+		"completions/weir.bash":      "complete",
+		"completions/weir.fish":      "complete",
+		"systemd/cluster.yaml":       "bootstrap_expect: 3",
+		"systemd/weir.service":       "ExecStart=/usr/local/bin/weir ",
+		"systemd/weir.yaml":          "data_dir: /var/lib/weir",
+		"systemd/weir-proxy.service": "ExecStart=/usr/local/bin/weir proxy ",
+		"systemd/proxy.yaml":         "data_dir: /var/lib/weir-proxy",
+		"systemd/proxy.env":          "OPTIONS=",
 	} {
 		contains(t, file, read(t, filepath.Join(dir, file)), want)
 	}

@@ -5,8 +5,9 @@ import java.util.regex.Pattern;
 
 /** A rate such as "10/m". */
 public record Rate(long count, long periodMillis) {
-    private static final Pattern RATE = Pattern.compile("(\\d[\\d_]{0,17})/(?:(second|minute|hour|day|week|sec|min|hr|[smhdw])"
-            + "|((?:\\d{1,9}(?:ms|sec|min|hr|[smhdw])){1,6}))");
+    private static final Pattern RATE =
+            Pattern.compile("(\\d[\\d_]{0,17})/(?:(second|minute|hour|day|week|sec|min|hr|[smhdw])"
+                    + "|((?:\\d{1,9}(?:ms|sec|min|hr|[smhdw])){1,6}))");
     private static final Pattern PART = Pattern.compile("(\\d+)(\\D+)");
 
     /** Nodes refuse more. */
