@@ -28,7 +28,7 @@ func (n *instance) serveInProcess(ctx context.Context) {
 	if n.cfg.hasGossipKeys() && n.cfg.PeerAddr == netstack.Unbound {
 		n.log.Warn("this node has a secret for a cluster but no seeds, so it counts alone: give it addresses to join", trouble.UntilRestart)
 	}
-	listener := n.cfg.InProcess.Link.Attach(n.grpc.CheckInto)
+	listener := n.cfg.InProcess.Link.AttachInto(n.grpc.CheckInto)
 	if f := n.fallback(); f != nil {
 		f.Attach(fallback.Instance{Active: n.activePolicies, Geography: n.sources.Geography()})
 	}

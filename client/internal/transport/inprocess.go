@@ -50,7 +50,7 @@ func (c *Client) AskInProcess(ctx context.Context, op string, r *weirv1.CheckReq
 		call = context.WithoutCancel(ctx)
 	}
 	identify(r)
-	err := c.link.Check(call, r, response)
+	err := c.link.CheckInto(call, r, response)
 	if err == nil {
 		return nil
 	}

@@ -53,9 +53,9 @@ type Note struct {
 	Since            time.Time
 }
 
-// A CheckFunc decides a check in the caller's goroutine, writes the verdict to an empty response, and keeps neither message.
+// An IntoFunc decides a check in the caller's goroutine, writes the verdict to an empty response, and keeps neither message.
 // Its errors have a gRPC status. Unavailable means that the check took no hits.
-type CheckFunc func(context.Context, *weirv1.CheckRequest, *weirv1.CheckResponse) error
+type IntoFunc func(context.Context, *weirv1.CheckRequest, *weirv1.CheckResponse) error
 
 // A Fallback enforces a stateless node's policies in this process alone, for the checks that get no verdict from the node.
 // Its permits and reservations mean nothing to a node.
@@ -81,21 +81,21 @@ type Link struct {
 }
 
 type endpoint struct {
-	check    CheckFunc
+	check    IntoFunc
 	listener *bufconn.Listener
 }
 
 var errNoNode = status.Error(codes.Unavailable, "the node of this process has not started")
 
-// Attach makes the link lead to a new instance, which must serve gRPC on the returned listener.
-func (l *Link) Attach(check CheckFunc) net.Listener {
+// AttachInto makes the link lead to a new instance, which must serve gRPC on the returned listener.
+func (l *Link) AttachInto(check IntoFunc) net.Listener {
 	e := &endpoint{check, bufconn.Listen(bufferBytes)}
 	l.current.Store(e)
 	return e.listener
 }
 
-// Check is the [CheckFunc] of the current instance.
-func (l *Link) Check(ctx context.Context, r *weirv1.CheckRequest, response *weirv1.CheckResponse) error {
+// CheckInto is the [IntoFunc] of the current instance.
+func (l *Link) CheckInto(ctx context.Context, r *weirv1.CheckRequest, response *weirv1.CheckResponse) error {
 	e := l.current.Load()
 	if e == nil {
 		return errNoNode
