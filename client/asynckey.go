@@ -55,7 +55,9 @@ func (ch *asyncCharge) costOf(t tally) float64 {
 }
 
 // allowance returns the hits that may be admitted before a node has counted them.
-func (ch *asyncCharge) allowance() float64 { return min(ch.count.remaining*asyncShare, maxReportCost) }
+func (ch *asyncCharge) allowance() float64 {
+	return min(min(ch.count.remaining, ch.count.ownerSaid)*asyncShare, maxReportCost)
+}
 
 // hasRoom reports whether a request of some cost can pass the limit without a node.
 func (ch *asyncCharge) hasRoom(cost float64) bool {

@@ -63,7 +63,7 @@ func (a *Async) report(last bool) {
 	due = slices.DeleteFunc(due, func(k *asyncKey) bool {
 		idle := k.pending.requests == 0 && !a.failing && a.refused[k.request.Domain] == nil
 		waits := idle && !last && k.denies(now) && now-k.at < refreshDenied.Seconds() // it has only denials to tell of
-		current := idle && k.local == decided{} && k.told && now-k.at < reportEvery.Seconds()
+		current := idle && k.local == decided{} && k.told && !k.verdict.Estimated && now-k.at < reportEvery.Seconds()
 		k.due = !waits && !current
 		if waits {
 			a.enqueue(k)

@@ -32,6 +32,8 @@ type count struct {
 	// those that were taken since.
 	told              bool
 	toldAt, remaining float64
+	// ownerSaid is what remained by the last verdict that was not estimated, or 0. An estimate may show a spent key as unused.
+	ownerSaid float64
 	// held are the hits that an [Async] has admitted or is asking for, and that remaining may lack.
 	// asking are those of them that it is asking for.
 	held, asking float64
@@ -59,7 +61,7 @@ func (c *count) learn(s *LimitStatus, cost, asked, now float64) {
 	}
 	*c = count{
 		algorithm: s.Algorithm, limit: float64(s.Limit), window: s.Window.Seconds(), drainedAt: now,
-		told: true, toldAt: now, remaining: remaining, held: c.held, asking: c.asking, permits: c.permits,
+		told: true, toldAt: now, remaining: remaining, held: c.held, asking: c.asking, permits: c.permits, ownerSaid: c.ownerSaid,
 	}
 	used, reset := c.limit-remaining, s.Reset.Seconds()
 	switch {

@@ -185,6 +185,9 @@ func (m *memory) learnCounts(charges []charge, p *knownPolicy, limits []*weirv1.
 	for i, l := range limits {
 		s, cost := v.statusAt(l.GetPlace()), p.limits[i].cost(r, max(r.Hits, 1))
 		e.counts[i].learn(s, cost, asked, now)
+		if !v.Estimated {
+			e.counts[i].ownerSaid = float64(s.Remaining)
+		}
 		if r.Limit != nil && r.Limit.Anchor != "" { // its later windows follow no grid
 			e.counts[i].windowEnd = 0
 		}
