@@ -48,7 +48,7 @@ var criticalRules = []rule{
 		remedy: remedy{
 			atOnce: true, detail: quorumDetail, explains: "PeerUnreachable Degraded NodesDisagree ReplicasLag ForwardsSlow NodeDown NotReady",
 			cause:  "there is no leader",
-			effect: "Checks go on, but are degraded. Policies cannot be changed. A node that has yet to join serves no checks.",
+			effect: "Checks go on, but are degraded. Policies cannot be changed. A node that has never joined serves no checks.",
 			next: "Start the missing voters. If they run, give their addresses to `weir doctor`: they may have a leader. " +
 				"At a node that has yet to join, check `--join` first.",
 			statelessNext: "Wait until the nodes have started over. If the missing voters run, repair the network to them. " +
