@@ -63,7 +63,10 @@ var reasons = []string{"ok", "exempt", "no_policy", "blocked"}
 // Parse reads the cases of a file. The error names the row.
 func Parse(file string, text []byte) ([]Case, error) {
 	var all []Case
-	parsed, bad := yamlfile.Parse(text, yamlfile.Options{Depth: maxDepth, BareColons: true, KeepAliases: true})
+	parsed, bad := yamlfile.Parse(text, yamlfile.Options{Depth: maxDepth, BareColons: true})
+	if bad != nil { // the decoder also reads tags, but lets no field override one that a merge key brings
+		parsed, bad = yamlfile.Parse(text, yamlfile.Options{Depth: maxDepth, BareColons: true, KeepAliases: true})
+	}
 	for i := 0; bad == nil && i < len(parsed.Docs); i++ {
 		var rows []Case
 		if body := parsed.Docs[i].Body; body != nil && body.Type() != ast.DirectiveType {

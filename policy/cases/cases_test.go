@@ -122,3 +122,20 @@ func TestParseRefuses(t *testing.T) {
 		}
 	}
 }
+
+func TestRowsMayOverrideWhatAMergeKeyBrings(t *testing.T) {
+	rows, err := cases.Parse("t.yaml", []byte(`
+- &first {domain: shop, attributes: &usual {zip: 007, path: /a}, want: {pace: a}}
+- <<: *first
+  attributes: {<<: *usual, path: /b}
+`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := rows[1]; got.Domain != "shop" || got.Attributes["path"] != "/b" || got.Attributes["zip"] != "007" || got.Want["pace"] != "a" {
+		t.Errorf("got %+v", got)
+	}
+	if _, err := cases.Parse("t.yaml", []byte("- {domain: !!str shop, reason: ok}")); err != nil {
+		t.Errorf("a tag: %v", err)
+	}
+}
