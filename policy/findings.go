@@ -9,6 +9,7 @@ import (
 	"github.com/weir-io/weir/internal/base/finding"
 	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policy/pattern"
+	"github.com/weir-io/weir/policy/when"
 )
 
 // Findings returns what in the policies of a domain has no effect, or less than it seems to have. They are worked out at the
@@ -35,6 +36,7 @@ func (d *domainPolicies) inspect() []finding.Finding {
 	}
 	in.overrides(live)
 	in.globs(live)
+	in.plainTexts(live)
 	most := len(in.found) + maxHidden
 	for _, w := range d.doc.Warnings {
 		if len(in.found) < most && (strings.Contains(w.Path, ".routes[") || strings.Contains(w.Path, ".match.path")) {
@@ -192,7 +194,7 @@ func holdsPaths(wide, narrow *pattern.Set) bool {
 	})
 }
 
-// globs finds the valid globs that other routers read as matching more paths.
+// globs finds the valid paths and globs that other routers read as matching more paths.
 func (in *inspection) globs(live []entry) {
 	most, method := len(in.found)+maxHidden, in.find(httpattr.NameMethod)
 	for i := range live {
@@ -201,15 +203,57 @@ func (in *inspection) globs(live []entry) {
 		if paths == nil {
 			continue
 		}
+		ofEndpoint := hasOneMethod(conditionOn(e, method)) // as "GET /users/*", which is likely meant as it is
 		for _, glob := range paths.Values {
 			switch {
 			case len(in.found) >= most:
 				return
 			case strings.Contains(glob, "/**/*"):
 				in.add(finding.Glob, e, "%q needs a folder in place of **: to match without one too, write %q", glob, strings.Replace(glob, "/**/*", "/**", 1))
-			case strings.HasSuffix(glob, "/*") && conditionOn(e, method) == nil:
+			case strings.HasPrefix(glob, "/*.") && strings.Count(glob, "/") == 1:
+				in.add(finding.Glob, e, "%q matches only at the top level: to match in any folder, write %q", glob, "/*"+glob[1:])
+			case strings.HasSuffix(glob, "/") && !strings.HasSuffix(glob, "**/") && !ofEndpoint:
+				in.add(finding.Glob, e, "%q is not a prefix: to match the paths below it too, write %q", glob, glob+"**")
+			case strings.HasSuffix(glob, "/*") && !ofEndpoint:
 				in.add(finding.Glob, e, "%q matches one further segment, and is not a prefix: for any number of segments, write %q", glob, glob+"*")
 			}
 		}
 	}
+}
+
+// hasOneMethod reports whether a condition on the method, which may be nil, names one method besides HEAD.
+func hasOneMethod(c *condition) bool {
+	return c != nil && (len(c.spec.Values) == 1 || (len(c.spec.Values) == 2 && slices.Contains(c.spec.Values, "HEAD")))
+}
+
+// plainTexts finds the hosts and paths that look like patterns, but are compared as plain text.
+func (in *inspection) plainTexts(live []entry) {
+	most, host, seen := len(in.found)+maxHidden, in.find(httpattr.NameHost), map[int32]bool{}
+	for i := 0; i < len(live) && len(in.found) < most; i++ {
+		e := &live[i]
+		if seen[e.doc] { // each route of a policy has an entry
+			continue
+		}
+		seen[e.doc] = true
+		if c := conditionOn(e, host); c != nil && c.kind != pattern.Named {
+			if at := slices.IndexFunc(c.spec.Values, func(name string) bool { return strings.HasPrefix(name, ".") }); at >= 0 {
+				name := c.spec.Values[at]
+				in.add(finding.NoEffect, e, "%q matches no host: for a domain and its subdomains, write [%q, %q]", name, name[1:], "*"+name)
+			}
+		}
+		if e.rank.policy.When == nil {
+			continue
+		}
+		all := e.rank.policy.When.Comparisons()
+		if at := slices.IndexFunc(all, comparesWithGlob); at >= 0 {
+			in.add(finding.NoEffect, e, "when compares the star in %q as plain text: put the glob into match, or use startsWith or endsWith without a star",
+				all[at].Text)
+		}
+	}
+}
+
+func comparesWithGlob(x when.Comparison) bool {
+	isURLPart := x.Attribute == httpattr.NamePath || x.Attribute == httpattr.NameHost
+	looksLikeGlob := strings.Contains(x.Text, "*") && (strings.HasPrefix(x.Text, "*.") || strings.HasPrefix(x.Text, "/"))
+	return isURLPart && looksLikeGlob && (x.Relation == when.Equality || x.AnyBefore != x.AnyBehind)
 }

@@ -22,6 +22,13 @@ func TestFindings(t *testing.T) {
 		{limit, `routes: ["/users/{id}"], ` + limit, "looks like a route template"},
 		{limit, "routes: [/api/*], " + limit, `write "/api/**"`},
 		{limit, "routes: [/**/*.php], " + limit, `write "/**.php"`},
+		{limit, "routes: [/*.php], " + limit, `in any folder, write "/**.php"`},
+		{limit, "routes: [/api/], " + limit, `write "/api/**"`},
+		{limit, "match: {path: /}, " + limit, `write "/**"`},
+		{limit, "match: {method: [POST, PUT], path: /api/*}, " + limit, `write "/api/**"`},
+		{limit, "routes: [/a, /b], match: {host: .example.org}, " + limit, `write ["example.org", "*.example.org"]`},
+		{limit, `routes: [/a, /b], when: 'attr["host"] != "*.example.org"', ` + limit, "the star in"},
+		{limit, `when: 'attr["path"].startsWith("/api/*")', ` + limit, "the star in"},
 
 		{limit, "group: a, routes: [/health], " + exempt, ""},
 		{"routes: [/api/**], " + limit, "group: a, priority: 1, routes: [/api/health], " + exempt, ""},
@@ -32,6 +39,9 @@ func TestFindings(t *testing.T) {
 		{"routes: [/api/**], key: [user], limits: [{rate: 2/h}]", "group: a, routes: [/api/search], key: [], limits: [{rate: 1/h}]", ""},
 		{limit, "mode: off, routes: [/health], " + exempt, ""},
 		{limit, "routes: [GET /users/*], " + limit, ""},
+		{limit, "routes: [POST /login/, GET /, /**.php, /img/*.png], " + limit, ""},
+		{limit, `match: {host: "*.example.org"}, when: 'attr["path"] != "*" && attr["accept"] == "*/*"', ` + limit, ""},
+		{limit, `when: 'attr["path"].matches("^/api/.*") && attr["host"].endsWith(".example.org")', ` + limit, ""},
 	} {
 		text := "domain: d\npolicies:\n- {name: a, " + tt.a + "}\n- {name: b, " + tt.b + "}\n"
 		doc, err := document.Parse("a.yaml", []byte(text))
