@@ -39,7 +39,9 @@ func (n *instance) sourcesConfig() sources.Config {
 		cfg.Stateless, cfg.StatelessPolicies = true, n.kept.policies
 	}
 	if c.InProcess != nil {
-		cfg.Proxy = follow.Proxy{Domain: c.InProcess.Domain, Attributes: c.InProcess.Attributes}
+		cfg.Proxy = follow.Proxy{
+			Domain: c.InProcess.Domain, Attributes: c.InProcess.Attributes, BodyAttributes: c.InProcess.BodyAttributes, BodyRoutes: c.InProcess.BodyRoutes,
+		}
 	}
 	return cfg
 }

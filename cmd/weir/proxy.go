@@ -63,7 +63,8 @@ type proxyCmd struct {
 
 	nodes.Security `group:"TLS and key"`
 
-	notes *proxyNotes
+	notes          *proxyNotes
+	bodyAttributes []string // the attributes that have no other source than a body
 }
 
 // Help is shown by --help.
@@ -186,7 +187,7 @@ func (c *proxyCmd) config(logger *slog.Logger) (cfg proxy.Config, err error) {
 	if err := c.Tokens.apply(&cfg); err != nil {
 		return cfg, err
 	}
-	cfg.ReadBody = c.ReadBody
+	cfg.ReadBody, c.bodyAttributes = c.ReadBody, onlyFromBody(cfg.Attributes)
 	cfg.StallTimeout = c.Edge.stallTimeout()
 	cfg.NoAnswer = failModes[c.NoAnswer]
 	if c.BeforeFirstVerdict == "closed" && c.NoAnswer == "open" {

@@ -69,3 +69,13 @@ func proxyAttributes(args []string, log *slog.Logger, notes *proxyNotes) ([]prox
 	}
 	return all, nil
 }
+
+// onlyFromBody returns the names of the attributes whose sources are all in the body.
+func onlyFromBody(all []proxy.Attribute) (names []string) {
+	for _, a := range all {
+		if !slices.ContainsFunc(all, func(b proxy.Attribute) bool { return b.Name == a.Name && b.Form == "" && b.JSON == "" }) {
+			names = append(names, a.Name)
+		}
+	}
+	return names
+}

@@ -139,6 +139,7 @@ func (c *proxyCmd) nodeConfig(parsed *kong.Context, file *settings.File, log *sl
 	}
 	cfg.Logger, cfg.Version, cfg.InProcess = log, version(), &inprocess.Options{Link: new(inprocess.Link)}
 	cfg.InProcess.Attributes, cfg.InProcess.Notes = c.attributeNames(), c.notes.all
+	cfg.InProcess.BodyAttributes, cfg.InProcess.BodyRoutes = c.bodyAttributes, c.ReadBody
 	c.notes.warnOfSettings(log, parsed, given)
 	if c.Node.hasDomain {
 		cfg.InProcess.Domain = c.Domain
@@ -193,7 +194,9 @@ func (c *proxyCmd) startNode(ctx context.Context, parsed *kong.Context, file *se
 	if err != nil {
 		return nil, err
 	}
-	cfg.Registry = metrics
+	if cfg.MetricsOpen { // --status-listen asks for no key, and may be reachable from further away than the node
+		cfg.Registry = metrics
+	}
 	n, err := node.Start(ctx, cfg)
 	if err != nil {
 		if strings.Contains(err.Error(), "-addr: ") {

@@ -5,15 +5,19 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/proxy"
 )
 
 const uselessExemption = "  - {name: health, routes: [/healthz], key: [], limits: unlimited}\n"
+
+const readsLogin = "--attribute user=form:user --read-body /login --read-body /u/{id}"
 
 func TestProxyAndDoctorSayWhatHasNoEffect(t *testing.T) {
 	for _, c := range []struct {
@@ -27,6 +31,9 @@ func TestProxyAndDoctorSayWhatHasNoEffect(t *testing.T) {
 		{"an attribute", shopWith(twoPerDay + ", match: {usr: a}"), "", "", "names the attribute usr", true},
 		{"an agent", shopWith(twoPerDay + ", match: {agent.class: bot}"), "", "", "user_agent=header:User-Agent", true},
 		{"a tier", shopWith(twoPerDay + ", match: {client.tier: a}"), "", "", "needs client for client.tier", true},
+		{"a body", shopWith(twoPerDay + ", routes: [POST /login, POST /reset], match: {user: a}"), readsLogin, "", `add --read-body 'POST /reset'`, true},
+		{"a body by match", shopWith(twoPerDay + ", match: {path: /reset, user: a}"), readsLogin, "", `add --read-body '/reset'`, true},
+		{"bodies that are read", shopWith(twoPerDay + ", routes: [POST /Login/, /login/**, POST /u/7], match: {user: a}"), readsLogin, "", "", false},
 		{"a constant", shopWith(twoPerDay), "--attribute user=X-User", "", "looks like the name of a header", true},
 		{"a setting", shopWith(twoPerDay), "", "trusted_proxies: private\n", "flag=--trusted-proxies", true},
 		{
@@ -57,6 +64,13 @@ func TestProxyAndDoctorSayWhatHasNoEffect(t *testing.T) {
 	}
 }
 
+func TestAnAttributeWithAnotherSourceNeedsNoBody(t *testing.T) {
+	got := onlyFromBody([]proxy.Attribute{{Name: "user", Form: "user"}, {Name: "user", Header: "X-User"}, {Name: "mail", JSON: "/mail"}})
+	if !slices.Equal(got, []string{"mail"}) {
+		t.Errorf("got %v, want only mail", got)
+	}
+}
+
 func TestFindingsDoNotFailValidate(t *testing.T) {
 	weir(t, "policy", "validate", "--strict", file(t, "shop.yaml", shopWith(twoPerDay)+uselessExemption)).want(t, exitOK, "note: ", "exempts nothing")
 }
@@ -64,42 +78,64 @@ func TestFindingsDoNotFailValidate(t *testing.T) {
 func TestDoctorNoticesALoadBalancer(t *testing.T) {
 	for flags, want := range map[string]bool{"": true, "--trusted-proxies loopback": false} {
 		bubble.Subtest(t, flags, func(t *testing.T) {
-			args := []string{"--policies", file(t, "shop.yaml", shopWith(twoPerDay)), "--status-listen", "127.0.0.1:8001"}
+			args := []string{"--policies", file(t, "shop.yaml", shopWith(twoPerDay))}
 			probe := runProxy(t, "127.0.0.1:8000", append(args, strings.Fields(flags)...)...)
-			transport := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
-				return netstack.Dial(ctx, network, addr)
-			}}
-			get := func(url string, header http.Header) string {
-				r, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil) // the URLs are constants
-				r.Header = header
-				resp, err := transport.RoundTrip(r)
-				if err != nil {
-					t.Fatal(err)
-				}
-				defer func() { _ = resp.Body.Close() }()
-				body, _ := io.ReadAll(resp.Body) // an error shows in the text
-				return string(body)
-			}
 			noted := func() bool {
 				return strings.Contains(weir(t, "doctor", "--addr", "127.0.0.1:7070").out, "--trusted-proxies")
 			}
 			for range 10 {
 				probe()
 				probe()
-				get("http://127.0.0.1:8000/", http.Header{"X-Real-Ip": {"192.0.2.1"}})
+				getBody(t, "http://127.0.0.1:8000/", http.Header{"X-Real-Ip": {"192.0.2.1"}})
 			}
 			if noted() != want {
 				t.Errorf("the doctor names the flag: want %t", want)
 			}
 			for range 10 {
-				get("http://127.0.0.1:8000/", http.Header{"User-Agent": {"curl"}})
+				getBody(t, "http://127.0.0.1:8000/", http.Header{"User-Agent": {"curl"}})
 			}
 			if noted() {
 				t.Error("the doctor names the flag although half of the requests come directly")
 			}
-			if metrics := get("http://127.0.0.1:8001/metrics", http.Header{}); !strings.Contains(metrics, "\nweir_policy_files_invalid") {
-				t.Error("--status-listen lacks the node's metrics")
+		})
+	}
+}
+
+// The listener asks for no key, and may be reachable from further away than the node.
+func TestStatusListenerHasOnlyOpenMetricsOfTheNode(t *testing.T) {
+	for name, c := range map[string]struct {
+		config string
+		want   bool
+	}{
+		"auth":          {"auth: on\ndata_dir: " + t.TempDir(), false},
+		"loopback":      {"", false},
+		"open":          {"metrics_open: true", true},
+		"open and auth": {"metrics_open: true\nauth: on\ndata_dir: " + t.TempDir(), true},
+	} {
+		bubble.Subtest(t, name, func(t *testing.T) {
+			probe := runProxy(t, "127.0.0.1:8000", "--policies", file(t, "shop.yaml", shopWith(twoPerDay)),
+				"--config", file(t, "c.yaml", c.config), "--status-listen", "127.0.0.1:8001")
+			probe()
+			metrics := getBody(t, "http://127.0.0.1:8001/metrics", http.Header{})
+			if !strings.Contains(metrics, "\nweir_proxy_cluster_up") || strings.Contains(metrics, "\nweir_policy_files_invalid") != c.want {
+				t.Errorf("want the proxy's metrics, and the node's: %t:\n%.2000s", c.want, metrics)
 			}
 		})
 	}
+}
+
+func getBody(t *testing.T, url string, header http.Header) string {
+	t.Helper()
+	transport := &http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
+		return netstack.Dial(ctx, network, addr)
+	}}
+	r, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil) // the URLs are constants
+	r.Header = header
+	resp, err := transport.RoundTrip(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = resp.Body.Close() }()
+	body, _ := io.ReadAll(resp.Body) // an error shows in the text
+	return string(body)
 }

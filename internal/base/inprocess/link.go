@@ -38,6 +38,8 @@ type Options struct {
 	Domain string
 	// Attributes, unless it is nil, has all attributes of the program's checks. The node warns of policies that name others.
 	Attributes []string
+	// BodyAttributes are those of Attributes that only checks of BodyRoutes have. The node warns of policies that need them elsewhere.
+	BodyAttributes, BodyRoutes []string
 	// Notes, unless it is nil, returns what the doctor says of the program. Any goroutine may call it.
 	Notes func() []Note
 	// GossipKey replaces the file of gossip keys, unless it is nil.

@@ -1,15 +1,19 @@
 package follow
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/attribute/reserved"
+	"github.com/weir-io/weir/internal/attribute/route"
 	"github.com/weir-io/weir/internal/base/finding"
 	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
+	"github.com/weir-io/weir/policy/pattern"
 )
 
 // A Proxy describes the checks of a proxy that runs in the node's process. The zero Proxy stands for none.
@@ -18,6 +22,8 @@ type Proxy struct {
 	Domain string
 	// Attributes has all attributes that its checks can have.
 	Attributes []string
+	// BodyAttributes are those of Attributes that only checks of BodyRoutes have. The routes are written as for --read-body.
+	BodyAttributes, BodyRoutes []string
 }
 
 // checkDomain returns an error if the documents of a path lack the proxy's domain.
@@ -64,7 +70,10 @@ func (p Proxy) unsent(docs []*document.Document) (all []unsentAttribute) {
 	for _, d := range docs {
 		for i := 0; i < len(d.Policies) && p.uses(d); i++ {
 			for _, name := range attributesOf(&d.Policies[i]) {
-				if why := p.whyUnsent(name, client); why != "" && !seen[name] {
+				if seen[name] {
+					continue
+				}
+				if why := cmp.Or(p.whyUnsent(name, client), p.whyUnread(name, &d.Policies[i])); why != "" {
 					seen[name] = true
 					all = append(all, unsentAttribute{name, fmt.Sprintf("%s: policy %s %s", d.File, d.Policies[i].Name, why)})
 				}
@@ -88,6 +97,46 @@ func (p Proxy) whyUnsent(name, client string) string {
 			name, strings.Join(p.Attributes, ", "))
 	}
 	return ""
+}
+
+// whyUnread names a route of a policy on which an attribute is always missing, because the proxy reads no body there.
+// It returns "" if there is none.
+func (p Proxy) whyUnread(name string, of *document.Policy) string {
+	if !slices.Contains(p.BodyAttributes, name) || len(p.BodyRoutes) == 0 {
+		return ""
+	}
+	routes := slices.Clone(of.Routes)
+	for _, c := range of.Match {
+		for i := 0; c.Attribute == httpattr.NamePath && c.Kind != pattern.Named && i < len(c.Values); i++ {
+			if r, err := route.New("", c.Values[i]); err == nil && strings.HasPrefix(c.Values[i], "/") {
+				routes = append(routes, r)
+			}
+		}
+	}
+	for i := range routes {
+		if !slices.ContainsFunc(p.BodyRoutes, func(read string) bool { return mayRead(read, &routes[i]) }) {
+			return fmt.Sprintf("needs %s from the body, which this proxy does not read on one of its routes: add --read-body '%s'", name, &routes[i])
+		}
+	}
+	return ""
+}
+
+// overlapSteps bounds the work of comparing two routes.
+const overlapSteps = 10_000
+
+// mayRead reports whether a route of --read-body can share a request with a policy's route. In doubt it returns true.
+func mayRead(text string, r *route.Route) bool {
+	method, path, err := route.Split(text)
+	if err != nil {
+		return true
+	}
+	read, err := route.New(method, route.ExpandParameters(path))
+	if err != nil {
+		return true
+	}
+	steps := overlapSteps
+	sharesMethod := r.Method == "" || route.HasMethod(method, r.Method)
+	return sharesMethod && (read.Folded.Overlaps(&r.Folded, &steps) || read.Path.Overlaps(&r.Path, &steps) || steps < 0)
 }
 
 // warnProxy logs the warnings on the files that a proxy has just read. It does so also if the log has those policies already.
