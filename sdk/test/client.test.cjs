@@ -45,7 +45,9 @@ test("a limit in code", async () => {
     assert.equal((await weir.limit(key, rate)).allowed, allowed, rate);
   }
   for (const odd of ["\ud800", "é".repeat(3000)]) assert.equal((await weir.limit(odd, "1_000/1h30m")).window, 5400);
-  for (const [rate, window] of [["9/min", 60], ["9/1hr1min5sec", 3665]]) assert.equal((await weir.limit("ann", rate)).window, window);
+  for (const [rate, window] of [["9/min", 60], ["9/1hr1min5sec", 3665]]) {
+    assert.equal((await weir.limit("ann", rate)).window, window);
+  }
   for (const bad of [[key, "2/month"], [key, "1/0s"], [null, "1/s"], [{}, "1/s"], [key, "1/s", { hits: NaN }]]) {
     await assert.rejects(weir.limit(...bad), BadRequest);
   }
