@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -222,16 +223,52 @@ func TestStartOverKeepsActivePoliciesAndDenials(t *testing.T) {
 		if v, err := last.Client().Check(t.Context(), request("user", "ann", "path", "/a")); err != nil || v.Allowed {
 			t.Fatalf("got %+v, %v; want a denial", v, err)
 		}
-		bubble.Network().Cut(addr(3), addr(1), addr(2))
-		for i := 0; ; i++ {
-			if v, _ := last.Client().Check(t.Context(), user(fmt.Sprint(i))); v.Local {
-				break
-			}
-			if time.Sleep(100 * time.Millisecond); i == 600 {
-				t.Fatal("no local verdict after a minute")
-			}
-		}
+		cutUntilLocal(t, last, func() {})
 		wantLocal(t, last, request("user", "ann", "path", "/b"), false, 0)
 		wantLocal(t, last, user("bob"), true, 2)
 	})
+}
+
+// Before it starts over, a node counts the keys of lost owners from zero. What it allows then must not end their denials.
+func TestDenialsOutlastVerdictsOnTheNodesShare(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		startCopy(t, 1, perDay(3))
+		startCopy(t, 2, perDay(3))
+		last := startCopy(t, 3, perDay(3))
+		time.Sleep(10 * time.Second) // all vote
+		users := make([]client.Request, 20)
+		for i := range users {
+			users[i] = user(fmt.Sprint("user", i))
+			for range 4 {
+				_, _ = last.Client().Check(t.Context(), users[i])
+			}
+			users[i].Peek = true
+		}
+		onShare := false
+		cutUntilLocal(t, last, func() {
+			verdicts, _ := last.Client().CheckBatch(t.Context(), users)
+			onShare = onShare || slices.ContainsFunc(verdicts, func(v client.Verdict) bool { return v.Allowed && v.DegradedReason == "own_right" })
+		})
+		if !onShare {
+			t.Fatal("no user was allowed on the node's share")
+		}
+		for _, r := range users {
+			wantLocal(t, last, r, false, 0)
+		}
+	})
+}
+
+// cutUntilLocal cuts the third copy off, and calls meanwhile again and again until that copy gives a local verdict.
+func cutUntilLocal(t *testing.T, third *embedded.Node, meanwhile func()) {
+	t.Helper()
+	bubble.Network().Cut(addr(3), addr(1), addr(2))
+	for i := 0; ; i++ {
+		if v, _ := third.Client().Check(t.Context(), user(fmt.Sprint(i))); v.Local {
+			return
+		}
+		meanwhile()
+		if time.Sleep(100 * time.Millisecond); i == 600 {
+			t.Fatal("no local verdict after a minute")
+		}
+	}
 }

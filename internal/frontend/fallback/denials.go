@@ -60,6 +60,7 @@ func (w *watcher) Decide(ctx context.Context, b *charge.Batch) {
 			case c.Intent == bucket.Return:
 				d.forget(c, math.MaxInt64)
 			case c.Intent != bucket.Ask:
+			case s.Allowed && s.Degraded != 0: // without its owner, a bucket may lack the hits that were the cause of a denial
 			case s.Allowed:
 				d.forget(c, c.Hits)
 			case lasts(c, s):
