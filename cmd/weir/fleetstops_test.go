@@ -86,7 +86,7 @@ func (f *stoppedFleet) wantRows(what string, accepts func(used int64, marks []st
 			return wantText(fmt.Sprint(page, err), "a row for each key")
 		}
 		for _, row := range page.GetRows() {
-			if !accepts(int64(row.GetUsed()), row.GetMarks()) {
+			if !accepts(row.GetUsed(), row.GetMarks()) {
 				return fmt.Errorf("after %d hits: %v", f.billed, row)
 			}
 		}
