@@ -16,7 +16,7 @@ import (
 	"github.com/weir-io/weir/node"
 )
 
-// docs/client.md quotes the bodies of some of these examples; internal/test/repo keeps them equal.
+// docs/go.md quotes the bodies of some of these examples; internal/test/repo keeps them equal.
 
 // Example puts a handler behind the policies of domain shop-api.
 func Example() {

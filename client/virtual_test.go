@@ -8,7 +8,7 @@ import (
 	"github.com/weir-io/weir/node/nodetest"
 )
 
-// docs/client.md shows this test.
+// docs/go.md shows this test.
 func TestTheLimitEndsWithTheMinute(t *testing.T) {
 	nodetest.InVirtualTime(t, func(t *testing.T) {
 		cluster := nodetest.Start(t, 1)

@@ -13,6 +13,7 @@ func TestDocsOpensAPageOrASearch(t *testing.T) {
 		"runbooks WeirNodeDown":     "docs/runbooks.md#weirnodedown",
 		"runbooks lasting troubles": "docs/runbooks.md#lasting-troubles",
 		"internals/v0.1.0":          "docs/upgrading.md",
+		"client calls":              "docs/go.md#calls",
 		"envoy a&b":                 "search?q=envoy+a%26b",
 		"../README":                 "search?q=..%2FREADME",
 	} {

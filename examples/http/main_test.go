@@ -17,7 +17,7 @@ import (
 	"github.com/weir-io/weir/node/nodetest"
 )
 
-// The service answers what docs/client.md says.
+// The service answers what docs/go.md says.
 func TestAnswersAsDocumented(t *testing.T) {
 	policies, err := os.ReadFile("policies.yaml")
 	if err != nil {
@@ -54,7 +54,7 @@ func TestAnswersAsDocumented(t *testing.T) {
 			t.Errorf("%s, %q; want the orders", resp.Status, body)
 		}
 	}
-	page, err := os.ReadFile("../../docs/client.md")
+	page, err := os.ReadFile("../../docs/go.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,11 +65,11 @@ func TestAnswersAsDocumented(t *testing.T) {
 	for i, line := range strings.Split(head, "\n") {
 		name, want, _ := strings.Cut(line, ": ")
 		if i == 0 && resp.Status != line || i > 0 && resp.Header.Get(name) != want {
-			t.Errorf("docs/client.md has %q, the answer %s with %v", line, resp.Status, resp.Header)
+			t.Errorf("docs/go.md has %q, the answer %s with %v", line, resp.Status, resp.Header)
 		}
 	}
 	if got, want := compact(t, body), compact(t, wantBody); got != want {
-		t.Errorf("the body is %s, docs/client.md has %s", got, want)
+		t.Errorf("the body is %s, docs/go.md has %s", got, want)
 	}
 }
 

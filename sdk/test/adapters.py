@@ -1,4 +1,4 @@
-"""Drives the adapter of each client. docs/internals/clients.md describes what an adapter reads and writes."""
+"""Drives the adapter of each client. docs/internals/writing-a-client.md describes what an adapter reads and writes."""
 
 import contextlib
 import itertools

@@ -24,7 +24,7 @@ import (
 	"github.com/weir-io/weir/snapshot/snapshottest"
 )
 
-// leastRights is the user that docs/copies.md recommends.
+// leastRights is the user that docs/persistence.md recommends.
 const leastRights = "ACL SETUSER weir on >secret ~weir:* +hset +hget +hkeys +hdel +pexpire +select +cluster|slots +command +asking"
 
 func must(t *testing.T, err error) {

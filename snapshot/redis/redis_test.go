@@ -31,7 +31,7 @@ func open(t *testing.T, cfg redis.Config) *redis.Store {
 	return s
 }
 
-// The contract holds for a user that may do no more than docs/copies.md says.
+// The contract holds for a user that may do no more than docs/persistence.md says.
 func TestContractWithLeastRights(t *testing.T) {
 	server := snapshottest.StartRedis(t)
 	if got := server.Do(t, "ACL", "SETUSER", "weir", "on", ">secret", "~cold:*", "+hset", "+hget", "+hkeys", "+hdel", "+pexpire"); got != "+OK" {

@@ -84,7 +84,7 @@ func TestLinksAndAnchorsLeadSomewhere(t *testing.T) {
 func TestSearchFindsTheGuide(t *testing.T) {
 	for query, want := range map[string]string{
 		"429": "weir-proxy", "zone": "fleets", "Stripe": "webhooks", "Spring": "java", "nginx": "proxies", "Helm": "kubernetes",
-		"password": "login", "JWT": "tokens", "rolling restart": "operations", "WeirNodeDown": "runbooks", "bucket_memory": "sizing",
+		"password": "login", "JWT": "jwt", "rolling restart": "operations", "WeirNodeDown": "runbooks", "bucket_memory": "sizing",
 		"getting started": "tutorial", "troubleshooting": "runbooks", "high availability": "operations", "mTLS": "security",
 		"RBAC": "security", "SSO": "credentials", "allowlist": "lists", "brute force": "login", "environment variables": "settings",
 		"dry run": "simulate", "fail open": "no-answer", "reverse proxy": "weir-proxy",
@@ -92,7 +92,7 @@ func TestSearchFindsTheGuide(t *testing.T) {
 		"credit expiry": "balances", "certificate renewal": "encryption", "canary release": "rollouts", "quota exceeded": "quotas",
 		"custom counting expression": "weir-proxy", "IP access rules": "lists",
 		"per endpoint limit": "recipes", "exempt health checks": "recipes", "reset a counter": "recipes", "custom 429 response": "recipes",
-		"firewall ports": "operations", "uninstall": "install", "retry-after": "http", "X-RateLimit-Remaining": "http",
+		"firewall ports": "operations", "uninstall": "install", "retry-after": "proxy-reference", "X-RateLimit-Remaining": "proxy-reference",
 	} {
 		var first []string
 		for _, r := range Search(query) {

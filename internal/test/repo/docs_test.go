@@ -127,7 +127,7 @@ func exampleBodies(t *testing.T, file string) map[string]string {
 }
 
 // Every block of Go is the body of an example of package client or embedded, a program under examples, or a test in virtual
-// time. docs/client.md has a program, which can be pasted. The README has the function main of a program.
+// time. docs/go.md has a program, which can be pasted. The README has the function main of a program.
 func TestQuotedGoIsTheExamples(t *testing.T) {
 	t.Parallel()
 	const file = "client/example_test.go"
@@ -138,7 +138,7 @@ func TestQuotedGoIsTheExamples(t *testing.T) {
 	tests := read(t, "client/virtual_test.go") + read(t, "node/virtual_test.go")
 	for _, b := range blocks(t, "go") {
 		if whole[b.text] != "" {
-			pasted = pasted || b.page == "docs/client.md"
+			pasted = pasted || b.page == "docs/go.md"
 			continue
 		}
 		if b.page == "README.md" && b.text == readmeMain(t) {
@@ -150,7 +150,7 @@ func TestQuotedGoIsTheExamples(t *testing.T) {
 		}
 	}
 	if !pasted {
-		t.Error("docs/client.md has no program of examples")
+		t.Error("docs/go.md has no program of examples")
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/weir-io/weir/policy/records"
 )
 
-const recordsFile = "docs/clients.md"
+const recordsFile = "docs/client-records.md"
 
 // recordFields has the default and the meaning of each field of a record. Their names, order and types come from the Go type.
 var recordFields = map[string][2]string{

@@ -21,10 +21,10 @@ import (
 
 const (
 	schemaFile    = "docs/policy.schema.json"
-	referenceFile = "docs/reference.md"
+	referenceFile = "docs/policy-fields.md"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write docs/reference.md from the schema, and the table of docs/clients.md")
+var rewrite = flag.Bool("rewrite", false, "write docs/policy-fields.md from the schema, and the table of docs/client-records.md")
 
 // A schema is the part of JSON Schema that schemaFile uses.
 type schema struct {

@@ -15,9 +15,9 @@ import (
 	"github.com/getkin/kin-openapi/routers"
 )
 
-const routesPage = "../../../docs/routes.md"
+const routesPage = "../../../docs/endpoints.md"
 
-var rewrite = flag.Bool("rewrite", false, "write docs/routes.md from the calls of TestContract")
+var rewrite = flag.Bool("rewrite", false, "write docs/endpoints.md from the calls of TestContract")
 
 const routesHead = `# HTTP endpoints by example
 

@@ -19,7 +19,7 @@ import (
 	"github.com/weir-io/weir/client"
 )
 
-// A call is one operation. docs/internals/clients.md explains the fields.
+// A call is one operation. docs/internals/writing-a-client.md explains the fields.
 type call struct {
 	ID, Of, Size     int
 	Op, Client, Mode string

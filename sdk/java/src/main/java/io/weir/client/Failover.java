@@ -20,7 +20,7 @@ import org.jspecify.annotations.Nullable;
 /**
  * The attempts of one call. The call moves on if its node fails, or answers nothing at all for most of the time. In the
  * second case the attempt stays open, so at most two are. The first allow decides, and a denial or a refusal of the
- * repeat waits for the earlier attempt. docs/internals/clients.md has the rules.
+ * repeat waits for the earlier attempt. docs/internals/writing-a-client.md has the rules.
  */
 final class Failover {
     /** The part of the remaining time for which a node may be silent before the call moves on. */

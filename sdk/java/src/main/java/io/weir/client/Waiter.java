@@ -10,7 +10,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 
-/** Waits for turns. docs/internals/clients.md has the rules. */
+/** Waits for turns. docs/internals/writing-a-client.md has the rules. */
 record Waiter(String domain, Cluster cluster, Decider decider, Permits permits, Returns returns) {
     private static final double LEAST_SLEEP = 0.01;
 

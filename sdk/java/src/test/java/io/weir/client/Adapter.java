@@ -21,7 +21,7 @@ import java.util.stream.Collectors;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.TrustManagerFactory;
 
-/** The adapter for the conformance suite. docs/internals/clients.md describes what it reads and writes. */
+/** The adapter for the conformance suite. docs/internals/writing-a-client.md describes what it reads and writes. */
 final class Adapter {
     private static final Duration FOREVER = Duration.ofDays(1);
 
