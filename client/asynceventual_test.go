@@ -30,9 +30,9 @@ func withEventualAsync(t *testing.T, test func(*testing.T, *client.Async, *nodet
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer c.Close()
+		defer func() { _ = c.Close() }()
 		a := client.NewAsync(c, client.AsyncOptions{OnError: func(err error) { t.Error(err) }})
-		defer a.Close()
+		defer func() { _ = a.Close() }()
 		if _, err := a.Check(t.Context(), ask("first", "/")); err != nil {
 			t.Fatal(err)
 		}
