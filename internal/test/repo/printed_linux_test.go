@@ -141,6 +141,7 @@ func TestPrintedCommands(t *testing.T) {
 const namedFiles = `
 mkdir -p policies examples/http /etc/weir/policies /etc/weir/keys /etc/letsencrypt/live/shop.example
 for file in policies/site.yaml /etc/weir/policies/site.yaml policies.yaml limits.yaml examples/http/policies.yaml; do cp site.yaml $file; done
+cp site.yaml /etc/weir/limits.yaml
 weir cert key /etc/weir/keys/data.key
 openssl rand -hex 32 | tee jwt.secret > /etc/weir/redis-password
 weir cert ca --dir certs
@@ -158,6 +159,7 @@ func testOnOneHost(t *testing.T, command string) {
 	h := newHost(t, "a")
 	h.write("site.yaml", fivePerDay)
 	h.write("/etc/weir/weir.yaml", read(t, "deploy/systemd/weir.yaml"))
+	h.write("/etc/weir/proxy.yaml", read(t, "deploy/systemd/proxy.yaml"))
 	h.run(namedFiles)
 	switch {
 	case strings.Contains(command, "bad.yaml"):
@@ -177,7 +179,7 @@ func testOnOneHost(t *testing.T, command string) {
 		}
 		serve := "weir serve --http-addr " + service
 		if strings.Contains(command, "--policies") { // the proxy's own node has the default ports
-			serve += " --grpc-addr 127.0.0.1:8082"
+			serve += " --grpc-addr 127.0.0.1:8082 --peer-addr 127.0.0.1:8083 --gossip-addr 127.0.0.1:8084"
 		}
 		h.await(h.launch(serve), "weir healthcheck --http-addr "+service)
 		url := "http://127.0.0.1:"
