@@ -1,4 +1,6 @@
-"""Every client against the rules of docs/internals/writing-a-client.md. test_no_answer.py has the cases of the mode "local".
+"""Every client against the rules of docs/internals/writing-a-client.md.
+
+test_no_answer.py has the cases of the mode "local".
 
 Three cables to one node stand for three nodes, because a stall of the machine would rightly mark the bills of a
 cluster. A cable holds traffic back until something has happened, and never for a set time. All cases run at once.
