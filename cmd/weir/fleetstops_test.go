@@ -76,11 +76,11 @@ func (f *stoppedFleet) resume(m *machine) {
 	})
 }
 
-// wantRows waits until each metered key has a row that is accepted.
+// wantRows waits until each metered key has a row that is accepted, at the machine that has started last.
 func (f *stoppedFleet) wantRows(what string, accepts func(used int64, marks []string) bool) {
 	f.t.Helper()
 	f.within(20*time.Second, what, func() error {
-		page, err := weirv1.NewWatchClient(f.running[0].conn).GetLedger(f.t.Context(),
+		page, err := weirv1.NewWatchClient(f.running[len(f.running)-1].conn).GetLedger(f.t.Context(),
 			&weirv1.GetLedgerRequest{Domain: "stops", Period: time.Now().UTC().Format(time.DateOnly)})
 		if len(page.GetRows()) != stopsKeys {
 			return wantText(fmt.Sprint(page, err), "a row for each key")
@@ -184,7 +184,7 @@ func TestFleetMarksRowsUntilTheNodesThatLeftReturn(t *testing.T) {
 	hasMark := func(mark string) func(int64, []string) bool {
 		return func(_ int64, marks []string) bool { return slices.Contains(marks, mark) }
 	}
-	for _, end := range []string{"they return", "one has crashed", "they are removed"} {
+	for _, end := range []string{"they return", "one has crashed", "they are removed", "one returns, and one is removed"} {
 		bubble.Subtest(t, end, func(t *testing.T) {
 			f := stopInTurn(newCloud(t, 1), 3)
 			a, b, last := f.stopped[0], f.stopped[1], f.stopped[2]
@@ -207,6 +207,13 @@ func TestFleetMarksRowsUntilTheNodesThatLeftReturn(t *testing.T) {
 				return
 			}
 			f.start(a)
+			if end == "one returns, and one is removed" {
+				f.settle()
+				f.wantRows("pending rows at the node that has returned", hasMark("pending"))
+				f.run("cluster", "remove", b.NodeID)
+				f.wantRows("lost rows", hasMark("lost"))
+				return
+			}
 			f.start(b)
 			f.settle()
 			if end == "one has crashed" {

@@ -2,6 +2,7 @@ package member
 
 import (
 	"cmp"
+	"context"
 	"maps"
 	"slices"
 	"sync"
@@ -50,39 +51,18 @@ func (m *Member) AbsentSince(id string) int64 {
 	return m.cfg.Clock.Now() - int64(silenceLag)
 }
 
-// MayReturnWithHits returns the ids of the nodes that may have hits which their owners lack, although the table need not list them.
-func (m *Member) MayReturnWithHits() []string {
-	ids := m.Replaced()
-	m.absent.mu.Lock()
-	defer m.absent.mu.Unlock()
-	for _, node := range m.absent.left {
-		ids = append(ids, node.ID)
-	}
-	return ids
-}
-
-// nodesThatLeft returns the other servers of raft if this node is its only voter, as absent since a time.
-func nodesThatLeft(servers []ring.Server, self string, since int64) (left []roster.Absence) {
-	for _, s := range servers {
-		switch {
-		case s.ID == self:
-		case s.Voter:
-			return nil
-		default:
-			left = append(left, roster.Absence{ID: s.ID, Since: since})
-		}
-	}
-	return left
-}
-
 // tendLedger keeps the ledger's records of owners, and tells it of the losses that no owner can see.
-func (m *Member) tendLedger(metered bool) {
+func (m *Member) tendLedger(ctx context.Context, metered bool) {
 	now := m.cfg.Clock.Now()
 	// Without a lease this node books nothing. If it recorded that it still writes, its copies would later mark exact rows.
 	if m.Cluster.Leased() {
 		m.Buckets.TendLedger(now, metered)
 	}
+	awaitedLeft := m.leftSince() != 0
 	since := m.watchAbsences(now)
+	if since != 0 && metered && awaitedLeft {
+		m.announceLoss(ctx, since)
+	}
 	if since == 0 && m.Cluster.GreetedProtocol() < format.Quotas { // such a member books nothing
 		since = now
 	}

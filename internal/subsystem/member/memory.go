@@ -38,7 +38,7 @@ func (m *Member) tendMemory(ctx context.Context) {
 		policies := m.Store.Policies()
 		m.Buckets.SetSharing(sharing(m.Cluster.Table(), m.Self.ID, policies.Domains()))
 		m.Buckets.Sweep(m.cfg.Clock.Now(), sweepSlots)
-		m.tendLedger(policies.Metered())
+		m.tendLedger(ctx, policies.Metered())
 		most, short := m.Buckets.Shortage()
 		if !short {
 			continue

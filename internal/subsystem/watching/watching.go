@@ -128,9 +128,9 @@ func (w *Watching) Attach(m *member.Member, changes *audit.Recorder) error {
 			}
 			return names
 		},
-		Customers: w.Customers, Replaced: m.MayReturnWithHits,
+		Customers: w.Customers, Replaced: m.Replaced,
 		Config: w.partConfig(0), Buckets: m.Buckets, InSync: m.Cluster.InSync, Records: m.Store.Records, AbsentSince: m.AbsentSince,
-		UnsentSince: func() int64 { since, _ := m.Cluster.Copies().Unsent(); return since },
+		UnsentSince: m.UnsentSince,
 		Joined:      func() bool { return len(m.Store.State().Regions.GetPeers()) > 0 },
 		Owner:       func(partition int) string { return w.ownerOf(bucket.Hash{Lo: uint64(partition)}) },
 	})
