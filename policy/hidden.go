@@ -39,7 +39,8 @@ func (x *index) hiddenProblems(file string) (warnings document.Problems) {
 					path += fmt.Sprintf(".routes[%s]", e.route)
 				}
 				warnings = append(warnings, document.Problem{File: file, Line: p.Line, Column: p.Column, Path: path,
-					Message: fmt.Sprintf("never applies: policy %q on line %d comes first in group %q and matches all that it does; give it a higher priority, or remove it", by.rank.policy.Name, by.rank.policy.Line, p.Group)})
+					Message: fmt.Sprintf("never applies: policy %q on line %d comes first in group %q and matches all that it does; give it a higher priority, or remove it",
+						by.rank.policy.Name, by.rank.policy.Line, p.Group)})
 				break
 			}
 		}

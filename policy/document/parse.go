@@ -21,7 +21,10 @@ const maxLimits = 64
 
 var (
 	documentFields = []string{"domain", "clients", "respond", "detect", "templates", "policies"}
-	policyFields   = []string{"name", "id", "labels", "match", "routes", "when", "schedule", "key", "limits", "adapt", "group", "priority", "mode", "partition_mode", "fail_mode", "cold_start", "response", "meter", "leave_free", "global", "consistency"}
+	policyFields   = []string{
+		"name", "id", "labels", "match", "routes", "when", "schedule", "key", "limits", "adapt", "group", "priority", "mode",
+		"partition_mode", "fail_mode", "cold_start", "response", "meter", "leave_free", "global", "consistency",
+	}
 )
 
 // Fields that belong to later versions, and what to do without them. They are refused by

@@ -373,7 +373,8 @@ func TestHostileDocuments(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			began := time.Now()
-			if _, err := document.Parse("x.yaml", []byte(text)); !errtest.Contains(err, "has at most", "not supported", "want the fields", "items, so some", "unknown field") {
+			_, err := document.Parse("x.yaml", []byte(text))
+			if !errtest.Contains(err, "has at most", "not supported", "want the fields", "items, so some", "unknown field") {
 				t.Errorf("no error, or a wrong one: %v", err)
 			}
 			if took := time.Since(began); took > 20*time.Second {

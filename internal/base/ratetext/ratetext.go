@@ -1,4 +1,4 @@
-// Package ratetext reads rates and durations as policies and limits in code spell them. Its functions are pure.
+// Package ratetext parses the rates and durations of policies and of limits in code. Its functions are pure.
 package ratetext
 
 import (
@@ -100,7 +100,9 @@ func Parse(s string) (Rate, error) {
 func groupedByCommas(count string) string {
 	groups := strings.Split(count, ",")
 	for i, g := range groups {
-		if strings.Trim(g, "0123456789") != "" || i > 0 && len(g) != 3 || i == 0 && (len(g) < 1 || len(g) > 3 || g[0] == '0') {
+		isFirstGroup := i == 0 && len(g) >= 1 && len(g) <= 3 && g[0] != '0'
+		isLaterGroup := i > 0 && len(g) == 3
+		if strings.Trim(g, "0123456789") != "" || (!isFirstGroup && !isLaterGroup) {
 			return ""
 		}
 	}

@@ -124,7 +124,7 @@ func (p Proxy) whyUnread(name string, of *document.Policy) string {
 // overlapSteps bounds the work of comparing two routes.
 const overlapSteps = 10_000
 
-// mayRead reports whether a route of --read-body can share a request with a policy's route. In doubt it returns true.
+// mayRead reports whether a route of --read-body can share a request with a policy's route. If unsure, it returns true.
 func mayRead(text string, r *route.Route) bool {
 	method, path, err := route.Split(text)
 	if err != nil {
