@@ -95,8 +95,7 @@ func limits() map[string]oracle.Limit {
 	return all
 }
 
-// policies returns a document with one policy for each stream. The bounds of the scenarios are those of
-// keys that start half used if their counts are lost.
+// policies returns a document with one policy for each stream.
 func policies() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "domain: %s\npolicies:\n", domain)
@@ -110,12 +109,10 @@ func policies() string {
 			b.WriteString("    consistency: eventual\n")
 		}
 		if s.Name == strictStream.Name {
-			b.WriteString("    partition_mode: strict\n    cold_start: empty\n")
-		} else {
-			b.WriteString("    cold_start: half\n")
+			b.WriteString("    partition_mode: strict\n")
 		}
 	}
-	fmt.Fprintf(&b, "  - {name: wide, cold_start: half, match: {path: [/%s, /%s]}, key: [user], limits: [{name: all, algorithm: sliding_log, rate: 10000/1h}]}\n", pairStream.Name, wideOnly)
+	fmt.Fprintf(&b, "  - {name: wide, match: {path: [/%s, /%s]}, key: [user], limits: [{name: all, algorithm: sliding_log, rate: 10000/1h}]}\n", pairStream.Name, wideOnly)
 	return b.String()
 }
 

@@ -31,6 +31,7 @@ type key struct {
 	lost     int // hits that an owner counted and the next one did not know
 	wiped    int // hits that were counted when a partition turned cold: lost, and covered by what it supposed
 	supposed int // hits that cold partitions assumed
+	colds    int // cold starts of its partition that no copy with its count has taken back
 	left     int // the count at the last owner, when it gave the partition up
 
 	loss      loss
@@ -40,6 +41,11 @@ type key struct {
 func (k *key) limit() int    { return int(k.charge.Rule.Limit.Most()) }
 func (k *key) admitted() int { return len(k.exact) + k.degraded }
 func (k *key) strict() bool  { return k.charge.Rule.PartitionMode == bucket.PartitionStrict }
+
+// cold reports whether the key's count is still missing after a cold start. With ColdFresh nothing is supposed then.
+func (k *key) cold() bool {
+	return k.supposed != 0 || k.colds > 0 && k.charge.Rule.ColdStart == bucket.ColdFresh
+}
 
 // ceiling returns how many hits full owners may admit.
 func (k *key) ceiling() int { return k.limit() + k.lost + k.overdrawn }
@@ -113,8 +119,8 @@ func (l *ledger) takeOver(n *node, partition int) {
 	for _, k := range row.keys {
 		count := k.countAt(n)
 		if k.lost += max(k.left-count, 0); cold {
-			k.supposed, k.wiped = k.supposed+count, k.wiped+k.left
-			k.loss = loss{left: k.left, lost: max(k.left-count, 0), supposed: count, stale: k.heldBy(n)}
+			k.supposed, k.wiped, k.colds = k.supposed+count, k.wiped+k.left, k.colds+1
+			k.loss = loss{cold: true, left: k.left, lost: max(k.left-count, 0), supposed: count, stale: k.heldBy(n)}
 			if missedReplay && k.loss.stale {
 				k.loss.kept = max(count-k.supposedBy(n), 0)
 			}

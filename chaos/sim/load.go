@@ -34,7 +34,10 @@ type load struct {
 func (w *world) newKey(limit int64) *key {
 	l := &w.load
 	number := len(l.keys)
-	rule := &bucket.Rule{Limit: bucket.Limit{Algorithm: bucket.Algorithm(1 + number%6), Count: limit, Period: wholeRun}, Version: 1, FailMode: bucket.FailLocal}
+	rule := &bucket.Rule{
+		Limit: bucket.Limit{Algorithm: bucket.Algorithm(1 + number%6), Count: limit, Period: wholeRun}, Version: 1,
+		FailMode: bucket.FailLocal, ColdStart: w.cfg.ColdStart,
+	}
 	switch rule.Limit.Algorithm {
 	case bucket.TokenBucket, bucket.LeakyBucket:
 		rule.Limit.Burst, rule.Limit.MaxWait = limit, -1

@@ -190,7 +190,7 @@ func (w *world) checkCeiling(k *key) error {
 
 // checkCost checks what the outage has cost a key in the end.
 func (w *world) checkCost(k *key) error {
-	if most := w.mayLose(k); k.supposed == 0 && k.lost > most {
+	if most := w.mayLose(k); !k.cold() && k.lost > most {
 		return fmt.Errorf("the owner's last moment had %d hits: %v", most, k)
 	}
 	return w.outage.ceiling(k, max(k.lost, k.wiped))

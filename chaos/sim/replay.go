@@ -7,6 +7,7 @@ type loss struct {
 	left     int // the count before
 	lost     int
 	supposed int
+	cold     bool // there was one, although it may have changed no count
 	stale    bool // the new owner was a replica out of sync and had the key: a copy adds what it missed
 	kept     int  // hits beyond the supposition, if the new owner was a replica that had missed a replay
 }
@@ -80,7 +81,9 @@ func (k *key) replay(copied int, supposes bool) {
 	k.lost += max(was.left-was.kept-copied, 0) - was.lost
 	k.overdrawn += max(min(len(k.exact)+k.open, allowed)-k.ceiling(), 0)
 	if copied > 0 { // the keys of the load distrust copies: one that a copy lacks stays as it was supposed
-		k.supposed -= was.supposed
+		if k.supposed -= was.supposed; was.cold {
+			k.colds--
+		}
 	}
 	if more := max(copied-was.left, 0); supposes {
 		k.supposed += more

@@ -11,16 +11,18 @@ import (
 	"testing"
 	"time"
 
+	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/cluster/core/event"
 	"github.com/weir-io/weir/internal/test/slow"
 )
 
 var (
-	oneSeed = flag.Uint64("seed", 0, "run this seed alone and print what happens")
-	seeds   = flag.Uint64("seeds", 0, "how many seeds of each kind to run; 0 runs one seed of two kinds")
+	defaults = flag.Bool("defaults", false, "run TestSim with the default timings and cold start, which seeds otherwise vary")
+	oneSeed  = flag.Uint64("seed", 0, "run this seed alone and print what happens")
+	seeds    = flag.Uint64("seeds", 0, "how many seeds of each kind to run; 0 runs one seed of two kinds")
 )
 
-// config returns what a seed's runs are like. Timings and voters vary, so that no rule holds at its
+// config returns what a seed's runs are like. Timings, voters and the cold start vary, so that no rule holds at its
 // default alone.
 func config(seed uint64) worldConfig {
 	cfg, r := plainConfig(seed), rand.New(rand.NewPCG(seed, 0))
@@ -35,6 +37,16 @@ func config(seed uint64) worldConfig {
 	if cfg.Nodes == 5 && r.IntN(2) == 0 {
 		cfg.Voters = 5
 	}
+	if r.IntN(2) == 0 {
+		cfg.ColdStart = bucket.ColdFresh
+	}
+	return cfg
+}
+
+// defaultConfig is config with the settings of a node and a policy that name none.
+func defaultConfig(seed uint64) worldConfig {
+	cfg := plainConfig(seed)
+	cfg.Timings, cfg.ColdStart = event.Defaults(), bucket.ColdFresh
 	return cfg
 }
 
@@ -144,6 +156,10 @@ func TestSim(t *testing.T) {
 	if *oneSeed != 0 {
 		first, last = *oneSeed, *oneSeed
 	}
+	configOf, flags := config, ""
+	if *defaults {
+		configOf, flags = defaultConfig, " -defaults"
+	}
 	for _, trial := range trials() {
 		var mu sync.Mutex
 		var all []runResult // guarded by mu, as is reached
@@ -157,9 +173,9 @@ func TestSim(t *testing.T) {
 				running <- struct{}{}
 				group.Go(func() {
 					defer func() { <-running }()
-					w, err := trial.run(config(seed))
+					w, err := trial.run(configOf(seed))
 					if err != nil {
-						t.Errorf("-run '%s$' -seed %d: %v", t.Name(), seed, err)
+						t.Errorf("-run '%s$' -seed %d%s: %v", t.Name(), seed, flags, err)
 					}
 					mu.Lock()
 					defer mu.Unlock()

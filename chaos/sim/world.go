@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/cluster/core/event"
 	"github.com/weir-io/weir/cluster/rows"
 	"github.com/weir-io/weir/internal/base/minheap"
@@ -21,6 +22,8 @@ type worldConfig struct {
 	// Voters is how many of them vote: the first ones.
 	Voters  int
 	Timings event.Timings
+	// ColdStart is that of the keys that the ledger accounts for; 0 = half.
+	ColdStart bucket.ColdStart
 	// Drift is how much the rates of two clocks differ at most, as a share of one. Nodes compare their clocks
 	// only if it is 0: no time service keeps them together here, so all would soon be wrong.
 	Drift float64
