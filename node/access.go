@@ -101,7 +101,7 @@ func (c *Config) validateAccess(bad func(flag, format string, args ...any)) {
 	switch l, lacksKeys := c.exposedWithoutKeys(); {
 	case lacksKeys:
 		bad(l.flag, "%q is beyond loopback, where a stateless node needs --gossip-keys: give that "+
-			"(`weir cert key` makes the file), "+otherwise, l.addr)
+			"(`weir cert key` makes the file) or WEIR_GOSSIP_KEYS_TEXT, "+otherwise, l.addr)
 	case c.Stateless:
 		bad(flag, "%q is beyond loopback, where a stateless node needs --public-cert, --public-key and --oidc-issuer "+
 			"with auth on: give what is missing, "+otherwise, addr)

@@ -16,7 +16,7 @@ import (
 // How the gossip keys of two nodes can differ, and what to do then.
 const (
 	otherKey = "encrypts gossip with a key that this node lacks: " +
-		"copy the file of --gossip-keys from a member of the cluster to the node that differs"
+		"give the node that differs a member's file of --gossip-keys, WEIR_GOSSIP_KEYS_TEXT or embedded secret"
 	onlyHere  = "does not encrypt gossip, and this node does: start all nodes with the same --gossip-keys"
 	onlyThere = "encrypts gossip, and this node does not: start all nodes with the same --gossip-keys"
 )
