@@ -11,7 +11,7 @@ SCENARIO ?=
 DRIVER   ?= proc
 
 .PHONY: chaos
-chaos: ## Faults: real processes that are killed, stopped and cut off, judged by an oracle: SCENARIO=13 or all, DRIVER=compose in containers
+chaos: ## Faults: real processes that are killed, stopped and cut off, judged by an oracle: all scenarios, or SCENARIO=13; DRIVER=compose in containers
 	$(GO) run ./chaos -run='$(SCENARIO)' -driver='$(DRIVER)'
 
 .PHONY: chaos-smoke
