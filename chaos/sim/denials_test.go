@@ -71,3 +71,48 @@ func TestFalseDenials(t *testing.T) {
 		}
 	}
 }
+
+// repair mends the links of a cut one by one within a ping's interval, as real connections return. A node of the side may then
+// get the quorum's table before its pings show that the new owners respond.
+func (c *cut) repair() {
+	w := c.w
+	for _, a := range c.side {
+		for _, b := range w.nodes[:len(w.nodes)-len(c.side)] {
+			w.after(w.between(0, pingEvery), func() {
+				w.Cut(a.self.ID, b.self.ID, false)
+				w.Cut(b.self.ID, a.self.ID, false)
+				a.catchUp()
+			})
+		}
+	}
+}
+
+// Clients that ask for less than their side's shares are not denied while the links return.
+func TestRepairDeniesNoModestClient(t *testing.T) {
+	const window, lasts, clients = 10 * time.Second, 20 * time.Second, 1000
+	needSeeds(t)
+	for _, seed := range []uint64{1, 6, 9, 13, 18} { // in these the repair comes late in a window
+		w := newWorld(worldConfig{Seed: seed, Nodes: 5, Voters: 3, Timings: event.Defaults()})
+		c, err := newCut(w, 2)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var windows, buckets pace
+		repaired := w.now + int64(lasts+w.between(0, window))
+		for client := range clients {
+			for a, modest := range []*pace{&windows, &buckets} {
+				charge := c.charge([]bucket.Algorithm{bucket.FixedWindow, bucket.TokenBucket}[a], window, bucket.PartitionBalanced)
+				charge.Rule.ColdStart = bucket.ColdFresh
+				modest.keep(charge, c.side[client%2:][:1], 30, repaired, repaired+int64(3*time.Second))
+			}
+		}
+		c.begin()
+		w.at(repaired, c.repair)
+		if err := w.Run(lasts + window + 4*time.Second); err != nil {
+			t.Fatal(err)
+		}
+		if windows.denied+buckets.denied > 0 {
+			t.Errorf("seed %d: at 30 %% of the limit, windows got %+v and buckets %+v", seed, windows, buckets)
+		}
+	}
+}

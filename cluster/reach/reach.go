@@ -37,11 +37,18 @@ type heard struct {
 	Report
 	from  string
 	until int64 // monotonic time
+	// wasSilent is set in place of Report for a report that a better one has replaced. A sender has at most one of each kind.
+	wasSilent []string
 }
 
 // Reaches reports whether one member reaches another, as far as is known.
 func (m Map) Reaches(from, to string) bool {
 	return !slices.ContainsFunc(m, func(h heard) bool { return h.from == from && slices.Contains(h.Silent, to) })
+}
+
+// LostLately reports whether one member does not reach another, or began to reach it again within the last second.
+func (m Map) LostLately(from, to string) bool {
+	return !m.Reaches(from, to) || slices.ContainsFunc(m, func(h heard) bool { return h.from == from && slices.Contains(h.wasSilent, to) })
 }
 
 // Leased reports whether a member has a lease, as far as is known.
@@ -94,7 +101,15 @@ func (m *Machine) Step(now event.Time, s *event.Situation) *Report {
 
 // Received takes the report of another node.
 func (m *Machine) Received(now event.Time, from string, r *Report) {
-	m.known = slices.DeleteFunc(slices.Clone(m.known), func(h heard) bool { return h.from == from })
+	m.known = slices.Clone(m.known)
+	if i := slices.IndexFunc(m.known, func(h heard) bool { return h.from == from && h.wasSilent == nil }); i >= 0 {
+		silent := m.known[i].Silent
+		m.known = slices.Delete(m.known, i, i+1)
+		recovers := slices.ContainsFunc(silent, func(id string) bool { return !slices.Contains(r.Silent, id) })
+		if recovers && !slices.ContainsFunc(m.known, func(h heard) bool { return h.from == from }) {
+			m.known = append(m.known, heard{wasSilent: silent, from: from, until: now.Mono + int64(lasts)})
+		}
+	}
 	if !r.empty() {
 		m.known = append(m.known, heard{Report: *r, from: from, until: now.Mono + int64(lasts)})
 	}

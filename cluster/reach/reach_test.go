@@ -40,3 +40,30 @@ func TestOnlyTroubleIsReported(t *testing.T) {
 		}
 	}
 }
+
+func TestLossIsRememberedForASecond(t *testing.T) {
+	var m reach.Machine
+	s := &event.Situation{Table: &ring.Table{}, Leased: true}
+	for _, tt := range []struct {
+		ms              int64
+		report          *reach.Report
+		reaches, lately bool // of a and b
+	}{
+		{ms: 0, report: &reach.Report{Silent: []string{"b", "c"}}, lately: true},
+		{ms: 100, report: &reach.Report{Silent: []string{"c"}}, reaches: true, lately: true},
+		{ms: 200, report: &reach.Report{}, reaches: true, lately: true},
+		{ms: 1099, reaches: true, lately: true},
+		{ms: 1100, reaches: true},
+	} {
+		now := event.Time{Mono: tt.ms * 1e6}
+		if m.Step(now, s); tt.report != nil {
+			m.Received(now, "a", tt.report)
+		}
+		if reaches, lately := m.Map().Reaches("a", "b"), m.Map().LostLately("a", "b"); reaches != tt.reaches || lately != tt.lately {
+			t.Errorf("%+v: reaches: %t, lost lately: %t", tt, reaches, lately)
+		}
+	}
+	if len(m.Map()) != 0 {
+		t.Errorf("reports are left: %+v", m.Map())
+	}
+}

@@ -15,7 +15,7 @@ type Held struct {
 	from     int64         // monotonic time at which the loans of an earlier process have ended
 	lasts    time.Duration // how long a borrower counts a loan
 	lent     []lent
-	borrowed []borrowed // at most one of each member
+	borrowed []borrowed // those of one member have no partition in common
 }
 
 // A lent is partitions for which another process holds this node's right.

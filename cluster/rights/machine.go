@@ -92,7 +92,8 @@ func (m *Machine) Step(now event.Time, s *event.Situation) *Borrow {
 	return &Borrow{Round: m.round, Rows: m.wanted}
 }
 
-// age keeps the age that loans and the requests for them have at now, whatever the wall clock says later.
+// age keeps the age that loans and the requests for them have at now, whatever the wall clock says later. It drops
+// the loans that have ended.
 func (m *Machine) age(now event.Time) {
 	for i := range m.asked {
 		m.asked[i] = m.asked[i].Aged(now)
@@ -104,9 +105,11 @@ func (m *Machine) age(now event.Time) {
 	for i := range h.borrowed {
 		h.borrowed[i].asked = h.borrowed[i].asked.Aged(now)
 	}
+	h.borrowed = slices.DeleteFunc(h.borrowed, func(b borrowed) bool { return now.Since(b.asked) >= h.lasts })
 }
 
-// follow finds the partitions to borrow for, and stops using the loans for all others.
+// follow finds the partitions to borrow for, and drops the loans for those that this process owns with a lease. Other loans
+// last their time, since their lenders cannot use the rights before: after a split, the new table can arrive before the new owners respond.
 func (m *Machine) follow(s *event.Situation) {
 	members := s.Table.Members
 	changed := s.Table != m.table || s.Leased != m.leased
@@ -129,9 +132,15 @@ func (m *Machine) follow(s *event.Situation) {
 	m.wanted = wanted
 	h := m.edit()
 	h.members, h.place = len(members), s.Table.Find(s.Self.ID)
+	var leased ring.Set
+	for p := range s.Table.Rows {
+		if s.Leased && int(s.Table.Rows[p].Owner) == h.place {
+			leased.Add(p)
+		}
+	}
 	for i := range h.borrowed {
 		b := &h.borrowed[i]
-		b.place, b.rows = s.Table.Find(b.from), b.rows.And(wanted)
+		b.place, b.rows = s.Table.Find(b.from), b.rows.Without(leased)
 	}
 	h.borrowed = slices.DeleteFunc(h.borrowed, func(b borrowed) bool { return b.place < 0 || b.rows.Empty() })
 }
@@ -214,6 +223,11 @@ func (m *Machine) Borrowed(s *event.Situation, from string, l *Lent) bool {
 	next := borrowed{from: from, place: place, rows: l.Rows.And(m.wanted), asked: m.asked[l.Round%Round(len(m.asked))]}
 	m.answered[from] = l.Round
 	h := m.edit()
-	h.borrowed = append(slices.DeleteFunc(h.borrowed, func(b borrowed) bool { return b.from == from }), next)
+	for i := range h.borrowed {
+		if b := &h.borrowed[i]; b.from == from {
+			b.rows = b.rows.Without(next.rows)
+		}
+	}
+	h.borrowed = append(slices.DeleteFunc(h.borrowed, func(b borrowed) bool { return b.rows.Empty() }), next)
 	return true
 }

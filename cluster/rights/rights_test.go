@@ -136,6 +136,26 @@ func TestBorrowerStopsAtOnce(t *testing.T) {
 	third.wantHeld(t, at(1), 0)
 }
 
+// The lender cannot use its right before the loan ends, so a borrower that dropped it would leave both without it.
+func TestLoanOutlastsAMoveOfItsPartition(t *testing.T) {
+	owner, _, third := three()
+	owner.Leased = false
+	owner.borrow(at(0), third)
+	moved := *owner.Table
+	moved.Rows[0].Owner, moved.Rows[0].Replica = 1, 2
+	owner.Table, third.Table = &moved, &moved
+	if lent := owner.borrow(at(250), third); lent == nil || lent.Rows.Has(0) {
+		t.Fatalf("the next loan is %+v, want all but the moved partition", lent)
+	}
+	for _, tt := range []struct{ ms, borrower, lender int64 }{{250, 20, 0}, {999, 20, 0}, {1000, 10, 0}, {1250, 10, 10}} {
+		owner.wantHeld(t, at(tt.ms), tt.borrower)
+		third.wantHeld(t, at(tt.ms), tt.lender)
+	}
+	if got := owner.Held().Of(at(250), bucket.Hash{Lo: 1}, 30); got != 20 {
+		t.Errorf("with a renewed loan it holds %d, want 20", got)
+	}
+}
+
 func TestUnexpectedAnswersLendNothing(t *testing.T) {
 	owner, _, third := three()
 	owner.Leased = false

@@ -53,7 +53,8 @@ func shut(c bucket.Charge) bool {
 // permits. It returns ring.None if there is none.
 //
 // A share is only asked for at a member that reports the owner and the replica as silent. That member would
-// decide on its share if a client asked it, so no ceiling rises.
+// decide on its share if a client asked it, so no ceiling rises. Its report still counts for a second after a split
+// has ended, because the links of a side return one by one.
 func (b *Batch) sideMember(p *portion) int16 {
 	v, charges := b.m.View, b.chargesOf(p)
 	row, members := &v.Table.Rows[charges[0].Hash.Partition()], v.Table.Members
@@ -71,11 +72,11 @@ func (b *Batch) sideMember(p *portion) int16 {
 	})
 }
 
-// lost reports whether a member is known not to reach another one, or there is no other one.
+// lost reports whether a member has lately not reached another one, or there is no other one.
 func (b *Batch) lost(member, other int16) bool {
 	members := b.m.View.Table.Members
 	return other == ring.None || members[other].State == ring.Silent || // reports leave those out
-		!b.m.Reach.Reaches(members[member].ID, members[other].ID)
+		b.m.Reach.LostLately(members[member].ID, members[other].ID)
 }
 
 // walk returns the next member that fits, in the order of the table from a place on, and ring.None after the last.
