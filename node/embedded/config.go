@@ -100,7 +100,7 @@ func (c *Config) validate() error {
 	case c.Policies != "" && c.PoliciesPath != "":
 		return errors.New("both Config.Policies and Config.PoliciesPath are set: give one of them")
 	case (len(c.Join) > 0 || c.Secret != "") && len(c.Secret) < minSecretBytes:
-		return fmt.Errorf("the Config.Secret has %d bytes: give all copies the same secret of at least %d, "+
+		return fmt.Errorf("the Config.Secret has %d bytes: give all instances the same secret of at least %d bytes, "+
 			"such as the output of openssl rand -base64 32", len(c.Secret), minSecretBytes)
 	case len(c.Join) == 0 && (c.GossipAddr != "" || c.PeerAddr != ""):
 		return errors.New("a node without Config.Join has no peers, and would count alone: " +
