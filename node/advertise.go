@@ -31,7 +31,7 @@ func (n *instance) advertise(ctx context.Context, self *ring.Member) error {
 		if err != nil {
 			return fmt.Errorf("a listener binds every address, but %w: give --advertise with the host that others dial", err)
 		}
-		if choice.Guessed && n.kept != nil && n.kept.routedHost.IsValid() { // the seeds may list only ready nodes
+		if (choice.Guessed || choice.Indirect) && n.kept != nil && n.kept.routedHost.IsValid() { // the seeds may list only ready nodes
 			choice.Addr, choice.Reason = n.kept.routedHost, "it had the route to the seeds before this node started over"
 		}
 		n.host, n.choice = choice.Addr.String(), choice
@@ -46,31 +46,44 @@ func (n *instance) advertise(ctx context.Context, self *ring.Member) error {
 	return nil
 }
 
-// guessedHost returns the address that this stateless node has guessed, or the zero address if it has not had to guess.
+// guessedHost returns the address that this stateless node has guessed or chosen by an indirect route, else the zero address.
 func (n *instance) guessedHost() netip.Addr {
 	switch own := n.cfg.InProcess; {
 	case n.kept == nil || n.cfg.Advertise != "":
 		return netip.Addr{}
 	case own != nil && own.GuessedHost.IsValid() && own.GuessedHost == boundIP(n.cfg.GossipAddr):
 		return own.GuessedHost
-	case n.choice.Guessed:
+	case n.choice.Guessed || n.choice.Indirect:
 		return n.choice.Addr
 	}
 	return netip.Addr{}
 }
 
 // correctGuess chooses the address again until the seeds decide. If they decide against the guess while the node is the only
-// member, the node starts over with their address.
+// member, the node starts over with their address. One indirect route never replaces another, or the order of a DNS response
+// could make the node start over again and again.
 func (n *instance) correctGuess(ctx context.Context, guess netip.Addr) {
+	hasRoute := n.choice.Indirect
 	for await.Sleep(ctx, chooseAgainEvery) == nil {
 		choice, err := advertise.Choose(ctx, advertise.Node{Seeds: n.cfg.Join})
 		if err != nil || choice.Guessed {
 			continue
 		}
+		isAlone := len(n.member.Cluster.Table().Members) <= 1
+		keepsGuess := choice.Addr == guess || choice.Indirect && hasRoute
+		if keepsGuess && choice.Indirect && isAlone {
+			hasRoute = true
+			continue
+		}
 		n.choice = advertise.Choice{Addr: guess}
-		if choice.Addr != guess && len(n.member.Cluster.Table().Members) <= 1 {
+		switch {
+		case keepsGuess:
+		case isAlone:
 			n.choice = choice
 			n.statelessHooks().StartOver(stateless.Restart{Reason: stateless.Address})
+		default:
+			n.log.Warn("this node keeps a guessed address, although another has the route to the seeds: restart it if other nodes cannot dial it",
+				"host", guess, "routed", choice.Addr, trouble.UntilRestart, trouble.Note)
 		}
 		return
 	}

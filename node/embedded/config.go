@@ -119,8 +119,10 @@ func (c *Config) setAddresses(ctx context.Context, cfg *node.Config) error {
 			return settingError{fmt.Errorf("%w: give Config.GossipAddr with the address that other copies dial", err)}
 		}
 		host = choice.Addr.String()
-		if choice.Guessed {
+		if choice.Guessed || choice.Indirect {
 			cfg.InProcess.GuessedHost = choice.Addr
+		}
+		if choice.Guessed {
 			cfg.Logger.Warn("guessed the address for the other copies until Config.Join resolves; set Config.GossipAddr to use another",
 				"host", host, trouble.Event)
 		}

@@ -38,6 +38,9 @@ type Choice struct {
 	Reason string
 	// Guessed is set if the machine has several addresses, and the node has seeds that did not decide between them.
 	Guessed bool
+	// Indirect is set if no seed is in a subnet of the machine. A default route leads to any address, also to a stale one, so
+	// later seeds may decide otherwise.
+	Indirect bool
 }
 
 // Choose returns the address that the node advertises on this machine.
@@ -47,18 +50,19 @@ func Choose(ctx context.Context, n Node) (Choice, error) {
 		return Choice{}, fmt.Errorf("list the addresses of this machine: %w", err)
 	}
 	var own []netip.Addr
+	var subnets []netip.Prefix
 	for _, a := range listed {
 		prefix, err := netip.ParsePrefix(a.String())
 		if err == nil && prefix.Addr().IsGlobalUnicast() {
-			own = append(own, prefix.Addr())
+			own, subnets = append(own, prefix.Addr()), append(subnets, prefix)
 		}
 	}
-	return choose(n, own, func() []netip.Addr { return sources(ctx, n.Seeds) })
+	return choose(n, own, func() ([]netip.Addr, bool) { return sources(ctx, n.Seeds, subnets) })
 }
 
 // choose applies the rule to the machine's own addresses, which exclude loopback and link-local ones. It calls
 // sourcesToSeeds only if the result can matter, because a lookup delays the start.
-func choose(n Node, own []netip.Addr, sourcesToSeeds func() []netip.Addr) (Choice, error) {
+func choose(n Node, own []netip.Addr, sourcesToSeeds func() (found []netip.Addr, indirect bool)) (Choice, error) {
 	first := firstPrivate(own)
 	switch {
 	case n.Gossip.IsValid() && first.Is4():
@@ -71,13 +75,14 @@ func choose(n Node, own []netip.Addr, sourcesToSeeds func() []netip.Addr) (Choic
 	case first.IsValid() && len(own) == 1:
 		return Choice{Addr: first, Reason: "it is the only address"}, nil
 	}
-	routed := slices.DeleteFunc(sourcesToSeeds(), func(a netip.Addr) bool { return !a.IsGlobalUnicast() })
+	routed, indirect := sourcesToSeeds()
+	routed = slices.DeleteFunc(routed, func(a netip.Addr) bool { return !a.IsGlobalUnicast() })
 	if len(routed) > 0 {
 		best := firstPrivate(routed)
 		if !best.IsValid() {
 			best = routed[0]
 		}
-		return Choice{Addr: best, Reason: "it has the route to the seeds"}, nil
+		return Choice{Addr: best, Reason: "it has the route to the seeds", Indirect: indirect && len(own) > 1}, nil
 	}
 	if first.IsValid() {
 		return Choice{Addr: first, Reason: "it is the first private address, and no route to a seed is known", Guessed: len(n.Seeds) > 0}, nil
@@ -102,8 +107,9 @@ func firstPrivate(addrs []netip.Addr) (first netip.Addr) {
 }
 
 // sources returns the addresses from which this machine would dial the seeds. It leaves out a seed that does not resolve
-// or has no route. Gossip reports those when it tries to join.
-func sources(ctx context.Context, entries []string) (found []netip.Addr) {
+// or has no route. Gossip reports those when it tries to join. If some seeds are in the machine's subnets, only they count.
+func sources(ctx context.Context, entries []string, subnets []netip.Prefix) (found []netip.Addr, indirect bool) {
+	var direct []netip.Addr
 	lookups, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	for _, seed := range entries {
@@ -114,9 +120,18 @@ func sources(ctx context.Context, entries []string) (found []netip.Addr) {
 			if err != nil {
 				continue
 			}
-			found = append(found, conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr().Unmap())
+			from, to := ipOf(conn.LocalAddr()), ipOf(conn.RemoteAddr())
+			found = append(found, from)
+			if slices.ContainsFunc(subnets, func(p netip.Prefix) bool { return p.Addr() == from && p.Contains(to) }) {
+				direct = append(direct, from)
+			}
 			_ = conn.Close() // nothing was written
 		}
 	}
-	return found
+	if len(direct) > 0 {
+		return direct, false
+	}
+	return found, true
 }
+
+func ipOf(udp net.Addr) netip.Addr { return udp.(*net.UDPAddr).AddrPort().Addr().Unmap() }

@@ -43,7 +43,7 @@ func TestChoose(t *testing.T) {
 		var n Node
 		n.Gossip, _ = netip.ParseAddr(c.gossip) // "" gives the zero address
 		n.Peer, _ = netip.ParseAddr(c.peer)
-		got, err := choose(n, addrs(c.own), func() []netip.Addr { return addrs(c.sources) })
+		got, err := choose(n, addrs(c.own), func() ([]netip.Addr, bool) { return addrs(c.sources), false })
 		switch {
 		case c.want == "" && !errors.Is(err, ErrNoAddress):
 			t.Errorf("%s: got %v and %v, want %v", c.name, got, err, ErrNoAddress)
@@ -55,7 +55,7 @@ func TestChoose(t *testing.T) {
 
 func TestSeedsThatDoNotResolveMakeTheChoiceAGuess(t *testing.T) {
 	for sources, want := range map[string]bool{"": true, "10.0.0.2": false} {
-		got, err := choose(Node{Seeds: []string{"weir:7946"}}, addrs("172.17.0.1 10.0.0.2"), func() []netip.Addr { return addrs(sources) })
+		got, err := choose(Node{Seeds: []string{"weir:7946"}}, addrs("172.17.0.1 10.0.0.2"), func() ([]netip.Addr, bool) { return addrs(sources), false })
 		if err != nil || got.Guessed != want {
 			t.Errorf("with the sources %q: got %+v and %v, want Guessed %t", sources, got, err, want)
 		}
@@ -64,7 +64,7 @@ func TestSeedsThatDoNotResolveMakeTheChoiceAGuess(t *testing.T) {
 
 func TestANodeWithSeedsNeedsNoPrivateAddress(t *testing.T) {
 	for own, wantGuess := range map[string]bool{"100.64.0.2": false, "100.64.0.2 2001:db8::2": true} {
-		got, err := choose(Node{Seeds: []string{"weir:7946"}}, addrs(own), func() []netip.Addr { return nil })
+		got, err := choose(Node{Seeds: []string{"weir:7946"}}, addrs(own), func() ([]netip.Addr, bool) { return nil, false })
 		if err != nil || got.Addr.String() != "100.64.0.2" || got.Guessed != wantGuess {
 			t.Errorf("with the addresses %q: got %+v and %v, want 100.64.0.2 and Guessed %t", own, got, err, wantGuess)
 		}
@@ -72,9 +72,9 @@ func TestANodeWithSeedsNeedsNoPrivateAddress(t *testing.T) {
 }
 
 func TestOneAddressNeedsNoLookup(t *testing.T) {
-	_, err := choose(Node{}, addrs("10.0.0.2"), func() []netip.Addr {
+	_, err := choose(Node{}, addrs("10.0.0.2"), func() ([]netip.Addr, bool) {
 		t.Error("the seeds were looked up")
-		return nil
+		return nil, false
 	})
 	if err != nil {
 		t.Error(err)
@@ -82,7 +82,7 @@ func TestOneAddressNeedsNoLookup(t *testing.T) {
 }
 
 func TestSourcesLeaveOutSeedsThatDoNotResolve(t *testing.T) {
-	got := sources(t.Context(), []string{"file:" + t.TempDir() + "/missing", "127.0.0.1:9"})
+	got, _ := sources(t.Context(), []string{"file:" + t.TempDir() + "/missing", "127.0.0.1:9"}, nil)
 	if want := addrs("127.0.0.1"); !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}

@@ -44,8 +44,8 @@ type Options struct {
 	Notes func() []Note
 	// GossipKey replaces the file of gossip keys, unless it is nil.
 	GossipKey *[32]byte
-	// GuessedHost is set if the gossip and peer addresses have this host only because the seeds did not resolve. The node
-	// then moves them once the seeds decide for another address.
+	// GuessedHost is set if the gossip and peer addresses have this host only because no seed resolved to an address of the machine's
+	// subnets. The node then moves them once the seeds decide for another address.
 	GuessedHost netip.Addr
 }
 

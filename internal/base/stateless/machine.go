@@ -175,7 +175,9 @@ func (m *Machine) stepFresh(v View) Effects {
 			m.waits = waitSearching
 		}
 	}
-	if m.cfg.HasSeeds && !m.cfg.Previous.Founds && (m.age < searchTime || m.clear < clearSurveys) {
+	// A node that has corrected its address was ready, so its clients wait, and its seeds list nodes that already run.
+	searches := m.age < searchTime && m.cfg.Previous.Reason != Address
+	if m.cfg.HasSeeds && !m.cfg.Previous.Founds && (searches || m.clear < clearSurveys) {
 		return Effects{Waits: m.waits}
 	}
 	m.status = Status{Boot: m.cfg.Self, Phase: Entering, Founded: v.Date}

@@ -57,6 +57,20 @@ func TestFirstDeploymentOnThreeHosts(t *testing.T) {
 	}
 }
 
+// The name first lists only an address of a former deployment. The default route leads there, on a network that does not
+// connect the hosts. That address stays in the list.
+func TestStaleSeedDoesNotDecideTheAddress(t *testing.T) {
+	t.Parallel()
+	hosts := newPlatform(t, layout{prefix: "10.0.0.", bits: "/24", isolated: "10.255.0.2/16"})
+	for _, h := range hosts {
+		h.run("ip route add default dev docker0; echo 10.9.0.9 shop >> /etc/hosts")
+	}
+	nodes := startAll(hosts, func(*host) string { return statelessServe })
+	listAll(hosts, "shop")
+	hosts[0].await(nodes[0], "weir cluster wait --members 3")
+	wantOneCluster(t, hosts, "ann")
+}
+
 func testFirstEmbeddedDeployment(t *testing.T, hosts []*host) {
 	program := filepath.Join(t.TempDir(), "shop")
 	if _, err := process.Output(exec.Command("go", "build", "-o", program, "./examples/embedded")); err != nil {
