@@ -21,6 +21,7 @@ type key struct {
 
 	offered, open int     // checks, and those without a verdict
 	exact         []int64 // virtual times of the hits that a full owner admitted
+	short         []int64 // virtual times of the degraded hits that an owner counted in a log without room to grow
 	degraded      int     // hits admitted on rights
 	denied        int     // checks that a full owner denied while there was room
 	returned      int     // hits that a full owner gave back
@@ -57,9 +58,13 @@ func (k *key) String() string {
 
 // admittedBetween returns how many hits full owners may have counted between two virtual times.
 func (k *key) admittedBetween(from, to int64) int {
-	first, _ := slices.BinarySearch(k.exact, from)
-	end, _ := slices.BinarySearch(k.exact, to)
-	return end - first + k.unsure + k.open
+	hits := k.unsure + k.open
+	for _, times := range [][]int64{k.exact, k.short} {
+		first, _ := slices.BinarySearch(times, from)
+		end, _ := slices.BinarySearch(times, to)
+		hits += end - first
+	}
+	return hits
 }
 
 // countAt returns how much of its limit the key has used by a node's store.
@@ -160,7 +165,9 @@ func (w *world) enter(k *key, it *charge.Item, status *bucket.Status, unsure int
 		w.fail("strict %v was admitted on rights", k)
 	default:
 		if k.degraded++; status.Degraded == bucket.Memory {
-			k.unhealed++
+			if k.unhealed++; w.mayBeShort(k) {
+				k.short = append(k.short, w.now)
+			}
 		}
 		if status.Degraded != bucket.OwnRight && w.log.leader == "" {
 			w.reach(actedWithoutQuorum)

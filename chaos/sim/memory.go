@@ -49,10 +49,14 @@ func (w *world) overfill() error {
 	return nil
 }
 
-// flood asks for one new key after the other, in the partitions of keys that are in use.
+// flood asks for one new key after the other, in the partitions of keys that are in use. It fills one owner first, so that
+// a store is full when the copies of the other owners arrive.
 func (w *world) flood(rule *bucket.Rule) {
 	w.after(w.between(0, 2*time.Millisecond), func() { w.flood(rule) })
 	old := w.load.roomy[w.rand.IntN(len(w.load.roomy))]
+	if w.reached[ownerFull] == 0 {
+		old = w.load.roomy[0]
+	}
 	b := batchOf(bucket.Charge{Hash: bucket.Hash{Hi: w.rand.Uint64(), Lo: old.charge.Hash.Lo}, Rule: rule, Hits: 1})
 	w.pick().decide(b, new(caller), func(int) {
 		if b.Statuses[0].Degraded == bucket.Memory {

@@ -16,6 +16,7 @@ import (
 	"github.com/weir-io/weir/cluster/rights"
 	"github.com/weir-io/weir/cluster/route"
 	"github.com/weir-io/weir/cluster/rows"
+	"github.com/weir-io/weir/internal/base/missrate"
 	"github.com/weir-io/weir/internal/storage/recall"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
@@ -151,6 +152,17 @@ func (n *node) leased() bool {
 	return n.published.Lease.Good(n.clock(), &n.w.cfg.Timings)
 }
 
+// isCutOff reports whether the node has no lease, and at least half of all nodes are silent, as package cluster does.
+func (n *node) isCutOff() bool {
+	silent := 0
+	for _, o := range n.w.nodes {
+		if o != n && n.peer(o).silent() {
+			silent++
+		}
+	}
+	return !n.leased() && 2*silent > len(n.w.nodes)-1
+}
+
 func (n *node) tick() {
 	if n.dead {
 		return
@@ -160,7 +172,7 @@ func (n *node) tick() {
 		return
 	}
 	tick := core.Tick{Raft: n.w.log.leadership(n), Observed: core.Observed{Leases: map[event.Process]bool{}}}
-	pings := n.w.now-n.pinged >= int64(pingEvery)
+	pings, cutOff := n.w.now-n.pinged >= int64(pingEvery), n.isCutOff()
 	for _, o := range n.w.nodes { // which are in order of their ids
 		if o == n {
 			continue
@@ -178,6 +190,9 @@ func (n *node) tick() {
 		}
 		if p.breaker.Failing(n.since(), p.silent()) {
 			tick.Observed.Slow = append(tick.Observed.Slow, o.self)
+		}
+		if cutOff { // it misses healthy peers too
+			p.misses = missrate.Window{}
 		}
 		if p.misses.Failing(n.since()) && n.w.cfg.Broken != slowNotReported {
 			tick.Observed.Failing = append(tick.Observed.Failing, o.self)

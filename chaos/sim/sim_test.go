@@ -202,6 +202,11 @@ func TestSeedsThatFailed(t *testing.T) {
 				t.Errorf("%s, seed %d: %v", tr.name, seed, err)
 			}
 		}
+		for _, seed := range map[string][]uint64{"mute": {68}, "recall": {8}, "full": {27}}[tr.name] {
+			if _, err := tr.run(defaultConfig(seed)); err != nil {
+				t.Errorf("%s, seed %d with the defaults: %v", tr.name, seed, err)
+			}
+		}
 	}
 }
 
