@@ -25,14 +25,13 @@ func (n *instance) advertise(ctx context.Context, self *ring.Member) error {
 	n.host = n.cfg.Advertise
 	bound := []string{n.cfg.GossipAddr, n.addr.Peer, n.addr.GRPC, n.addr.HTTP}
 	if n.host == "" && slices.ContainsFunc(bound, isWildcard) {
-		choice, err := advertise.Choose(ctx, advertise.Node{
-			Gossip: boundIP(n.cfg.GossipAddr), Peer: boundIP(n.addr.Peer), Seeds: n.cfg.Join,
-		})
+		node := advertise.Node{Gossip: boundIP(n.cfg.GossipAddr), Peer: boundIP(n.addr.Peer), Seeds: n.cfg.Join}
+		if n.kept != nil {
+			node.Earlier = n.kept.routedHost
+		}
+		choice, err := advertise.Choose(ctx, node)
 		if err != nil {
 			return fmt.Errorf("a listener binds every address, but %w: give --advertise with the host that others dial", err)
-		}
-		if (choice.Guessed || choice.Indirect) && n.kept != nil && n.kept.routedHost.IsValid() { // the seeds may list only ready nodes
-			choice.Addr, choice.Reason = n.kept.routedHost, "it had the route to the seeds before this node started over"
 		}
 		n.host, n.choice = choice.Addr.String(), choice
 		const chosen = "chose the address to advertise; set --advertise to use another"
@@ -60,10 +59,10 @@ func (n *instance) guessedHost() netip.Addr {
 }
 
 // correctGuess chooses the address again until the seeds decide. If they decide against the guess while the node is the only
-// member, the node starts over with their address. One indirect route never replaces another, or the order of a DNS response
-// could make the node start over again and again.
+// member, the node starts over with their address. An indirect route never replaces one that the node has seen, or the order of a
+// DNS response could make the node start over again and again.
 func (n *instance) correctGuess(ctx context.Context, guess netip.Addr) {
-	hasRoute := n.choice.Indirect
+	hasRoute := n.choice.Indirect || guess == n.kept.routedHost
 	for await.Sleep(ctx, chooseAgainEvery) == nil {
 		choice, err := advertise.Choose(ctx, advertise.Node{Seeds: n.cfg.Join})
 		if err != nil || choice.Guessed {
@@ -75,12 +74,13 @@ func (n *instance) correctGuess(ctx context.Context, guess netip.Addr) {
 			hasRoute = true
 			continue
 		}
-		n.choice = advertise.Choice{Addr: guess}
+		n.choice = choice // for the next instance
 		switch {
 		case keepsGuess:
+			n.choice = advertise.Choice{Addr: guess}
 		case isAlone:
-			n.choice = choice
-			n.statelessHooks().StartOver(stateless.Restart{Reason: stateless.Address})
+			hooks := n.statelessHooks()
+			hooks.StartOver(stateless.Restart{Reason: stateless.Address, Served: hooks.Serves()})
 		default:
 			n.log.Warn("this node keeps a guessed address, although another has the route to the seeds: restart it if other nodes cannot dial it",
 				"host", guess, "routed", choice.Addr, trouble.UntilRestart, trouble.Note)
@@ -100,6 +100,10 @@ func (n *instance) keepChoice(next *Config) {
 			if bound, err := netip.ParseAddrPort(*addr); err == nil && bound.Addr() == own.GuessedHost {
 				*addr = netip.AddrPortFrom(n.choice.Addr, bound.Port()).String()
 			}
+		}
+		if n.guessedHost() == own.GuessedHost { // the seeds may still decide for a third address
+			moved := *own
+			moved.GuessedHost, next.InProcess = n.choice.Addr, &moved
 		}
 	}
 }

@@ -29,6 +29,9 @@ type Node struct {
 	Gossip, Peer netip.Addr
 	// Seeds are the entries of --join.
 	Seeds []string
+	// Earlier is the address that had the route to the seeds before the node started over, if any. The seeds may list only ready
+	// nodes, so it is kept unless they decide directly, or the machine has lost it.
+	Earlier netip.Addr
 }
 
 // A Choice is the address to advertise.
@@ -57,7 +60,16 @@ func Choose(ctx context.Context, n Node) (Choice, error) {
 			own, subnets = append(own, prefix.Addr()), append(subnets, prefix)
 		}
 	}
-	return choose(n, own, func() ([]netip.Addr, bool) { return sources(ctx, n.Seeds, subnets) })
+	choice, err := choose(n, own, func() ([]netip.Addr, bool) { return sources(ctx, n.Seeds, subnets) })
+	return preferEarlier(choice, n.Earlier, own), err
+}
+
+// preferEarlier applies [Node.Earlier] to a choice.
+func preferEarlier(c Choice, earlier netip.Addr, own []netip.Addr) Choice {
+	if (c.Guessed || c.Indirect) && slices.Contains(own, earlier) {
+		c.Addr, c.Reason = earlier, "it had the route to the seeds before this node started over"
+	}
+	return c
 }
 
 // choose applies the rule to the machine's own addresses, which exclude loopback and link-local ones. It calls

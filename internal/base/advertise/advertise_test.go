@@ -71,6 +71,23 @@ func TestANodeWithSeedsNeedsNoPrivateAddress(t *testing.T) {
 	}
 }
 
+func TestEarlierAddressIsKeptWhileTheMachineHasIt(t *testing.T) {
+	own := addrs("172.17.0.1 10.0.0.2")
+	for name, c := range map[string]struct {
+		choice        Choice
+		earlier, want string
+	}{
+		"a guess":             {Choice{Addr: own[0], Guessed: true}, "10.0.0.2", "10.0.0.2"},
+		"an indirect route":   {Choice{Addr: own[0], Indirect: true}, "10.0.0.2", "10.0.0.2"},
+		"a direct route":      {Choice{Addr: own[0]}, "10.0.0.2", "172.17.0.1"},
+		"the address is gone": {Choice{Addr: own[0], Indirect: true}, "10.0.0.9", "172.17.0.1"},
+	} {
+		if got := preferEarlier(c.choice, netip.MustParseAddr(c.earlier), own); got.Addr.String() != c.want {
+			t.Errorf("%s: got %+v, want %s", name, got, c.want)
+		}
+	}
+}
+
 func TestOneAddressNeedsNoLookup(t *testing.T) {
 	_, err := choose(Node{}, addrs("10.0.0.2"), func() ([]netip.Addr, bool) {
 		t.Error("the seeds were looked up")

@@ -175,8 +175,7 @@ func (m *Machine) stepFresh(v View) Effects {
 			m.waits = waitSearching
 		}
 	}
-	// A node that has corrected its address was ready, so its clients wait, and its seeds list nodes that already run.
-	searches := m.age < searchTime && m.cfg.Previous.Reason != Address
+	searches := m.age < searchTime && !m.cfg.Previous.Served
 	if m.cfg.HasSeeds && !m.cfg.Previous.Founds && (searches || m.clear < clearSurveys) {
 		return Effects{Waits: m.waits}
 	}

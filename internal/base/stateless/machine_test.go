@@ -49,7 +49,8 @@ func TestWhenAFreshNodeFounds(t *testing.T) {
 		"an older node never founds":           {survey: survey(Status{Boot: older, Phase: Fresh, Founder: older}), want: 20*time.Second + StepEvery},
 		"restarted, seeds do not resolve":      {previous: restarted, survey: &Survey{}, want: 5 * time.Second},
 		"restarted, seeds have no leader":      {previous: restarted, survey: survey(leaderless), want: 5 * time.Second},
-		"it has corrected its address":         {previous: Restart{Reason: Address}, survey: survey(), want: 2 * StepEvery},
+		"it served with a wrong address":       {previous: Restart{Reason: Address, Served: true}, survey: survey(), want: 2 * StepEvery},
+		"it searched with a wrong address":     {previous: Restart{Reason: Address}, survey: survey(), want: 5 * time.Second},
 		"merged, only the old cluster is left": {previous: Restart{Reason: Merge, Cluster: "old"}, survey: survey(led("old", 3)), want: 5 * time.Second},
 	} {
 		r := run{Machine: New(Config{Self: self, HasSeeds: true, Previous: tt.previous})}

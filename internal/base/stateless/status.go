@@ -107,6 +107,8 @@ type Restart struct {
 	Join string
 	// Founds is set at one survivor of a cluster without a leader. It founds the next cluster without searching for one.
 	Founds bool
+	// Served is set if the node returned verdicts until it corrected its address. Its clients wait, so it searches only briefly.
+	Served bool
 }
 
 // Hooks connects the cluster of one boot to the process, which outlasts it.

@@ -46,7 +46,7 @@ func TestFirstDeploymentOnThreeHosts(t *testing.T) {
 			t.Parallel()
 			hosts := newPlatform(t, c.layout)
 			if c.command == "" {
-				testFirstEmbeddedDeployment(t, hosts)
+				testFirstEmbeddedDeployment(t, hosts, func(*host, *process.Process) {})
 				return
 			}
 			nodes := startAll(hosts, func(*host) string { return c.command })
@@ -71,7 +71,21 @@ func TestStaleSeedDoesNotDecideTheAddress(t *testing.T) {
 	wantOneCluster(t, hosts, "ann")
 }
 
-func testFirstEmbeddedDeployment(t *testing.T, hosts []*host) {
+// The copies guess an address, move to the one that has the default route to a stale seed, and must then move once more.
+func TestEmbeddedNodeCorrectsItsAddressAfterAStaleSeed(t *testing.T) {
+	t.Parallel()
+	hosts := newPlatform(t, layout{prefix: "10.0.0.", bits: "/24", isolated: "10.255.0.2/16"})
+	for _, h := range hosts {
+		h.run("ip link add vpn0 type bridge; ip address add 10.254.0.2/16 dev vpn0; ip link set vpn0 up; ip route add default dev vpn0")
+	}
+	testFirstEmbeddedDeployment(t, hosts, func(h *host, service *process.Process) {
+		h.run("echo 10.9.0.9 shop >> /etc/hosts")
+		h.await(service, "ss -Hlnt 'sport = 7946' | grep 10.254.0.2")
+	})
+}
+
+// testFirstEmbeddedDeployment calls beforeSeeds for each copy once it serves, and then lists all copies under the seeds' name.
+func testFirstEmbeddedDeployment(t *testing.T, hosts []*host, beforeSeeds func(*host, *process.Process)) {
 	program := filepath.Join(t.TempDir(), "shop")
 	if _, err := process.Output(exec.Command("go", "build", "-o", program, "./examples/embedded")); err != nil {
 		t.Fatal(err)
@@ -83,6 +97,7 @@ func testFirstEmbeddedDeployment(t *testing.T, hosts []*host) {
 	}
 	for i, h := range hosts {
 		h.await(copies[i], fmt.Sprintf(get, 0))
+		beforeSeeds(h, copies[i])
 	}
 	listAll(hosts, "shop")
 	user := 0
