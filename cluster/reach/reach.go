@@ -46,7 +46,7 @@ func (m Map) Reaches(from, to string) bool {
 	return !slices.ContainsFunc(m, func(h heard) bool { return h.from == from && slices.Contains(h.Silent, to) })
 }
 
-// LostLately reports whether one member does not reach another, or began to reach it again within the last second.
+// LostLately reports whether one member does not reach another, or did not reach it when its links began to return, at most a second ago.
 func (m Map) LostLately(from, to string) bool {
 	return !m.Reaches(from, to) || slices.ContainsFunc(m, func(h heard) bool { return h.from == from && slices.Contains(h.wasSilent, to) })
 }

@@ -54,7 +54,7 @@ func shut(c bucket.Charge) bool {
 //
 // A share is only asked for at a member that reports the owner and the replica as silent. That member would
 // decide on its share if a client asked it, so no ceiling rises. Its report still counts for a second after a split
-// has ended, because the links of a side return one by one.
+// has ended, because the links of a side return one by one. It then spends only what is left of the same share.
 func (b *Batch) sideMember(p *portion) int16 {
 	v, charges := b.m.View, b.chargesOf(p)
 	row, members := &v.Table.Rows[charges[0].Hash.Partition()], v.Table.Members
