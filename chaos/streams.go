@@ -112,7 +112,8 @@ func policies() string {
 			b.WriteString("    partition_mode: strict\n")
 		}
 	}
-	fmt.Fprintf(&b, "  - {name: wide, match: {path: [/%s, /%s]}, key: [user], limits: [{name: all, algorithm: sliding_log, rate: 10000/1h}]}\n", pairStream.Name, wideOnly)
+	fmt.Fprintf(&b, "  - {name: wide, match: {path: [/%s, /%s]}, key: [user], limits: [{name: all, algorithm: sliding_log, rate: 10000/1h}]}\n",
+		pairStream.Name, wideOnly)
 	return b.String()
 }
 

@@ -69,7 +69,7 @@ func (n *instance) correctGuess(ctx context.Context, guess netip.Addr) {
 			continue
 		}
 		isAlone := len(n.member.Cluster.Table().Members) <= 1
-		keepsGuess := choice.Addr == guess || choice.Indirect && hasRoute
+		keepsGuess := choice.Addr == guess || (choice.Indirect && hasRoute)
 		if keepsGuess && choice.Indirect && isAlone {
 			hasRoute = true
 			continue

@@ -45,7 +45,7 @@ func (k *key) strict() bool  { return k.charge.Rule.PartitionMode == bucket.Part
 
 // cold reports whether the key's count is still missing after a cold start. With ColdFresh nothing is supposed then.
 func (k *key) cold() bool {
-	return k.supposed != 0 || k.colds > 0 && k.charge.Rule.ColdStart == bucket.ColdFresh
+	return k.supposed != 0 || (k.colds > 0 && k.charge.Rule.ColdStart == bucket.ColdFresh)
 }
 
 // ceiling returns how many hits full owners may admit.

@@ -39,7 +39,7 @@ func (w *world) overfill() error {
 	}
 	for _, k := range w.load.keys {
 		last := k.admittedBetween(began-int64(lastMoment), began+int64(deadline))
-		if crashes && !k.cold() && k.lost > last || !crashes && (k.lost > 0 || k.cold()) {
+		if (crashes && !k.cold() && k.lost > last) || (!crashes && (k.lost > 0 || k.cold())) {
 			return fmt.Errorf("full stores lost hits of %v", k)
 		}
 		if err := w.checkCount(k); err != nil { // also of keys that no client asks for any more
