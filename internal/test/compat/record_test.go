@@ -23,7 +23,6 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/weir-io/weir/internal/frontend/manual"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/internal/test/process"
 	"github.com/weir-io/weir/internal/test/volume"
@@ -44,8 +43,6 @@ func TestRecord(t *testing.T) {
 		must(t, os.WriteFile(r.testdata(name), []byte(strings.Join(lines, "\n")+"\n"), 0o666))
 	}
 	write("surface.txt", surface)
-	recordDashboardRoutes(t)
-	write("manual.txt", manual.Names()) // of this tree, which has just been released; a test of package ui opens each
 	if r.has("clients") {
 		for _, c := range clientPackages {
 			write(c.name+".txt", c.facts(t, c.dir(t, r)))
@@ -69,6 +66,9 @@ func TestRecord(t *testing.T) {
 	}
 	if r.has("routes") {
 		recordRoutes(t, r)
+	}
+	if r.has("documents") {
+		recordDocuments(t, r)
 	}
 	r.forScenes(t, scenes, func(t *testing.T, s scene) {
 		// Without a cold snapshot, counts can come back only from the local copies.
@@ -101,8 +101,9 @@ func (s scene) record(t *testing.T, r release, cold bool) {
 		rec.bootstrap()
 		rec.Keys = rec.issueKeys("shop-web")
 	}
-	if len(lags) > 0 && s.nodes > 1 {
-		settle(t, nodes) // so that the kill loses no counts
+	if len(lags) > 0 && s.nodes > 1 { // so that the kill loses no counts
+		settle(t, nodes)
+		awaitCopies(nodes, "weir_replica_lag_seconds")
 	}
 	rec.change("shop", "500/month")
 	rec.change("gone", "5/1m")
@@ -111,6 +112,12 @@ func (s scene) record(t *testing.T, r release, cold bool) {
 	if s.nodes > 1 { // its log stays behind
 		poll.Eventually(t, "n3 to have the changes", func() error { return agree(t, nodes[0].conn, nodes[2].conn) })
 		process.Stop(syscall.SIGKILL, nodes[2])
+		poll.Eventually(t, "the others to take n3's partitions", poll.True(func() bool {
+			table, err := rec.admin().GetTable(t.Context(), &weirv1.GetTableRequest{})
+			return err == nil && !slices.ContainsFunc(table.GetMembers(), func(m *weirv1.Member) bool {
+				return m.GetNodeId() == "n3" && m.GetOwned() > 0
+			})
+		}))
 	}
 	if s.compacted {
 		rec.compact(dir)
@@ -244,11 +251,16 @@ func (r *recorder) spend(running []*server, lags []string) {
 		poll.Eventually(r.t, "an exact answer", func() error { return check(user, 1, true) })
 		must(r.t, check(user, 100*(i+1), false))
 	}
-	spent := time.Now()
+	awaitCopies(running, lags...)
+}
+
+// awaitCopies waits until the metrics in lags say that the nodes' copies have every change from before the call.
+func awaitCopies(running []*server, lags ...string) {
+	called := time.Now()
 	for _, p := range running {
 		for _, metric := range lags {
-			poll.Eventually(r.t, metric+" of "+p.ID, func() error {
-				since := time.Since(spent).Seconds()
+			poll.Eventually(p.t, metric+" of "+p.ID, func() error {
+				since := time.Since(called).Seconds()
 				_, page, err := p.request(http.MethodGet, "/metrics")
 				_, value, _ := strings.Cut(page, "\n"+metric+" ")
 				var lag float64
