@@ -59,7 +59,7 @@ func (c *docsCmd) page() string {
 		return manual.Home
 	}
 	words := append(strings.Split(strings.TrimPrefix(c.Words[0], "docs/"), "#"), c.Words[1:]...)
-	name := manual.PresentName("docs/" + strings.TrimSuffix(words[0], ".md") + ".md")
+	name := "docs/" + strings.TrimSuffix(words[0], ".md") + ".md"
 	page, found := manual.Open(name)
 	anchor := strings.ToLower(strings.Join(words[1:], "-"))
 	switch {

@@ -12,8 +12,7 @@ func TestDocsOpensAPageOrASearch(t *testing.T) {
 		"sizing.md":                 "docs/sizing.md",
 		"runbooks WeirNodeDown":     "docs/runbooks.md#weirnodedown",
 		"runbooks lasting troubles": "docs/runbooks.md#lasting-troubles",
-		"internals/v0.1.0":          "docs/upgrading.md",
-		"client calls":              "docs/go.md#calls",
+		"go calls":                  "docs/go.md#calls",
 		"envoy a&b":                 "search?q=envoy+a%26b",
 		"../README":                 "search?q=..%2FREADME",
 	} {

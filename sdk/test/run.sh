@@ -41,12 +41,5 @@ npm install --silent --offline --no-audit --no-update-notifier "$work"/packages/
 
 export PATH=$root/bin:$root/dist/sdk-test:$PATH PYTHONPATH=$work/from-wheel
 export CHECKOUT=$tests TOOLS=$tools PYTHONNOUSERSITE=1
-if [[ ! -d pins ]]; then # the tests of v0.6.0 are written for the oldest frameworks
-	python=$tools/oldest/bin/python
-	ln -s "$tools/node_modules/express4" node_modules/express
-	(cd "$work/clone/sdk/node" && npm ci --silent --include=dev --prefer-offline --ignore-scripts --no-audit)
-	export NODE_TYPES=$work/clone/sdk/node/node_modules/@types
-	export PATH=$work/clone/sdk/node/node_modules/.bin:$tools/node_modules/.bin:$PATH # for tsc and esbuild
-fi
 unset "${!WEIR_@}"
 if [[ ${1:-} == bench || ${1:-} == outgoing ]]; then "$python" "$1.py"; else "$python" -m pytest --quiet --tb=short "$@"; fi

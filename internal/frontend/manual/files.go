@@ -42,9 +42,6 @@ var names = sync.OnceValue(func() []string {
 	return slices.Sorted(maps.Keys(all))
 })
 
-// Names returns the names of all files, sorted. The caller must not change them.
-func Names() []string { return names() }
-
 // File returns the content of a file, and reports whether the manual has it.
 func File(name string) (content []byte, found bool) {
 	content, err := weir.Manual.ReadFile(name)

@@ -127,11 +127,3 @@ func TestPagesForContributorsRankLast(t *testing.T) {
 		t.Errorf("got %v, want pages for contributors, and only such pages after the first of them", results)
 	}
 }
-
-func TestOldNamesAreNotUsedAgain(t *testing.T) {
-	for old, present := range renamed {
-		if has(old) || !has(present) {
-			t.Errorf("%s redirects to %s: want only the second page to exist", old, present)
-		}
-	}
-}

@@ -72,11 +72,6 @@ func serveManual(w http.ResponseWriter, r *http.Request, inDashboard bool) {
 		return
 	}
 	root := "./" + strings.Repeat("../", min(strings.Count(name, "/"), maxManualDepth))
-	if present := manual.PresentName(name); present != name {
-		// The status is not 301, which a browser would remember after a rollback to a release with the old name.
-		redirectRelative(w, root+present)
-		return
-	}
 	if content, found := manual.File(name); found && rawTypes[path.Ext(name)] != "" {
 		w.Header().Set("Content-Type", rawTypes[path.Ext(name)])
 		w.Header().Set("Content-Security-Policy", "default-src 'none'; style-src 'unsafe-inline'") // plots have their own styles

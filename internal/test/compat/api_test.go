@@ -3,9 +3,6 @@
 package compat
 
 import (
-	"errors"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"regexp"
 	"runtime"
@@ -26,71 +23,81 @@ func tool(t *testing.T, name string) string {
 	return path
 }
 
-// newCall is how apidiff reports a new call of a gRPC service. Only generated code implements a client's interface.
-var newCall = regexp.MustCompile(`^- \./proto/weir/v1\.\w+Client\.\w+: added$`)
+var (
+	// documented matches the entries of apidiff about the packages that the manual shows.
+	documented = regexp.MustCompile(`^(package )?(client|node|node/embedded|node/nodetest|proto/weir/v1)[.:]`)
+	// newCall is how apidiff reports a new call of a gRPC service. Only generated code implements a client's interface.
+	newCall = regexp.MustCompile(`^proto/weir/v1\.\w+Client\.\w+: added$`)
+)
 
-// Every exported Go name of a release is still there, with a type that its programs compile against. The
-// exceptions are exactly those in the release's list of differences.
+// The packages that the manual shows have every exported name of the last release, with a type that its programs compile
+// against.
 func TestGoNames(t *testing.T) {
-	apidiff, present := tool(t, "apidiff"), filepath.Join(t.TempDir(), "present")
+	apidiff, present, tree := tool(t, "apidiff"), filepath.Join(t.TempDir(), "present"), lastRelease(t).tree(t)
 	run(t, root, apidiff, "-m", "-w", present, module)
-	packagesNow := thisTree.importable(t)
-	exposedNow := exposedBy(nil, packagesNow...)
 	version := strings.TrimSpace(run(t, root, "go", "list", "-modfile=tools/go.mod", "-m", "-f={{.Version}}", "golang.org/x/exp"))
-	forReleases(t, "", func(t *testing.T, r release) {
-		tree, exposed := r.tree(t), exposedBy(aliasesOf(packagesNow...), r.importable(t)...)
-		old := cached(t, filepath.Base(tree)+"-"+runtime.Version()+"-apidiff-"+version, func(path string) {
-			run(t, tree, apidiff, "-m", "-w", path, module)
-		})
-		found, listed := differences(run(t, root, apidiff, "-m", "-incompatible", old, present)), r.differences(t)
-		found = append(slices.DeleteFunc(found, exposed.covers), exposed.brokenIn(exposedNow)...)
-		for _, line := range found {
-			if !slices.Contains(listed, line) {
-				t.Errorf("a program of %s may not compile: %s", r, line)
-			}
-		}
-		for _, line := range listed {
-			if !slices.Contains(found, line) {
-				t.Errorf("%s lists a difference that is gone: remove the line %q", r.differencesFile(), line)
-			}
-		}
+	released := cached(t, filepath.Base(tree)+"-"+runtime.Version()+"-apidiff-"+version, func(path string) {
+		run(t, tree, apidiff, "-m", "-w", path, module)
 	})
+	reportBreaks(t, differences(run(t, root, apidiff, "-m", "-incompatible", released, present)))
 }
 
-// differences returns the entries of a report of apidiff, with short import paths and without new calls.
+// differences returns those entries of a report of apidiff that may break a program, with short import paths.
 func differences(report string) (entries []string) {
 	for line := range strings.Lines(report) {
-		line = strings.TrimSpace(line)
-		if entry, ok := strings.CutPrefix(line, "- "); ok && !newCall.MatchString(line) {
-			entries = append(entries, strings.ReplaceAll(strings.TrimPrefix(entry, "./"), module+"/", ""))
+		entry, isEntry := strings.CutPrefix(strings.TrimSpace(line), "- ")
+		entry = strings.ReplaceAll(strings.TrimPrefix(entry, "./"), module+"/", "")
+		if isEntry && documented.MatchString(entry) && !newCall.MatchString(entry) {
+			entries = append(entries, entry)
 		}
 	}
 	return entries
 }
 
-func (r release) differencesFile() string {
-	return filepath.Join("testdata", "differences", string(r)+".txt")
+func TestOnlyDocumentedPackagesAreCompared(t *testing.T) {
+	for entry, want := range map[string]int{
+		"./client.Dial: removed":                        1,
+		"./node/embedded.(*Node).Close: removed":        1,
+		"package " + module + "/node/nodetest: removed": 1,
+		"./proto/weir/v1.CheckRequest.Hits: removed":    1,
+		"./proto/weir/v1.AdminClient.Explain: added":    0,
+		"./bucket.Store: removed":                       0,
+		"package " + module + "/clock: removed":         0,
+	} {
+		if got := differences("Incompatible changes:\n- " + entry + "\n"); len(got) != want {
+			t.Errorf("%s: got %q, want %d entries", entry, got, want)
+		}
+	}
 }
 
-// differences returns the entries of apidiff that cannot be mended. A release without a list has none.
-func (r release) differences(t *testing.T) (entries []string) {
-	t.Helper()
-	text, err := os.ReadFile(r.differencesFile())
-	if !errors.Is(err, fs.ErrNotExist) {
+// The Go programs that the last release's manual quotes or links to compile with this tree, unchanged.
+func TestReleasedProgramsCompile(t *testing.T) {
+	tree := lastRelease(t).tree(t)
+	sources := func(pattern string) []string {
+		found, err := filepath.Glob(filepath.Join(tree, pattern))
 		must(t, err)
+		if len(found) == 0 {
+			t.Fatalf("the release has no %s", pattern)
+		}
+		return found
 	}
-	for line := range strings.Lines(string(text)) {
-		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
-			entries = append(entries, line)
+	compile := func(moduleDir string, files ...string) {
+		if _, err := command(t, moduleDir, "go", append([]string{"list", "-export", "-test"}, files...)...); err != nil {
+			t.Error(err)
 		}
 	}
-	return entries
+	for _, pattern := range []string{"examples/*/main.go", "client/example_test.go", "node/embedded/example_test.go"} {
+		for _, file := range sources(pattern) {
+			compile(root, file)
+		}
+	}
+	adapters := slices.DeleteFunc(sources("examples/frameworks/*.go"), func(file string) bool {
+		return strings.HasSuffix(file, "_test.go")
+	})
+	compile(filepath.Join(root, "examples/frameworks"), adapters...)
 }
 
-// Every message, field and call of a release's protocol buffers is still there, under its name and number.
+// Every message, field and call of the last release's protocol buffers is still there, under its name and number.
 func TestProtocolBuffers(t *testing.T) {
-	buf := tool(t, "buf")
-	forReleases(t, "protos", func(t *testing.T, r release) {
-		run(t, root, buf, "breaking", "--against", r.tree(t))
-	})
+	run(t, root, tool(t, "buf"), "breaking", "--against", lastRelease(t).tree(t))
 }

@@ -75,17 +75,12 @@ func breaks(released, later []string) (found []string) {
 	return found
 }
 
-// The packages for Python and Node.js keep the public names, parameters and options of every release, and require no
+// The packages for Python and Node.js keep the public names, parameters and options of the last release, and require no
 // further ones. This test and the next are not parallel, because their scripts would take the processors from clusters.
 func TestClientPackages(t *testing.T) {
 	for _, c := range clientPackages {
 		t.Run(c.name, func(t *testing.T) {
-			present := c.facts(t, c.dir(t, thisTree))
-			for _, r := range releasesWith(t, "clients") {
-				for _, fact := range breaks(r.lines(t, c.name+".txt"), present) {
-					t.Errorf("a program of %s may fail: %s", r, fact)
-				}
-			}
+			reportBreaks(t, breaks(lastRelease(t).lines(t, c.name+".txt"), c.facts(t, c.dir(t, thisTree))))
 		})
 	}
 }

@@ -100,7 +100,7 @@ func testRestore(t *testing.T, word, folder string) {
 	t.Parallel()
 	cold := slices.DeleteFunc(slices.Clone(scenes), func(s scene) bool { return !s.cold })
 	forReleases(t, word, func(t *testing.T, r release) {
-		if !slices.Contains(r.surface(t), "setting snapshot") {
+		if r == first {
 			t.Skipf("release %s wrote no cold snapshots", r)
 		}
 		r.forScenes(t, cold, func(t *testing.T, s scene) {

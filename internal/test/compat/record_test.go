@@ -37,16 +37,13 @@ func TestRecord(t *testing.T) {
 	if r == "" {
 		t.Skip("run `make record-release RELEASE=VERSION`")
 	}
-	surface := surfaceOf(t, r, nil)
 	must(t, os.Mkdir(r.testdata(""), 0o777)) // what was recorded once stays
 	write := func(name string, lines []string) {
 		must(t, os.WriteFile(r.testdata(name), []byte(strings.Join(lines, "\n")+"\n"), 0o666))
 	}
-	write("surface.txt", surface)
-	if r.has("clients") {
-		for _, c := range clientPackages {
-			write(c.name+".txt", c.facts(t, c.dir(t, r)))
-		}
+	write("surface.txt", surfaceOf(t, r, nil))
+	for _, c := range clientPackages {
+		write(c.name+".txt", c.facts(t, c.dir(t, r)))
 	}
 	if r.has("regions") {
 		recordRegions(t, r)
@@ -72,7 +69,7 @@ func TestRecord(t *testing.T) {
 	}
 	r.forScenes(t, scenes, func(t *testing.T, s scene) {
 		// Without a cold snapshot, counts can come back only from the local copies.
-		s.record(t, r, slices.Contains(surface, "setting snapshot") && (s.cold || !r.has("copies")))
+		s.record(t, r, s.cold || !r.has("copies"))
 	})
 }
 

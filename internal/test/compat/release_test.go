@@ -95,6 +95,13 @@ func releasesWith(t *testing.T, word string) (found []release) {
 	return found
 }
 
+// lastRelease returns the newest release. Only its programs must keep working.
+func lastRelease(t *testing.T) release {
+	t.Helper()
+	all := releasesWith(t, "")
+	return all[len(all)-1]
+}
+
 // forReleases runs a parallel subtest for each release that has a word.
 func forReleases(t *testing.T, word string, test func(t *testing.T, r release)) {
 	t.Helper()
@@ -176,8 +183,7 @@ func TestSaveLastRelease(t *testing.T) {
 	if *saveTo == "" {
 		t.Skip("run `make swarm-tours`")
 	}
-	releases := releasesWith(t, "")
-	binary, err := os.ReadFile(releases[len(releases)-1].binary(t))
+	binary, err := os.ReadFile(lastRelease(t).binary(t))
 	must(t, errors.Join(err, os.MkdirAll(filepath.Dir(*saveTo), 0o777)))
 	must(t, os.WriteFile(*saveTo, binary, 0o700))
 }

@@ -26,25 +26,13 @@ import (
 	"github.com/weir-io/weir/internal/test/volume"
 )
 
-// Every command, flag, variable, setting, route, service, metric and label of a release is still there.
+// Every command, flag, variable, setting, route, service, metric and label of the last release is still there.
 func TestSurface(t *testing.T) {
 	t.Parallel()
-	var known []string
-	for _, r := range releasesWith(t, "") {
-		known = append(known, r.surface(t)...)
-	}
-	present := surfaceOf(t, thisTree, known)
-	forReleases(t, "", func(t *testing.T, r release) {
-		for _, line := range r.surface(t) {
-			if !slices.Contains(present, line) && !isHiddenFlag(t, line) {
-				t.Errorf("release %s has %q, and this tree does not", r, line)
-			}
-		}
-	})
+	released := lastRelease(t).lines(t, "surface.txt")
+	present := surfaceOf(t, thisTree, released)
+	reportBreaks(t, slices.DeleteFunc(released, func(line string) bool { return slices.Contains(present, line) }))
 }
-
-// surface returns the recorded result of surfaceOf.
-func (r release) surface(t *testing.T) []string { return r.lines(t, "surface.txt") }
 
 // lines returns the lines of a recorded file.
 func (r release) lines(t *testing.T, name string) []string {
@@ -53,29 +41,11 @@ func (r release) lines(t *testing.T, name string) []string {
 	return strings.Split(strings.TrimSpace(string(text)), "\n")
 }
 
-// isHiddenFlag reports whether a line names a flag that the binary takes although its help does not show it.
-func isHiddenFlag(t *testing.T, line string) bool {
-	words, isFlag := strings.CutPrefix(line, "flag ")
-	if !isFlag {
-		return false
-	}
-	args := strings.Fields(words)
-	for _, value := range []string{"", "=1"} {
-		given := append(slices.Clone(args[:len(args)-1]), args[len(args)-1]+value, "--help")
-		if _, err := command(t, "", thisTree.binary(t), given...); err == nil {
-			return true
-		}
-	}
-	return false
-}
-
-// surfaceOf returns what programs can name of a release, as sorted lines. known are such lines of other
-// releases, whose routes are looked for too.
+// surfaceOf returns what programs can name of a release, as sorted lines. known are such lines of another
+// release, whose routes are looked for too.
 func surfaceOf(t *testing.T, r release, known []string) []string {
-	lines := slices.Concat(commandsOf(t, r.binary(t), nil), servedBy(t, r.binary(t), known), describe(t, r))
-	if slices.Contains(lines, "flag proxy --status-listen") {
-		lines = append(lines, proxyMetrics(t, r.binary(t))...)
-	}
+	binary := r.binary(t)
+	lines := slices.Concat(commandsOf(t, binary, nil), servedBy(t, binary, known), describe(t, r), proxyMetrics(t, binary))
 	slices.Sort(lines)
 	return slices.Compact(lines)
 }
