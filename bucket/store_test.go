@@ -336,12 +336,12 @@ func TestTouch(t *testing.T) {
 	if before.Bytes <= 1<<20 {
 		t.Fatalf("%d bytes are too few to touch", before.Bytes)
 	}
-	s.Touch(charges)
+	new(bucket.Lookahead).Before(s, charges, len(charges))
 	if after := s.Usage(); after != before {
 		t.Errorf("%+v after touching, %+v before", after, before)
 	}
 	for p := range bucket.Partitions {
 		s.Clear(p)
 	}
-	s.Touch(charges)
+	new(bucket.Lookahead).Before(s, charges, len(charges))
 }

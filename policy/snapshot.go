@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"hash/crc32"
 	"slices"
@@ -291,12 +290,9 @@ func (d *domainPolicies) at(first int) *domainPolicies {
 	return &moved
 }
 
-// errUnknown is returned by ByName if a domain has no policy of that name.
-var errUnknown = errors.New("no such policy")
-
 // ByName fills in c with one policy's key for the attributes, whether or not it matches.
-// A policy that the domain lacks is looked for in domain "*". The error wraps ErrUnknown
-// for an unknown name, or says what is missing.
+// A policy that the domain lacks is looked for in domain "*". The error says
+// that the name is unknown, or what is missing.
 func (s *Snapshot) ByName(f Facts, domain, policy string, attributes []Attribute, c *Choice) error {
 	c.Winners, c.Exempt, c.Known = c.Winners[:0], false, s.global != nil || s.domains[domain] != nil
 	c.Access, c.By = NoAccess, ""
@@ -328,5 +324,5 @@ func (s *Snapshot) ByName(f Facts, domain, policy string, attributes []Attribute
 		c.Winners = append(c.Winners, s.forks[d.name].byOwnRow(w, sc))
 		return nil
 	}
-	return fmt.Errorf("domain %q, policy %q: %w", domain, policy, errUnknown)
+	return fmt.Errorf("domain %q, policy %q: no such policy", domain, policy)
 }

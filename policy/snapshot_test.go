@@ -1,7 +1,6 @@
 package policy_test
 
 import (
-	"errors"
 	"fmt"
 	"reflect"
 	"strings"
@@ -9,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/policy"
 	"github.com/weir-io/weir/policy/document"
 )
@@ -143,10 +143,10 @@ func TestByName(t *testing.T) {
 	if err := s.ByName(policy.Facts{}, "bank", "cap", nil, &by); err != nil || by.Winners[0].Hash == c.Winners[len(c.Winners)-1].Hash {
 		t.Errorf("a global policy of another domain: %v", err)
 	}
-	if err := s.ByName(policy.Facts{}, "shop", "b", nil, &by); !errors.Is(err, policy.ErrUnknown) || len(by.Winners) > 0 {
+	if err := s.ByName(policy.Facts{}, "shop", "b", nil, &by); !errtest.Contains(err, "no such policy") || len(by.Winners) > 0 {
 		t.Errorf("unknown policy: %v", err)
 	}
-	if err := s.ByName(policy.Facts{}, "shop", "a", attributes("tier", "gold"), &by); err == nil || errors.Is(err, policy.ErrUnknown) || !strings.Contains(err.Error(), `"client"`) {
+	if err := s.ByName(policy.Facts{}, "shop", "a", attributes("tier", "gold"), &by); !errtest.Contains(err, `"client"`) {
 		t.Errorf("missing attribute: %v", err)
 	}
 	if err := s.ByName(policy.Facts{}, "shop", "free", nil, &by); err == nil || !strings.Contains(err.Error(), "no buckets") {

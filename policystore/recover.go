@@ -36,11 +36,6 @@ type Survivor struct {
 	dir *datadir.Dir
 }
 
-// OpenSurvivor is OpenSealedSurvivor without data keys.
-//
-// Deprecated: Use [OpenSealedSurvivor] with nil keys.
-func OpenSurvivor(path string) (*Survivor, error) { return OpenSealedSurvivor(path, nil) }
-
 // OpenSealedSurvivor reads a data directory with data keys, which may be nil. It refuses one that is in use, that has no
 // state of a cluster, or whose cluster is known to be recovered already. It completes a recovery that was interrupted.
 func OpenSealedSurvivor(path string, keys *seal.Keys) (*Survivor, error) {

@@ -17,7 +17,7 @@ import (
 // withSurvivor runs f on the directory of a stopped node.
 func withSurvivor(t *testing.T, path string, f func(*Survivor) error) {
 	t.Helper()
-	s, err := OpenSurvivor(path)
+	s, err := OpenSealedSurvivor(path, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -120,8 +120,8 @@ func TestRecoverRefusals(t *testing.T) { bubble.Run(t, testRecoverRefusals) }
 func testRecoverRefusals(t *testing.T) {
 	refused := func(path, want string) {
 		t.Helper()
-		if _, err := OpenSurvivor(path); !strings.Contains(fmt.Sprint(err), want) {
-			t.Errorf("OpenSurvivor: %v, want %q", err, want)
+		if _, err := OpenSealedSurvivor(path, nil); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("OpenSealedSurvivor: %v, want %q", err, want)
 		}
 	}
 	c := newTestCluster(t)

@@ -20,11 +20,6 @@ const (
 	supersededFile = "superseded" // the name of the cluster that was recovered without this node
 )
 
-// OpenExisting is Open for a directory that a node has used. It makes none.
-//
-// Deprecated: Use [OpenExistingSealed] with nil keys.
-func OpenExisting(path string) (*Dir, error) { return OpenExistingSealed(path, nil) }
-
 // OpenExistingSealed is OpenSealed for a directory that a node has used. It makes none.
 func OpenExistingSealed(path string, keys *seal.Keys) (*Dir, error) {
 	if err := dirfiles.CheckAccess(path, true); err != nil {
