@@ -89,7 +89,7 @@ type LimitOptions struct {
 	// the rate changes or the code moves.
 	Name string
 	// Proxies are believed when they name the client in X-Forwarded-For. Without any, the client is the peer of the connection.
-	Proxies httpattr.Proxies
+	Proxies Proxies
 }
 
 // LimitMiddleware is [Middleware] for a sliding window such as "10/m", without a policy:

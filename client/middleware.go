@@ -109,11 +109,11 @@ type MiddlewareOptions struct {
 //   - If no verdict could be had, [MiddlewareOptions.NoAnswer] decides. A request
 //     that the node refuses as malformed is answered 400 in either mode: it must not be
 //     a way around the limit. Values of more than 2,048 bytes and those that are not
-//     UTF-8 are replaced by their hash, and [httpattr.Ends] is added for globs.
+//     UTF-8 are replaced by their hash, and an attribute weir.ends:NAME is added for globs.
 //   - If the check is invalid by a mistake of the program, such as a [Limit] without a name, the answer is 500 in
 //     every mode, and OnError gets the cause. A Limit's long key counts by its hash.
 //   - The answer is also 400 if the check has an attribute twice, or has a path and the
-//     request's target is [httpattr.Ambiguous].
+//     request's target is ambiguous, as with a dot segment or a malformed escape.
 //   - If the check has the request's path and that has "%2F", it counts both with a slash in that place
 //     and as one segment.
 //   - If no policy applies to the first 20 requests, or an attribute is empty in all of them,
@@ -452,18 +452,18 @@ func HTTPRequest(domain string, extractors ...Extractor) func(*http.Request) Req
 
 // FromHTTP extracts what [HTTPAttributes] returns. If another peer than these proxies sends
 // X-Forwarded-For, that is logged to [log/slog.Default], at most once a minute.
-func FromHTTP(proxies httpattr.Proxies) Extractor {
+func FromHTTP(proxies Proxies) Extractor {
 	return fromHTTP(proxies, "X-Forwarded-For")
 }
 
 // FromHTTPBehind is [FromHTTP] for proxies that name the client in another field than
 // X-Forwarded-For, as X-Real-IP, CF-Connecting-IP or Forwarded. The field is believed only in
 // requests of these proxies. If one of their requests has no address in it, that is logged too.
-func FromHTTPBehind(proxies httpattr.Proxies, field string) Extractor {
+func FromHTTPBehind(proxies Proxies, field string) Extractor {
 	return fromHTTP(proxies, field)
 }
 
-// FromHeader extracts an attribute from a header field, as [httpattr.Field] spells it. A
+// FromHeader extracts an attribute from a header field. A value that is too long or not UTF-8 counts by its hash. A
 // repeated field yields the attribute twice, which [Middleware] and nodes refuse: a client
 // could otherwise get a new key by adding a value that the handler ignores.
 //
@@ -484,14 +484,14 @@ func FromHeader(attribute, field string) Extractor {
 }
 
 // HTTPAttributes returns what is known of an HTTP request as attributes: client_ip, method,
-// path and host, each in the spelling of package httpattr. proxies are believed when they
+// path and host, each in its normalised form. proxies are believed when they
 // name the client in X-Forwarded-For; without any, the client is the peer of the connection.
-// [httpattr.Ends] follows for a value that counts by its hash.
-func HTTPAttributes(r *http.Request, proxies httpattr.Proxies) []Attribute {
+// A value that counts by its hash is followed by an attribute weir.ends:NAME, which globs match.
+func HTTPAttributes(r *http.Request, proxies Proxies) []Attribute {
 	return httpAttributes(r, proxies, "X-Forwarded-For")
 }
 
-func httpAttributes(r *http.Request, proxies httpattr.Proxies, clientField string) []Attribute {
+func httpAttributes(r *http.Request, proxies Proxies, clientField string) []Attribute {
 	request := httpattr.Request{
 		Client: httpattr.ClientIn(httpattr.Peer(r.RemoteAddr), clientField, r.Header.Values(clientField), proxies),
 		Method: r.Method, Target: requestTarget(r), Host: r.Host,

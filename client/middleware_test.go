@@ -289,7 +289,7 @@ func TestHTTPAttributes(t *testing.T) {
 	r.RemoteAddr, r.Host = "10.0.0.5:4711", "Shop.example:80"
 	r.Header.Set("X-Forwarded-For", "192.0.2.1, 203.0.113.7")
 	for proxies, ip := range map[string]string{"": "10.0.0.5", "private": "203.0.113.7"} {
-		var trusted httpattr.Proxies
+		var trusted client.Proxies
 		if err := trusted.UnmarshalText([]byte(proxies)); err != nil {
 			t.Fatal(err)
 		}

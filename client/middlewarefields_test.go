@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/client"
-	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/test/bubble"
 )
 
@@ -81,7 +80,7 @@ func TestClientFromANamedField(t *testing.T) {
 	for peer, want := range map[string]string{"10.0.0.5:1": "203.0.113.7", "192.0.2.9:1": "192.0.2.9"} {
 		r := httptest.NewRequest(http.MethodGet, "/", nil)
 		r.RemoteAddr, r.Header = peer, http.Header{"X-Real-Ip": {"203.0.113.7"}, "X-Forwarded-For": {"192.0.2.1"}}
-		got := client.FromHTTPBehind(httpattr.Private, "X-Real-IP")(r)
+		got := client.FromHTTPBehind(client.Private, "X-Real-IP")(r)
 		if len(got) != 4 || got[0] != client.Attr("client_ip", want) {
 			t.Errorf("from %s: got %v, want four attributes with client_ip %s", peer, got, want)
 		}

@@ -33,7 +33,7 @@ func (w *warning) undecided(err error) {
 }
 
 // fromHTTP returns an extractor that logs if it ignores or misses the field in which proxies name the client.
-func fromHTTP(proxies httpattr.Proxies, field string) Extractor {
+func fromHTTP(proxies Proxies, field string) Extractor {
 	var untrusted, missing warning
 	named := !strings.EqualFold(field, "X-Forwarded-For")
 	return func(r *http.Request) []Attribute {

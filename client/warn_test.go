@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/client"
-	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/test/bubble"
 )
 
@@ -21,12 +20,12 @@ func testMiddlewareLogsWhatIsNotLimited(t *testing.T) {
 	var lines bytes.Buffer
 	defer log.SetOutput(log.Writer())
 	log.SetOutput(&lines) // the default of slog writes there
-	peers := httpattr.Proxies{}
+	peers := client.Proxies{}
 	if err := peers.UnmarshalText([]byte("192.0.2.0/24")); err != nil {
 		t.Fatal(err)
 	}
 	for i, tt := range []struct {
-		proxies              httpattr.Proxies
+		proxies              client.Proxies
 		options              []client.Option
 		onError              func(*http.Request, error)
 		undecided, untrusted int
@@ -63,10 +62,10 @@ func TestMissingClientFieldIsLogged(t *testing.T) {
 		lines.Reset()
 		r := httptest.NewRequest(http.MethodGet, "/", nil)
 		r.RemoteAddr, r.Header = "10.0.0.5:1", http.Header{"Cf-Connecting-Ip": strings.Fields(value)}
-		extract := client.FromHTTPBehind(httpattr.Private, "CF-Connecting-IP")
+		extract := client.FromHTTPBehind(client.Private, "CF-Connecting-IP")
 		extract(r)
 		extract(r)
-		client.FromHTTP(httpattr.Private)(r) // a proxy's own requests, as for health, name no client
+		client.FromHTTP(client.Private)(r) // a proxy's own requests, as for health, name no client
 		if got := strings.Count(lines.String(), "names no client"); got != want {
 			t.Errorf("%q: the log has %q, want %d lines", value, &lines, want)
 		}

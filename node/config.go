@@ -54,7 +54,7 @@ type Config struct {
 	// GossipAddr is bound for gossip, tcp and udp.
 	GossipAddr string `yaml:"gossip_addr" nodes:"own"`
 	// TrustedProxies are believed when they name the client of a request, in
-	// X-Forwarded-For to /v1/decide.
+	// X-Forwarded-For to /v1/decide. The type is that of client.Proxies.
 	TrustedProxies httpattr.Proxies `yaml:"trusted_proxies" nodes:"equal"`
 	// GeoDB are .mmdb files that say where client_ip is, for policies that name geo.country,
 	// geo.continent or geo.asn. A file that is replaced is read again.
@@ -95,7 +95,8 @@ type Config struct {
 	RESPAddr string `yaml:"resp_addr" nodes:"own"`
 	// RESPDomain is the domain that keys of CL.THROTTLE count in.
 	RESPDomain string `yaml:"resp_domain" nodes:"equal"`
-	// EnvoyHeaders says which header fields clients behind Envoy get.
+	// EnvoyHeaders says which header fields clients behind Envoy get. Its method UnmarshalText sets it to
+	// "standard", which is the default, "legacy" or "none".
 	EnvoyHeaders envoy.Headers `yaml:"envoy_headers" nodes:"equal"`
 	// EnvoyCountRefused counts descriptors that have room although another one of the call has
 	// none. Default: a refused call consumes nothing.
@@ -226,7 +227,7 @@ type Config struct {
 	Version string `yaml:"-"`
 	// Logger is where the node logs; nil discards.
 	Logger *slog.Logger `yaml:"-"`
-	// Clock is where it gets the time; nil is the system's.
+	// Clock is where it gets the time; nil is the system's. Its method Now returns nanoseconds since the Unix epoch, as an int64.
 	Clock clock.Clock `yaml:"-"`
 	// Registry collects its metrics; nil makes one. It may be Prometheus's default registry. The node adds the
 	// collectors of the Go runtime and of the process if they are missing, and removes all that it has added when it

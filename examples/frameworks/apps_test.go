@@ -25,7 +25,6 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/weir-io/weir/client"
-	"github.com/weir-io/weir/httpattr"
 )
 
 // An app is what all frameworks share of the application that sdk/test/testdata/apps.py describes.
@@ -43,7 +42,7 @@ func newApp(weir *client.Client, denied http.Handler) *app {
 	}
 	twice := hourly("twice", 100, client.MiddlewareOptions{CostFields: costs})
 	failures := client.MiddlewareOptions{Counts: func(status int) bool { return status == http.StatusUnauthorized }}
-	request := client.HTTPRequest("site", client.FromHTTP(httpattr.Loopback),
+	request := client.HTTPRequest("site", client.FromHTTP(client.Loopback),
 		client.FromHeader("user", "X-User"), client.FromHeader("tokens", "X-Estimate"))
 	a := &app{
 		policies: client.Middleware(weir, request, client.MiddlewareOptions{

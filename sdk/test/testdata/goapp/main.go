@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/client"
-	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/node/embedded"
 )
 
@@ -58,7 +57,7 @@ func main() {
 		if err != nil {
 			log.Fatal(err)
 		}
-		request := client.HTTPRequest("site", client.FromHTTP(httpattr.Loopback),
+		request := client.HTTPRequest("site", client.FromHTTP(client.Loopback),
 			client.FromHeader("user", "X-User"), client.FromHeader("tokens", "X-Estimate"))
 		handler = client.Middleware(weir, request, client.MiddlewareOptions{
 			NoAnswer:   client.FailClosed,
