@@ -17,6 +17,7 @@ import (
 	"github.com/weir-io/weir/internal/file/jsonlog"
 	"github.com/weir-io/weir/internal/file/smallfile"
 	"github.com/weir-io/weir/internal/security/audit"
+	"github.com/weir-io/weir/internal/source/follow"
 	"github.com/weir-io/weir/internal/storage/dirfiles"
 	"github.com/weir-io/weir/internal/subsystem/member"
 	"github.com/weir-io/weir/internal/subsystem/security"
@@ -59,7 +60,7 @@ func Check(ctx context.Context, cfg Config) (err error) {
 		err = n.sources.Close()
 	}
 	if err == nil && cfg.PoliciesFollow { // a node starts with invalid files, but does not apply them
-		err = sources.CheckPolicies(cfg.Policies)
+		err = follow.CheckPolicies(cfg.Policies)
 	}
 	errs = append(errs, err)
 	if cfg.Notify != "" {

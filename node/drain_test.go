@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/weir-io/weir/cluster/rows"
+	"github.com/weir-io/weir/cluster/core/event"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node"
@@ -145,7 +145,7 @@ func testTargetOfADrainDies(t *testing.T) {
 		return owned < before
 	}))
 	c.Kill(c.Nodes[1])
-	if owned, _ := partitionsOn(t, n1, "n1"); owned <= rows.MaxHandOver {
+	if owned, _ := partitionsOn(t, n1, "n1"); owned <= event.MaxHandOver {
 		t.Fatal("the drain had ended before its target died")
 	}
 	settled(t, c)

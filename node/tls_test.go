@@ -22,7 +22,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-io/weir/cluster/core/event"
-	"github.com/weir-io/weir/cluster/note"
 	"github.com/weir-io/weir/cluster/peer"
 	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/base/netstack"
@@ -186,8 +185,8 @@ func testThePeerPortKnowsItsCallers(t *testing.T) {
 			return nil, err
 		}
 		_ = stream.Send(&weirv1.Note{Kind: &weirv1.Note_Start{Start: &weirv1.NoteStart{
-			Sender: note.EncodeProcess(event.Process{ID: "y", Boot: 1}), ClusterId: strings.Fields(cluster)[0],
-			Receiver: note.EncodeProcess(event.Process{ID: id, Boot: ring.Boot(pong.GetReceiver().GetBoot())}),
+			Sender: y, ClusterId: strings.Fields(cluster)[0],
+			Receiver: &weirv1.NodeBoot{NodeId: id, Boot: pong.GetReceiver().GetBoot()},
 		}}})
 		return stream.CloseAndRecv()
 	}

@@ -14,7 +14,7 @@ import (
 
 // maxNamed bounds the rows that one answer names for a hand-over: more than are stopped at
 // once, since some of them may not be ready.
-const maxNamed = 4 * rows.MaxHandOver
+const maxNamed = 4 * event.MaxHandOver
 
 // A leader is what a node knows as long as it leads.
 type leader struct {

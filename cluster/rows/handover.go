@@ -7,12 +7,12 @@ import (
 )
 
 // HandOver stops rows that the leader names and sends the last changes and a digest of each
-// to its replica: rows whose replica is in sync, [MaxHandOver] at a time, more over a distance and fewer
+// to its replica: rows whose replica is in sync, [event.MaxHandOver] at a time, more over a distance and fewer
 // if they are large.
 // The caller makes sure that this process has a lease that is young enough for the leader not to move
 // the rows by force meanwhile.
 func (m *Machine) HandOver(now event.Time, named []RowAt) []Send {
-	free, buckets := m.t.AtOnce(MaxHandOver)-m.Stopped(), 0
+	free, buckets := m.t.AtOnce(event.MaxHandOver)-m.Stopped(), 0
 	frames := make(map[*link][]Frame)
 	for _, n := range named {
 		if free <= 0 || buckets >= maxStopped {

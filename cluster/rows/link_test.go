@@ -184,14 +184,14 @@ func BenchmarkCut(b *testing.B) {
 		b.StopTimer()
 		next := table
 		var named []rows.RowAt
-		for p := range rows.MaxHandOver { // a changed row takes the last cut back
+		for p := range event.MaxHandOver { // a changed row takes the last cut back
 			next.Rows[p] = ring.Row{Owner: 0, Replica: 1, Target: ring.None, Epoch: table.Rows[p].Epoch + 1}
 			named = append(named, rows.RowAt{Partition: p, Epoch: next.Rows[p].Epoch})
 		}
 		table = next
 		l.owner.machine.Apply(l.now, &next)
 		l.replica.machine.Apply(l.now, &next)
-		for p := range uint64(rows.MaxHandOver) {
+		for p := range uint64(event.MaxHandOver) {
 			l.charge(p, 1000)
 		}
 		l.run(1, true)

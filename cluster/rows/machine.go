@@ -10,10 +10,9 @@ import (
 
 // Limits of what is under way at once.
 const (
-	MaxHandOver = 32        // rows that a node stops at once on a fast network
-	maxStopped  = 64 << 10  // buckets after which it stops no further row: both sides read all for the digest
-	maxBytes    = 256 << 10 // of entries in one flush
-	maxOpen     = 4         // flushes to one node without an acknowledgement on a fast network
+	maxStopped = 64 << 10  // buckets after which it stops no further row: both sides read all for the digest
+	maxBytes   = 256 << 10 // of entries in one flush
+	maxOpen    = 4         // flushes to one node without an acknowledgement on a fast network
 )
 
 // A Store is the buckets of a node. [bucket.Store] is one.

@@ -24,7 +24,6 @@ import (
 	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/file/jsonlog"
 	"github.com/weir-io/weir/internal/source/follow"
-	"github.com/weir-io/weir/internal/subsystem/sources"
 	"github.com/weir-io/weir/node"
 )
 
@@ -241,7 +240,7 @@ func (c *serveCmd) checkSettings(ctx context.Context, s *console.Streams, cfg no
 	case cfg.Stateless && cfg.Policies != "":
 		_, err = follow.OpenStateless(cfg.Policies, nil)
 	default:
-		err = sources.CheckPolicies(cfg.Policies)
+		err = follow.CheckPolicies(cfg.Policies)
 	}
 	if err != nil {
 		return &console.Exit{Code: console.ExitUsage, Err: err}

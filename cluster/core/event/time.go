@@ -81,6 +81,9 @@ type Timings struct {
 // MaxRoundTrip is the longest round trip that waits follow, however slowly a peer answers.
 const MaxRoundTrip = 300 * time.Millisecond
 
+// MaxHandOver is the number of partitions that a node pauses at once to hand them over, on a fast network.
+const MaxHandOver = 32
+
 // AtOnce returns how many rows move at once, if near do so on a fast network. A move takes several round
 // trips, so a drain over a distance moves more rows at a time.
 func (t *Timings) AtOnce(near int) int {

@@ -42,6 +42,17 @@ func Validate(path string) error {
 	return err
 }
 
+// CheckPolicies reports what is wrong with the files of the setting policies, which may be empty.
+func CheckPolicies(path string) error {
+	if path == "" {
+		return nil
+	}
+	if err := Validate(path); err != nil {
+		return fmt.Errorf("--policies: %w", err)
+	}
+	return nil
+}
+
 // load returns the documents that the last look found.
 func (r *reader) load() (*set, error) {
 	if r.err != nil {

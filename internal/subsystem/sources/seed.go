@@ -89,17 +89,6 @@ func checkFirstFiles(cfg *Config) error {
 	return nil
 }
 
-// CheckPolicies reports what is wrong with the files of the setting policies, which may be empty.
-func CheckPolicies(path string) error {
-	if path == "" {
-		return nil
-	}
-	if err := follow.Validate(path); err != nil {
-		return fmt.Errorf("--policies: %w", err)
-	}
-	return nil
-}
-
 // seedPatience is how long a seed that old nodes cannot read is offered again. A new cluster refuses it until
 // its leader has listed and greeted the members.
 const seedPatience = 15 * time.Second
