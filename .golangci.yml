@@ -67,11 +67,16 @@ linters:
     generated: strict
     rules:
       - {linters: [forbidigo], path: _test\.go}
+      # Each path-except is a plain list of paths: internal/test/repo checks that they exist.
       - linters: [forbidigo]
-        path-except: ^(adapt|cluster|internal/storage/localcopy|internal/subsystem|limiter|node|policystore|rollout|snapshot)/
+        path-except: "^(cluster/|node/|policystore/|internal/adapt/|internal/limiter/|internal/rollout/|\
+          internal/storage/localcopy/|internal/storage/snapshot/)"
       # gosec runs on the packages of security, and on the files of other packages that handle keys.
       - linters: [gosec]
-        path-except: ^(internal/(security|subsystem/security|frontend/authapi|test/certstest)/|cmd/weir/internal/(audit|auth|cert)cmd/|(cluster/gossip/seal|cmd/weir/internal/nodes/security|internal/frontend/ui/(cookie|login|principals)|node/local/tls|policystore/datadir/datakey|policystore/raftdisk/sealed)\.go$)
+        path-except: "^(internal/security/|node/internal/subsystem/security/|internal/api/authapi/|internal/test/certstest/|\
+          cmd/weir/internal/auditcmd/|cmd/weir/internal/authcmd/|cmd/weir/internal/certcmd/|cmd/weir/internal/nodes/security.go|\
+          internal/dashboard/cookie.go|internal/dashboard/login.go|internal/dashboard/principals.go|\
+          cluster/gossip/seal.go|node/local/tls.go|policystore/datadir/datakey.go|policystore/raftdisk/sealed.go)"
       # Tests make up secrets and numbers, and read and write their own temporary files.
       - {linters: [gosec], path: _test\.go, text: "^G(101|115|301|302|304|306|703):"}
       # The reference of revive's exported rule wants words beside each constant of a

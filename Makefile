@@ -93,7 +93,7 @@ slow-test: ## Tests: the long repetitions that go test ./... skips or shortens
 	@packages=$$($(SLOW_PACKAGES)) && $(GO) test -tags slow -timeout=20m -skip='$(RUN_APART)' $(FLAGS) $$packages
 
 # Packages whose tests run real processes or proxies. With the race detector each of them needs the machine to itself.
-RACE_PROCESSES := ./chaos ./chaos/network ./deploy/examples ./examples/... ./internal/test/compat ./internal/test/examples
+RACE_PROCESSES := ./internal/test/chaos ./internal/test/chaos/network ./deploy/examples ./examples/... ./internal/test/compat ./internal/test/examples
 
 # Packages and tests that only read files and help texts, or run other programs, which the race detector does
 # not see into. Plain go test or their own targets run them.
@@ -106,7 +106,7 @@ RACE_SAMPLE  := Parallel|Touch|UnderLoad|Linearizable|OwnerKilled|AllFrontEnds|T
 
 # Commands that list packages. RACE_ALL leaves out the pure ones, and RACE_SHORT also those in which no goroutine is started.
 # It keeps node/embedded, whose node is replaced under concurrent callers.
-NOT_PURE   = grep -vE "$$(awk '$$3 == "pure" || $$3 == "machine" { print "/" $$2 "$$" }' internal/test/repo/packages.txt | grep -v '/bucket')"
+NOT_PURE   = grep -vE "$$(awk '$$3 == "pure" || $$3 == "machine" { print "/" $$2 "$$" }' internal/test/repo/packages.txt | grep -vE '/(bucket|overlay)')"
 RACE_ALL   = $(GO) list ./... | $(NOT_PURE) | grep -vxF "$$($(GO) list $(RACE_PROCESSES))" | grep -vE '$(RACE_NONE)'
 RACE_SHORT = $(RACE_ALL) | grep -vxF "$$($(GO) list $(RACE_SAMPLED) ./cmd/weir)" | \
 	grep -xF -e github.com/weir-io/weir/node/embedded \
@@ -148,7 +148,7 @@ flaky-slow: ## Tests: the same for the tests of slow-test
 .PHONY: root-test
 root-test: ## Tests: the tests of go test ./... that skip or do less without root
 	$(GO) test -count=1 -run='FileTrouble|FrozenFileSystem|OnlyWeirsOwnFiles|RecoverKeepsTheOwner' \
-		./snapshot ./internal/storage/dirfiles ./cmd/weir
+		./internal/storage/snapshot ./internal/storage/dirfiles ./cmd/weir
 
 .PHONY: long
 long: export RAPID_SEED ?= 0
@@ -309,8 +309,8 @@ lint-examples: ## Source: lint the Python and Node.js packages and examples, and
 .PHONY: lint-js
 lint-js: ## Source: lint the dashboard's JavaScript and check its types; needs micromamba
 	sdk/install.sh
-	dist/sdk-tools/node_modules/.bin/eslint --config internal/frontend/ui/.eslintrc.json --format=unix --max-warnings=0 internal/frontend/ui/static internal/test/browser/testdata
-	dist/sdk-tools/node_modules/typescript/bin/tsc --allowJs --checkJs --strict --noEmit --target es2020 --typeRoots internal/frontend/ui/static internal/frontend/ui/static/*.js
+	dist/sdk-tools/node_modules/.bin/eslint --config internal/dashboard/.eslintrc.json --format=unix --max-warnings=0 internal/dashboard/static internal/test/browser/testdata
+	dist/sdk-tools/node_modules/typescript/bin/tsc --allowJs --checkJs --strict --noEmit --target es2020 --typeRoots internal/dashboard/static internal/dashboard/static/*.js
 
 .PHONY: tidy
 tidy: ## Source: tidy all module files

@@ -8,7 +8,7 @@
 //   - [github.com/weir-io/weir/node/embedded] runs a node inside a service, whose copies then share their limits.
 //   - [github.com/weir-io/weir/node] runs a node with any settings.
 //
-// The others are weir's own parts. This one only holds the files of the manual.
+// The others are weir's own parts, and may change in any release. This one only holds the files of the manual.
 package weir
 
 import "embed"
@@ -17,7 +17,7 @@ import "embed"
 // are can change with each release.
 //
 //go:embed README.md ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md SECURITY.md LICENSE docs
-//go:embed api/openapi/openapi.yaml proto/weir/v1/*.proto sdk/*/README.md
+//go:embed internal/api/openapi/openapi.yaml proto/weir/v1/*.proto sdk/*/README.md
 //go:embed deploy/README.md deploy/compose/*.yml deploy/prometheus/rules.yaml deploy/systemd/*.service deploy/systemd/*.yaml
 //go:embed deploy/examples/caddy deploy/examples/envoy deploy/examples/haproxy deploy/examples/nginx deploy/examples/traefik
 //go:embed docker-compose.yml docker-compose.secure.yml examples/http/main.go examples/http/*.yaml examples/site/main.go

@@ -2,6 +2,9 @@
 // The arithmetic of a bucket is that of package limit. Packages below internal keep the rules, the table of slots, the
 // ledger and the states of other regions. Their types, and those of package limit, have aliases here.
 //
+// This package and those below it are not an API: they may change in any release. Programs use the packages
+// client and node.
+//
 // A [Limit] is the numbers of one limit. A [Rule] is a Limit as policies and peers name
 // it: with the hash that tells its buckets apart, the policy version that its numbers come
 // from, and what to do if memory is full. A [Charge] asks one bucket for hits; a [Status]

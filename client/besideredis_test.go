@@ -17,10 +17,10 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/storage/snapshot/snapshottest"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/internal/test/process"
 	"github.com/weir-io/weir/internal/test/turns"
-	"github.com/weir-io/weir/snapshot/snapshottest"
 )
 
 const benchPolicies = "../deploy/bench/policies.yaml"

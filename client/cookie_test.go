@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/client"
-	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/attribute/httpattr"
 )
 
 func TestFromCookie(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/attribute/httpattr"
 )
 
 // A CallRequest makes the check's [Request] of a gRPC call, as [CallAttributes] helps to.

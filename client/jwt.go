@@ -11,7 +11,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/attribute/httpattr"
 	"github.com/weir-io/weir/internal/security/usertoken"
 )
 

@@ -14,10 +14,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/weir-io/weir/bounds"
-	"github.com/weir-io/weir/httpattr"
-	"github.com/weir-io/weir/httpverdict"
+	"github.com/weir-io/weir/internal/api/httpverdict"
+	"github.com/weir-io/weir/internal/attribute/httpattr"
 	"github.com/weir-io/weir/internal/attribute/urlpath"
+	"github.com/weir-io/weir/internal/base/bounds"
 )
 
 // releaseTimeout bounds giving permits back after the handler has returned.

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/attribute/httpattr"
 )
 
 // maxCompared is how many paths a middleware compares in a minute.

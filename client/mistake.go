@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/weir-io/weir/bounds"
+	"github.com/weir-io/weir/internal/base/bounds"
 )
 
 // programFields matches the start of a refusal that names what only the program chooses. Callers choose keys and values.

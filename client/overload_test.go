@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weir-io/weir/api/admission"
-	"github.com/weir-io/weir/api/problem"
 	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/api/admission"
+	"github.com/weir-io/weir/internal/api/problem"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"

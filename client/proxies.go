@@ -1,6 +1,6 @@
 package client
 
-import "github.com/weir-io/weir/httpattr"
+import "github.com/weir-io/weir/internal/attribute/httpattr"
 
 // Proxies lists the networks of the proxies that are trusted to name a request's client, as in X-Forwarded-For. It is a
 // slice of [net/netip.Prefix], and nil trusts no proxy.

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/weir-io/weir/api/apitest"
 	"github.com/weir-io/weir/client"
-	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/api/apitest"
+	"github.com/weir-io/weir/internal/attribute/httpattr"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/longpath"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"

@@ -13,8 +13,8 @@ import (
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
-	"github.com/weir-io/weir/internal/base/freeaddr"
 	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/test/freeaddr"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/client/internal/transport"
+	"github.com/weir-io/weir/internal/base/bounds"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/charge"
+	"github.com/weir-io/weir/internal/limiter/charge"
 )
 
 // BenchmarkForward decides items of another node, from few and from many callers, without the

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/charge"
-	"github.com/weir-io/weir/cluster/wire"
+	"github.com/weir-io/weir/cluster/internal/wire"
+	"github.com/weir-io/weir/internal/limiter/charge"
 	"github.com/weir-io/weir/internal/test/bubble"
 )
 

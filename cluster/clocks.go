@@ -5,11 +5,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weir-io/weir/clock"
-	"github.com/weir-io/weir/cluster/core"
-	"github.com/weir-io/weir/cluster/core/event"
-	"github.com/weir-io/weir/cluster/route"
-	"github.com/weir-io/weir/cluster/skew"
+	"github.com/weir-io/weir/cluster/event"
+	"github.com/weir-io/weir/cluster/internal/core"
+	"github.com/weir-io/weir/cluster/internal/route"
+	"github.com/weir-io/weir/cluster/internal/skew"
+	"github.com/weir-io/weir/internal/base/clock"
 	"github.com/weir-io/weir/internal/base/format"
 )
 

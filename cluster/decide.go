@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/charge"
 	"github.com/weir-io/weir/cluster/internal/eventual"
+	"github.com/weir-io/weir/cluster/internal/route"
 	"github.com/weir-io/weir/cluster/peer"
-	"github.com/weir-io/weir/cluster/route"
+	"github.com/weir-io/weir/internal/limiter/charge"
 )
 
 // Decide decides every item of b by ctx's deadline, each all or nothing, and fills in

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/charge"
-	"github.com/weir-io/weir/clock"
-	"github.com/weir-io/weir/cluster/route"
+	"github.com/weir-io/weir/cluster/internal/route"
+	"github.com/weir-io/weir/internal/base/clock"
+	"github.com/weir-io/weir/internal/limiter/charge"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/internal/test/memnet"

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/charge"
+	"github.com/weir-io/weir/internal/limiter/charge"
 )
 
 // A flood is decided twice: by a store alone, and by a store behind repeated denials. Both must give the same verdicts,

@@ -7,6 +7,9 @@
 // their owner's one stream, which sends at once when it is idle and otherwise
 // takes along all that gathered meanwhile.
 //
+// This package and those below it are not an API: they may change in any release. Programs use the packages
+// client and node.
+//
 // # Concurrency
 //
 // A Node is safe for concurrent use. Start starts its goroutines, Close stops them

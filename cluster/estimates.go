@@ -8,10 +8,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/weir-io/weir/broadcast"
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/charge"
 	"github.com/weir-io/weir/cluster/internal/eventual"
+	"github.com/weir-io/weir/internal/base/broadcast"
+	"github.com/weir-io/weir/internal/limiter/charge"
 )
 
 const (

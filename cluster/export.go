@@ -11,10 +11,10 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/base/lineage"
+	"github.com/weir-io/weir/internal/membership/lineage"
+	"github.com/weir-io/weir/internal/storage/snapshot/chunk"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
-	"github.com/weir-io/weir/snapshot/chunk"
 )
 
 // exportTimeout bounds the export of one partition.

@@ -10,17 +10,17 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/weir-io/weir/cluster/founding"
+	"github.com/weir-io/weir/cluster/internal/bootstrap"
 	"github.com/weir-io/weir/cluster/nodeinfo"
-	"github.com/weir-io/weir/internal/base/lineage"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
+	"github.com/weir-io/weir/internal/membership/lineage"
 )
 
 // askTimeout bounds one request for admission.
 const askTimeout = 2 * time.Second
 
 type founderConfig struct {
-	founding.Config
+	bootstrap.Config
 	Founder Founder
 	Alive   func() []nodeinfo.Info
 	// Uncertified reports whether a live node is left out, since it has not shown its certificate. nil = none is.
@@ -39,7 +39,7 @@ type founderConfig struct {
 	Stateless bool
 }
 
-// A founder gets this node into a log: it steps a [founding.Machine] and carries out its
+// A founder gets this node into a log: it steps a [bootstrap.Machine] and carries out its
 // effects.
 type founder struct {
 	cfg   founderConfig
@@ -48,8 +48,8 @@ type founder struct {
 
 	mu     sync.Mutex
 	waits  string // guarded by mu; for what
-	chosen string // guarded by mu; see [founding.Effects.Chosen]
-	pinned string // guarded by mu; see [founding.View.Pinned]
+	chosen string // guarded by mu; see [bootstrap.Effects.Chosen]
+	pinned string // guarded by mu; see [bootstrap.View.Pinned]
 }
 
 func newFounder(cfg founderConfig) *founder {
@@ -68,12 +68,12 @@ func (f *founder) missing() string {
 }
 
 // wait notes what run waits for, and logs it if it is new.
-func (f *founder) wait(e founding.Effects) {
+func (f *founder) wait(e bootstrap.Effects) {
 	switch {
 	case e.Waits == "" || e.Waits == f.missing():
 	case e.Misconfigured:
 		f.log.Warn("this node joins no cluster", "reason", e.Waits,
-			trouble.While(func() bool { return f.missing() == e.Waits }), trouble.Alert("NotReady"))
+			condition.While(func() bool { return f.missing() == e.Waits }), condition.Alert("NotReady"))
 	default:
 		f.log.Debug("no cluster yet", "waits_for", e.Waits)
 	}
@@ -88,7 +88,7 @@ func (f *founder) setWaits(waits string) {
 
 // run returns once the node is in a log that names its cluster, or ctx ends.
 func (f *founder) run(ctx context.Context) {
-	m := founding.New(f.cfg.Config, !f.cfg.Founder.Fresh(), f.cfg.Founder.ClusterID())
+	m := bootstrap.New(f.cfg.Config, !f.cfg.Founder.Fresh(), f.cfg.Founder.ClusterID())
 	again := time.NewTimer(0)
 	defer again.Stop()
 	for ctx.Err() == nil {
@@ -126,10 +126,10 @@ func (f *founder) run(ctx context.Context) {
 }
 
 // step steps the machine with what the node sees now.
-func (f *founder) step(m *founding.Machine) founding.Effects {
+func (f *founder) step(m *bootstrap.Machine) bootstrap.Effects {
 	searched := f.cfg.Searched() // before Alive, which then has what the search found
 	alive := f.cfg.Alive()
-	v := founding.View{ClusterID: f.cfg.Founder.ClusterID(), Searching: !searched}
+	v := bootstrap.View{ClusterID: f.cfg.Founder.ClusterID(), Searching: !searched}
 	if f.cfg.Clusters != nil {
 		v.SeedAwaits, v.Uninvited = f.cfg.Clusters()
 	}
@@ -169,20 +169,20 @@ func (f *founder) pin(cluster string) bool {
 func (f *founder) now() time.Duration { return time.Since(f.began) }
 
 // bootstrap starts a log. If raft of another founder was faster, there is one already.
-func (f *founder) bootstrap(m *founding.Machine, e founding.Effects) {
+func (f *founder) bootstrap(m *bootstrap.Machine, e bootstrap.Effects) {
 	err := f.cfg.Founder.Bootstrap(e.Bootstrap)
 	switch {
 	case errors.Is(err, raft.ErrCantBootstrap):
 		err = nil
 	case err != nil:
-		f.log.Warn("new cluster not started", "err", err, trouble.Repeats)
+		f.log.Warn("new cluster not started", "err", err, condition.Repeats)
 	default:
 		f.log.Info("starting a new cluster: its voters elect a leader", "voters", len(e.Bootstrap))
 	}
 	m.Bootstrapped(f.now(), err)
 }
 
-func (f *founder) ask(ctx context.Context, m *founding.Machine, member string) {
+func (f *founder) ask(ctx context.Context, m *bootstrap.Machine, member string) {
 	call, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	err := f.cfg.Ask(call, member)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/weir-io/weir/cluster/founding"
+	"github.com/weir-io/weir/cluster/internal/bootstrap"
 	"github.com/weir-io/weir/cluster/nodeinfo"
 	"github.com/weir-io/weir/ring"
 )
@@ -29,7 +29,7 @@ func (l *freshLog) Bootstrap([]ring.Server) error { return l.bootstrap(l) }
 func founderOf(l *freshLog, expect int, others ...nodeinfo.Info) *founder {
 	self := nodeinfo.Info{Member: ring.Member{ID: "a", Boot: 1}, Fresh: true}
 	return newFounder(founderConfig{
-		Config: founding.Config{Self: "a", Expect: expect, Voters: 3, Joins: len(others) > 0}, Founder: l,
+		Config: bootstrap.Config{Self: "a", Expect: expect, Voters: 3, Joins: len(others) > 0}, Founder: l,
 		Alive:    func() []nodeinfo.Info { return append([]nodeinfo.Info{self}, others...) },
 		Searched: func() bool { return true },
 		Update:   func(change func(*nodeinfo.Info)) { change(&self) },

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/weir-io/weir/internal/base/ask"
+	"github.com/weir-io/weir/internal/base/fanout"
 	"github.com/weir-io/weir/internal/test/bubble"
 )
 
@@ -35,13 +35,13 @@ func testGather(t *testing.T) {
 		return nil
 	})
 
-	typed := ask.NewTopic[*wrapperspb.StringValue, *wrapperspb.StringValue]("typed")
+	typed := fanout.NewTopic[*wrapperspb.StringValue, *wrapperspb.StringValue]("typed")
 	typed.Handle(members[0], func(_ context.Context, q *wrapperspb.StringValue) (*wrapperspb.StringValue, error) {
 		return q, nil
 	})
 	members[1].Handle("typed", func(context.Context, []byte) ([]byte, error) { return []byte{0xff}, nil })
-	eventually(t, "package ask to tell the four members apart", func() error {
-		got, _ := typed.Gather(t.Context(), ask.NewAsker(members[1], nil), wrapperspb.String("hello"))
+	eventually(t, "package fanout to tell the four members apart", func() error {
+		got, _ := typed.Gather(t.Context(), fanout.NewAsker(members[1], nil), wrapperspb.String("hello"))
 		if got.Of["n1"].GetValue() != "hello" ||
 			got.Unreadable["n2"] == nil || got.Unsupported["n3"] == nil || got.Silent["n4"] == nil {
 			return fmt.Errorf("Gather = %+v", got)

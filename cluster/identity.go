@@ -6,10 +6,10 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/weir-io/weir/cluster/core"
+	"github.com/weir-io/weir/cluster/internal/core"
 	"github.com/weir-io/weir/cluster/nodeinfo"
 	"github.com/weir-io/weir/cluster/peer"
-	"github.com/weir-io/weir/internal/base/lineage"
+	"github.com/weir-io/weir/internal/membership/lineage"
 	"github.com/weir-io/weir/ring"
 )
 

@@ -4,10 +4,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/weir-io/weir/cluster/core/event"
-	"github.com/weir-io/weir/cluster/exchange"
+	"github.com/weir-io/weir/cluster/event"
+	"github.com/weir-io/weir/cluster/internal/exchange"
+	"github.com/weir-io/weir/cluster/internal/wire"
 	"github.com/weir-io/weir/cluster/peer"
-	"github.com/weir-io/weir/cluster/wire"
 )
 
 // inboxes guards the memory of all senders' frames.

@@ -10,14 +10,14 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/weir-io/weir/broadcast"
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/cluster/core"
-	"github.com/weir-io/weir/cluster/core/event"
-	"github.com/weir-io/weir/cluster/lead"
+	"github.com/weir-io/weir/cluster/event"
+	"github.com/weir-io/weir/cluster/internal/core"
+	"github.com/weir-io/weir/cluster/internal/lead"
 	"github.com/weir-io/weir/cluster/nodeinfo"
 	"github.com/weir-io/weir/cluster/peer"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/broadcast"
+	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -359,5 +359,5 @@ func (k *keeper) complain(err error) {
 	}
 	k.said[text] = time.Now()
 	k.log.Warn("the leader cannot update the cluster's membership", "err", err,
-		trouble.Every(logRepeat), trouble.Alert("NoLeader"))
+		condition.Every(logRepeat), condition.Alert("NoLeader"))
 }

@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/charge"
-	"github.com/weir-io/weir/cluster/route"
-	"github.com/weir-io/weir/cluster/wire"
+	"github.com/weir-io/weir/cluster/internal/route"
+	"github.com/weir-io/weir/cluster/internal/wire"
 	"github.com/weir-io/weir/internal/base/await"
+	"github.com/weir-io/weir/internal/limiter/charge"
 )
 
 // Reset resets buckets at their owners. It is an error if one of them does not

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/internal/base/await"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 )
@@ -45,7 +45,7 @@ func (n *Node) Leave(ctx context.Context) error {
 	}
 	handOn, cancel := context.WithTimeout(ctx, handOnTime+leaveTrips*n.RoundTrip())
 	if err := n.cfg.Proposer.TransferLead(handOn); err != nil {
-		n.log.Warn("leadership transfer failed before the drain", "err", err, trouble.Event)
+		n.log.Warn("leadership transfer failed before the drain", "err", err, condition.Event)
 	}
 	cancel()
 	err := n.askLeaders(ctx, &weirv1.LeaveRequest{Node: n.nodeBoot()})
@@ -56,7 +56,7 @@ func (n *Node) Leave(ctx context.Context) error {
 		err = n.awaitDrained(ctx)
 	}
 	if errors.Is(err, errNoOtherMember) {
-		n.log.Warn("no other node is up to take the partitions: the table still names this node", "err", err, trouble.Event)
+		n.log.Warn("no other node is up to take the partitions: the table still names this node", "err", err, condition.Event)
 		return nil
 	}
 	if err != nil {
@@ -71,7 +71,7 @@ func (n *Node) Leave(ctx context.Context) error {
 func (n *Node) passVote(ctx context.Context) {
 	err := n.askLeaders(ctx, &weirv1.LeaveRequest{Node: n.nodeBoot(), Resign: true})
 	if err != nil && !errors.Is(err, errNoOtherMember) {
-		n.log.Warn("if this node is a voter, it stops without a successor", "err", err, trouble.Event)
+		n.log.Warn("if this node is a voter, it stops without a successor", "err", err, condition.Event)
 	}
 }
 

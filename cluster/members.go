@@ -12,7 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/internal/base/await"
-	"github.com/weir-io/weir/internal/base/quorum"
+	"github.com/weir-io/weir/internal/membership/quorum"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 )

@@ -13,19 +13,19 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"google.golang.org/grpc"
 
-	"github.com/weir-io/weir/broadcast"
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/bucket/overlay"
-	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/cluster/control"
-	"github.com/weir-io/weir/cluster/core/event"
-	"github.com/weir-io/weir/cluster/founding"
+	"github.com/weir-io/weir/cluster/event"
 	"github.com/weir-io/weir/cluster/gossip"
+	"github.com/weir-io/weir/cluster/internal/bootstrap"
+	"github.com/weir-io/weir/cluster/internal/overlay"
+	"github.com/weir-io/weir/cluster/internal/route"
 	"github.com/weir-io/weir/cluster/nodeinfo"
 	"github.com/weir-io/weir/cluster/peer"
-	"github.com/weir-io/weir/cluster/route"
-	"github.com/weir-io/weir/internal/base/stateless"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/broadcast"
+	"github.com/weir-io/weir/internal/base/clock"
+	"github.com/weir-io/weir/internal/base/condition"
+	"github.com/weir-io/weir/internal/membership/stateless"
 	"github.com/weir-io/weir/internal/security/keyring"
 	"github.com/weir-io/weir/ring"
 )
@@ -180,7 +180,7 @@ func (n *Node) Start() error {
 		return err
 	}
 	n.founder = newFounder(founderConfig{
-		Config:  founding.Config{Self: n.cfg.Self.ID, Expect: n.cfg.Expect, Voters: n.cfg.Voters, Joins: len(n.cfg.Join) > 0, Awaits: self.Awaits},
+		Config:  bootstrap.Config{Self: n.cfg.Self.ID, Expect: n.cfg.Expect, Voters: n.cfg.Voters, Joins: len(n.cfg.Join) > 0, Awaits: self.Awaits},
 		Founder: n.cfg.Founder, Uncertified: n.uncertified, Clusters: g.Clusters, Stateless: self.Stateless,
 		Alive: n.alive, Searched: g.Searched, Update: g.Update, Ask: n.askJoin, Changed: n.changes.Next, Logger: n.log,
 	})
@@ -210,7 +210,7 @@ func (n *Node) Start() error {
 
 func (n *Node) serve() {
 	if err := n.server.Serve(n.cfg.Listener.GRPC()); err != nil && !errors.Is(err, grpc.ErrServerStopped) {
-		n.log.Error("the peer server stopped", "err", err, trouble.UntilRestart)
+		n.log.Error("the peer server stopped", "err", err, condition.UntilRestart)
 	}
 }
 

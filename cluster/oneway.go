@@ -6,10 +6,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/weir-io/weir/clock"
-	"github.com/weir-io/weir/cluster/core/event"
+	"github.com/weir-io/weir/cluster/event"
 	"github.com/weir-io/weir/internal/base/await"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/clock"
+	"github.com/weir-io/weir/internal/base/condition"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -94,8 +94,8 @@ func (n *Node) watchOneWayPeers(ctx context.Context) {
 			probes.Go(func() {
 				err := n.pingAt(ctx, p, addr)
 				if err != nil && ctx.Err() == nil {
-					n.log.Warn(trouble.CannotDial, "peer", p.ID, "addr", addr, "err", err,
-						trouble.While(func() bool { return n.oneWay.has(p) }), trouble.Alert("PeerUnreachable"))
+					n.log.Warn(condition.CannotDial, "peer", p.ID, "addr", addr, "err", err,
+						condition.While(func() bool { return n.oneWay.has(p) }), condition.Alert("PeerUnreachable"))
 				}
 			})
 		}

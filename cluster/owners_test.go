@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/limiter"
+	"github.com/weir-io/weir/internal/policy"
+	"github.com/weir-io/weir/internal/policy/document"
 	"github.com/weir-io/weir/internal/test/bubble"
-	"github.com/weir-io/weir/limiter"
-	"github.com/weir-io/weir/policy"
-	"github.com/weir-io/weir/policy/document"
 )
 
 // startLimiters starts two nodes that own half of the partitions each, with a limiter on

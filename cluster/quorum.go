@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/weir-io/weir/cluster/nodeinfo"
-	"github.com/weir-io/weir/internal/base/quorum"
+	"github.com/weir-io/weir/internal/membership/quorum"
 	"github.com/weir-io/weir/ring"
 )
 

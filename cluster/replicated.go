@@ -7,10 +7,10 @@ import (
 	"math"
 	"time"
 
-	"github.com/weir-io/weir/charge"
-	"github.com/weir-io/weir/cluster/exchange"
-	"github.com/weir-io/weir/cluster/route"
-	"github.com/weir-io/weir/cluster/wire"
+	"github.com/weir-io/weir/cluster/internal/exchange"
+	"github.com/weir-io/weir/cluster/internal/route"
+	"github.com/weir-io/weir/cluster/internal/wire"
+	"github.com/weir-io/weir/internal/limiter/charge"
 )
 
 // maxHeld is how many parts of one stream may wait for replicas. Each occupies one of the sender's flights, and plain

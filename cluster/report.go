@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/clock"
-	"github.com/weir-io/weir/cluster/skew"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/cluster/internal/skew"
+	"github.com/weir-io/weir/internal/base/clock"
+	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -117,7 +117,7 @@ func (r *report) members(was, t *ring.Table) {
 		switch m.State {
 		case ring.Silent:
 			r.log.Warn("node is silent: other nodes take its partitions over", "peer", m.ID, "partitions", was.Owned(m.ID),
-				trouble.While(func() bool { return r.isSilent(m.ID) }), trouble.Alert("NodeDown"))
+				condition.While(func() bool { return r.isSilent(m.ID) }), condition.Alert("NodeDown"))
 		case ring.Leaving:
 			r.log.Info("node is drained: its partitions move to other nodes", "peer", m.ID, "partitions", was.Owned(m.ID))
 		default:
@@ -151,7 +151,7 @@ func (r *report) hear(silent func(id string) bool) {
 		if is {
 			r.unanswered[m.ID] = true
 			r.log.Warn("node does not respond", "peer", m.ID, "addr", m.PeerAddr,
-				trouble.While(func() bool { return silent(m.ID) }), trouble.Alert("PeerUnreachable"))
+				condition.While(func() bool { return silent(m.ID) }), condition.Alert("PeerUnreachable"))
 			continue
 		}
 		delete(r.unanswered, m.ID)
@@ -166,10 +166,10 @@ func (r *report) agree(others []string, version bucket.PolicyVersion) {
 	differ := strings.Join(others, ", ")
 	if differ != "" && differ != r.differ {
 		r.log.Error("nodes have other policies than this one at the same version", "peers", differ, "policy_version", version,
-			trouble.Until(&r.differ), trouble.Alert("PoliciesDiffer"))
+			condition.Until(&r.differ), condition.Alert("PoliciesDiffer"))
 	}
 	if differ == "" {
-		trouble.End(r.log, &r.differ)
+		condition.End(r.log, &r.differ)
 	}
 	r.differ = differ
 }
@@ -180,20 +180,20 @@ func (r *report) compare(clocks skew.Survey) {
 	case !r.skewed && own.Abs() > skew.Warn:
 		r.skewed = true
 		r.log.Warn("the clock of this node differs from those of the other members: check its time service", "ahead", own.Round(time.Millisecond),
-			trouble.Until(&r.skewed), trouble.Alert("ClockSkew"))
+			condition.Until(&r.skewed), condition.Alert("ClockSkew"))
 	case r.skewed && own.Abs() < skew.Warn/2:
 		r.skewed = false
-		trouble.End(r.log, &r.skewed)
+		condition.End(r.log, &r.skewed)
 		r.log.Info("the clock of this node agrees with those of the other members again")
 	}
 	if clocks.Split() && !r.split {
 		r.log.Error("half of the clocks or more are wrong, so no partition is moved because of them: weir cluster members shows the skews",
 			"more_than", skew.Drain,
-			trouble.Until(&r.split), trouble.Alert("ClockSkew"))
+			condition.Until(&r.split), condition.Alert("ClockSkew"))
 	}
 	r.split = clocks.Split()
 	if !r.split {
-		trouble.End(r.log, &r.split)
+		condition.End(r.log, &r.split)
 	}
 }
 
@@ -202,12 +202,12 @@ func (r *report) lead(now time.Time, leader string) {
 	switch {
 	case leader != "":
 		r.led, r.leaderless = now, false
-		trouble.End(r.log, &r.leaderless)
+		condition.End(r.log, &r.leaderless)
 	case !r.leaderless && len(r.table.Members) > 0 && now.Sub(r.led) >= leaderless:
 		r.leaderless = true
 		r.log.Warn("the cluster has no leader: policies and members cannot change until more than half of the voters respond",
 			"since", r.led.UTC().Format(time.RFC3339),
-			trouble.Until(&r.leaderless), trouble.Alert("NoLeader"))
+			condition.Until(&r.leaderless), condition.Alert("NoLeader"))
 	}
 }
 

@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/cluster/exchange"
+	"github.com/weir-io/weir/cluster/internal/exchange"
+	"github.com/weir-io/weir/cluster/internal/route"
+	"github.com/weir-io/weir/cluster/internal/wire"
 	"github.com/weir-io/weir/cluster/peer"
-	"github.com/weir-io/weir/cluster/route"
-	"github.com/weir-io/weir/cluster/wire"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
 )
 
 // maxWaiting is how many frames of one stream may wait at once: for a table, a hand-over, a lease or an owner.
@@ -24,7 +24,7 @@ func (n *Node) serveFrames(stream *peer.Stream) {
 	if s.box = n.inboxes.open(stream.Process); s.box == nil {
 		n.control.StreamRefused()
 		n.log.Warn("stream of an earlier process of a node refused", "peer", stream.Process.ID, "boot", stream.Process.Boot,
-			trouble.Repeats)
+			condition.Repeats)
 		return
 	}
 	defer n.inboxes.close(s.box)
@@ -42,7 +42,7 @@ func (n *Node) serveFrames(stream *peer.Stream) {
 		if err != nil {
 			n.control.StreamRefused()
 			n.log.Warn("stream of another node ended: a frame cannot be read", "peer", stream.Process.ID, "err", err,
-				trouble.Repeats)
+				condition.Repeats)
 			return
 		}
 		if len(f.Items) == 0 { // it only tells the time

@@ -14,11 +14,11 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"github.com/weir-io/weir/bounds"
-	"github.com/weir-io/weir/cluster/core/event"
-	"github.com/weir-io/weir/cluster/lead"
+	"github.com/weir-io/weir/cluster/event"
+	"github.com/weir-io/weir/cluster/internal/lead"
 	"github.com/weir-io/weir/cluster/peer"
-	"github.com/weir-io/weir/grpccodec"
+	"github.com/weir-io/weir/internal/api/grpccodec"
+	"github.com/weir-io/weir/internal/base/bounds"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 )

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/cluster/exchange"
+	"github.com/weir-io/weir/cluster/internal/exchange"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/ring"
 )

@@ -8,15 +8,15 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 
 	"github.com/weir-io/weir/cluster/nodeinfo"
-	"github.com/weir-io/weir/internal/base/ask"
-	"github.com/weir-io/weir/internal/base/stateless"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
+	"github.com/weir-io/weir/internal/base/fanout"
+	"github.com/weir-io/weir/internal/membership/stateless"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 )
 
 // mergeTopic carries the order to start over to the members of a cluster that has lost a merge.
-var mergeTopic = ask.NewTopic[*weirv1.Merge, *emptypb.Empty]("stateless.merge")
+var mergeTopic = fanout.NewTopic[*weirv1.Merge, *emptypb.Empty]("stateless.merge")
 
 // mergeTimeout bounds the delivery of that order. Members that miss it lose their leader, or meet the other cluster too.
 const mergeTimeout = time.Second
@@ -66,7 +66,7 @@ func (n *Node) setAlone(cause error) {
 	wasAlone := n.isAlone.Swap(cause != nil)
 	if cause != nil && !wasAlone {
 		n.log.Warn("this node is alone, because its seeds fail: each such node admits the whole limit",
-			"join", n.cfg.Join, "err", cause, trouble.While(n.isAlone.Load), trouble.Alert("NodeAlone"))
+			"join", n.cfg.Join, "err", cause, condition.While(n.isAlone.Load), condition.Alert("NodeAlone"))
 	}
 }
 
@@ -103,7 +103,7 @@ func (n *Node) startOver(ctx context.Context, why stateless.Restart) {
 		send, cancel := context.WithTimeout(ctx, mergeTimeout)
 		defer cancel()
 		n.sendsMerge.Store(true)
-		_, _ = mergeTopic.Gather(send, ask.NewAsker(n, n.log), &weirv1.Merge{ClusterId: why.Cluster, Join: why.Join}) // see mergeTimeout
+		_, _ = mergeTopic.Gather(send, fanout.NewAsker(n, n.log), &weirv1.Merge{ClusterId: why.Cluster, Join: why.Join}) // see mergeTimeout
 	}
 	n.cfg.Stateless.StartOver(why)
 }

@@ -4,9 +4,9 @@ import (
 	"context"
 	"sort"
 
+	"github.com/weir-io/weir/cluster/internal/route"
+	"github.com/weir-io/weir/cluster/internal/wire"
 	"github.com/weir-io/weir/cluster/peer"
-	"github.com/weir-io/weir/cluster/route"
-	"github.com/weir-io/weir/cluster/wire"
 )
 
 // A Tracer makes the spans of checks that travel between nodes. None of its functions may block.

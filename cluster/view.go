@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/cluster/control"
-	"github.com/weir-io/weir/cluster/core"
-	"github.com/weir-io/weir/cluster/core/event"
+	"github.com/weir-io/weir/cluster/event"
+	"github.com/weir-io/weir/cluster/internal/core"
+	"github.com/weir-io/weir/cluster/internal/route"
 	"github.com/weir-io/weir/cluster/nodeinfo"
 	"github.com/weir-io/weir/cluster/peer"
-	"github.com/weir-io/weir/cluster/route"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 )
@@ -133,7 +133,7 @@ func (n *Node) meetLocked(v *view) {
 		if peers[id] == nil && m.PeerAddr != "" {
 			p, err := n.newPeer(m)
 			if err != nil {
-				n.log.Warn("peer cannot be dialled", "peer", id, "err", err, trouble.Repeats, trouble.Alert("PeerUnreachable"))
+				n.log.Warn("peer cannot be dialled", "peer", id, "err", err, condition.Repeats, condition.Alert("PeerUnreachable"))
 				continue
 			}
 			peers[id] = p

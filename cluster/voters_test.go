@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/weir-io/weir/cluster/lead"
+	"github.com/weir-io/weir/cluster/internal/lead"
 	"github.com/weir-io/weir/ring"
 )
 

@@ -4,8 +4,8 @@ import (
 	"net"
 	"strings"
 
+	"github.com/weir-io/weir/internal/base/listen"
 	"github.com/weir-io/weir/internal/base/loopback"
-	"github.com/weir-io/weir/listen"
 )
 
 // The values of Config.Auth.

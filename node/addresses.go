@@ -9,13 +9,13 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/weir-io/weir/cluster/core/event"
+	"github.com/weir-io/weir/cluster/event"
 	"github.com/weir-io/weir/cluster/peer"
-	"github.com/weir-io/weir/collapse"
+	"github.com/weir-io/weir/internal/base/collapse"
+	"github.com/weir-io/weir/internal/base/listen"
 	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/base/socket"
-	"github.com/weir-io/weir/internal/frontend/ui"
-	"github.com/weir-io/weir/listen"
+	"github.com/weir-io/weir/internal/dashboard"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -127,7 +127,7 @@ func (n *instance) dashboard() string {
 	if net.ParseIP(host).IsUnspecified() {
 		host = n.host
 	}
-	u := url.URL{Scheme: "http", Host: net.JoinHostPort(host, port), Path: ui.Path}
+	u := url.URL{Scheme: "http", Host: net.JoinHostPort(host, port), Path: dashboard.Path}
 	if n.security.Certs.ServesClients() {
 		u.Scheme = "https"
 	}

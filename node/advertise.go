@@ -9,11 +9,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weir-io/weir/internal/base/advertise"
 	"github.com/weir-io/weir/internal/base/await"
-	"github.com/weir-io/weir/internal/base/stateless"
-	"github.com/weir-io/weir/internal/base/trouble"
-	"github.com/weir-io/weir/listen"
+	"github.com/weir-io/weir/internal/base/condition"
+	"github.com/weir-io/weir/internal/base/listen"
+	"github.com/weir-io/weir/internal/membership/advertise"
+	"github.com/weir-io/weir/internal/membership/stateless"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -36,7 +36,7 @@ func (n *instance) advertise(ctx context.Context, self *ring.Member) error {
 		n.host, n.choice = choice.Addr.String(), choice
 		const chosen = "chose the address to advertise; set --advertise to use another"
 		if choice.Guessed {
-			n.log.Warn(chosen, "host", n.host, "reason", choice.Reason, trouble.Event)
+			n.log.Warn(chosen, "host", n.host, "reason", choice.Reason, condition.Event)
 		} else {
 			n.log.Info(chosen, "host", n.host, "reason", choice.Reason)
 		}
@@ -83,7 +83,7 @@ func (n *instance) correctGuess(ctx context.Context, guess netip.Addr) {
 			hooks.StartOver(stateless.Restart{Reason: stateless.Address, Served: hooks.Serves()})
 		default:
 			n.log.Warn("this node keeps a guessed address, although another has the route to the seeds: restart it if other nodes cannot dial it",
-				"host", guess, "routed", choice.Addr, trouble.UntilRestart, trouble.Note)
+				"host", guess, "routed", choice.Addr, condition.UntilRestart, condition.Note)
 		}
 		return
 	}

@@ -12,20 +12,20 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/cluster/gossip"
+	"github.com/weir-io/weir/internal/base/clock"
 	"github.com/weir-io/weir/internal/file/jsonlog"
 	"github.com/weir-io/weir/internal/file/smallfile"
 	"github.com/weir-io/weir/internal/security/audit"
 	"github.com/weir-io/weir/internal/source/follow"
 	"github.com/weir-io/weir/internal/storage/dirfiles"
-	"github.com/weir-io/weir/internal/subsystem/member"
-	"github.com/weir-io/weir/internal/subsystem/security"
-	"github.com/weir-io/weir/internal/subsystem/sources"
-	"github.com/weir-io/weir/internal/subsystem/storage"
+	"github.com/weir-io/weir/internal/storage/snapshot/location"
 	"github.com/weir-io/weir/internal/watch/notify"
 	"github.com/weir-io/weir/internal/watch/tracing"
-	"github.com/weir-io/weir/snapshot/location"
+	"github.com/weir-io/weir/node/internal/subsystem/member"
+	"github.com/weir-io/weir/node/internal/subsystem/security"
+	"github.com/weir-io/weir/node/internal/subsystem/sources"
+	"github.com/weir-io/weir/node/internal/subsystem/storage"
 )
 
 // Check returns what would keep a node with these settings from starting, as far as that can be told beside a node that

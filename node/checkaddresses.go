@@ -12,9 +12,9 @@ import (
 	"strings"
 
 	"github.com/weir-io/weir/cluster/nodeinfo"
+	"github.com/weir-io/weir/internal/base/listen"
 	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/storage/dirfiles"
-	"github.com/weir-io/weir/listen"
 	"github.com/weir-io/weir/ring"
 )
 

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/weir-io/weir/internal/base/connections"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/api/connections"
+	"github.com/weir-io/weir/internal/base/condition"
 )
 
 // close is [Node.Close].
@@ -19,7 +19,7 @@ func (n *instance) close(ctx context.Context) error {
 		n.connections.Expire()
 		drain, cancel := context.WithTimeout(ctx, drainTime)
 		if leaveErr := n.member.Leave(drain); leaveErr != nil {
-			n.log.Warn("drain failed: the table still names this node", "err", leaveErr, trouble.Event)
+			n.log.Warn("drain failed: the table still names this node", "err", leaveErr, condition.Event)
 		}
 		n.watching.FinishNotices(drain)
 		cancel()
@@ -40,7 +40,7 @@ func (n *instance) abort(grace time.Duration) {
 		}
 		defer time.AfterFunc(grace, cancel).Stop()
 		if err := n.shutdown(ctx); err != nil {
-			n.log.Warn("killed", "err", err, trouble.Event)
+			n.log.Warn("killed", "err", err, condition.Event)
 		}
 	})
 	<-n.done
@@ -121,6 +121,6 @@ func stopped(part string, err error) error {
 // cut logs that a server of clients was stopped before its calls had ended.
 func (n *instance) cut(server string, err error) {
 	if err != nil && !errors.Is(err, context.Canceled) {
-		n.log.Warn("client calls were cancelled at shutdown", "server", server, "err", err, trouble.Event)
+		n.log.Warn("client calls were cancelled at shutdown", "server", server, "err", err, condition.Event)
 	}
 }

@@ -11,14 +11,14 @@ import (
 
 	"google.golang.org/grpc/test/bufconn"
 
-	"github.com/weir-io/weir/api/httpapi"
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/charge"
-	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/cluster"
 	"github.com/weir-io/weir/cluster/peer"
-	"github.com/weir-io/weir/internal/subsystem/member"
-	"github.com/weir-io/weir/internal/subsystem/watching"
+	"github.com/weir-io/weir/internal/api/httpapi"
+	"github.com/weir-io/weir/internal/base/clock"
+	"github.com/weir-io/weir/internal/limiter/charge"
+	"github.com/weir-io/weir/node/internal/subsystem/member"
+	"github.com/weir-io/weir/node/internal/subsystem/watching"
 	"github.com/weir-io/weir/ring"
 )
 

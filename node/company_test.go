@@ -14,20 +14,20 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/weir-io/weir/internal/policy"
+	"github.com/weir-io/weir/internal/policy/cases"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node/nodetest"
-	"github.com/weir-io/weir/policy"
-	"github.com/weir-io/weir/policy/cases"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-// Three nodes treat the requests of package policy/cases as its table wants, with clients known by
+// Three nodes treat the requests of package internal/policy/cases as its table wants, with clients known by
 // their records: each is explained at the time of its row, and a check now is counted by the
 // policies that the explanation names.
 func TestCompanyOnThreeNodes(t *testing.T) { bubble.Run(t, testCompanyOnThreeNodes) }
 
 func testCompanyOnThreeNodes(t *testing.T) {
-	const dir = "../policy/cases/testdata/"
+	const dir = "../internal/policy/cases/testdata/"
 	read := func(name string) string {
 		text, err := os.ReadFile(dir + name)
 		if err != nil {

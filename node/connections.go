@@ -6,9 +6,9 @@ import (
 	"runtime/debug"
 	"time"
 
+	"github.com/weir-io/weir/internal/api/connections"
 	"github.com/weir-io/weir/internal/attack/incidents"
-	"github.com/weir-io/weir/internal/base/connections"
-	"github.com/weir-io/weir/internal/subsystem"
+	"github.com/weir-io/weir/node/internal/subsystem"
 )
 
 // What one connection of a client takes of the memory, in bytes, with TLS, its buffers and its goroutines.

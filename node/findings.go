@@ -6,9 +6,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/weir-io/weir/internal/base/finding"
-	"github.com/weir-io/weir/internal/base/trouble"
-	"github.com/weir-io/weir/policy"
+	"github.com/weir-io/weir/internal/base/condition"
+	"github.com/weir-io/weir/internal/policy"
+	"github.com/weir-io/weir/internal/policy/finding"
 )
 
 // maxFindings bounds the doctor's notes on policies.
@@ -18,10 +18,10 @@ const maxFindings = 16
 type policyNotes struct {
 	mu    sync.Mutex
 	of    *policy.Snapshot
-	notes []trouble.Trouble
+	notes []condition.Trouble
 }
 
-func (p *policyNotes) get(active *policy.Snapshot) []trouble.Trouble {
+func (p *policyNotes) get(active *policy.Snapshot) []condition.Trouble {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if active == nil || active.SamePolicies(p.of) {
@@ -34,18 +34,18 @@ func (p *policyNotes) get(active *policy.Snapshot) []trouble.Trouble {
 			if len(p.notes) == maxFindings {
 				return p.notes
 			}
-			p.notes = append(p.notes, trouble.Trouble{Message: finding.Message, Details: f.String(), Note: true, Domains: []string{domain}, Since: now})
+			p.notes = append(p.notes, condition.Trouble{Message: finding.Message, Details: f.String(), Note: true, Domains: []string{domain}, Since: now})
 		}
 	}
 	return p.notes
 }
 
 // findings returns the doctor's notes on the policies, and those of the program that runs the node.
-func (n *instance) findings() []trouble.Trouble {
+func (n *instance) findings() []condition.Trouble {
 	all := slices.Clone(n.policyNotes.get(n.member.Store.Policies()))
 	if own := n.cfg.InProcess; own != nil && own.Notes != nil {
 		for _, note := range own.Notes() {
-			all = append(all, trouble.Trouble{Message: note.Message, Details: note.Details, Note: true, Since: note.Since})
+			all = append(all, condition.Trouble{Message: note.Message, Details: note.Details, Note: true, Since: note.Since})
 		}
 	}
 	return all

@@ -4,13 +4,13 @@ import (
 	"context"
 	"time"
 
+	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/internal/base/netstack"
-	"github.com/weir-io/weir/internal/base/trouble"
-	"github.com/weir-io/weir/internal/frontend/fallback"
+	"github.com/weir-io/weir/internal/limiter"
+	"github.com/weir-io/weir/internal/policy"
 	"github.com/weir-io/weir/internal/source/follow"
-	"github.com/weir-io/weir/internal/subsystem"
-	"github.com/weir-io/weir/limiter"
-	"github.com/weir-io/weir/policy"
+	"github.com/weir-io/weir/node/internal/fallback"
+	"github.com/weir-io/weir/node/internal/subsystem"
 )
 
 const (
@@ -26,7 +26,7 @@ func (n *instance) serveInProcess(ctx context.Context) {
 		return
 	}
 	if n.cfg.hasGossipKeys() && n.cfg.PeerAddr == netstack.Unbound {
-		n.log.Warn("this node has a secret for a cluster but no seeds, so it counts alone: give it addresses to join", trouble.UntilRestart)
+		n.log.Warn("this node has a secret for a cluster but no seeds, so it counts alone: give it addresses to join", condition.UntilRestart)
 	}
 	listener := n.cfg.InProcess.Link.AttachInto(n.grpc.CheckInto)
 	if f := n.fallback(); f != nil {
@@ -81,7 +81,7 @@ func (n *instance) warnOfSize(ctx context.Context) {
 		warned = isTooLarge()
 		if isNew {
 			n.log.Warn("the cluster has too many embedded nodes, and each talks to all others: run a separate cluster with weir serve",
-				"nodes", copies(), "most", mostCopies, trouble.While(isTooLarge))
+				"nodes", copies(), "most", mostCopies, condition.While(isTooLarge))
 		}
 	})
 }

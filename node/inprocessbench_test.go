@@ -10,11 +10,11 @@ import (
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/internal/base/inprocess"
 	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/limiter"
+	"github.com/weir-io/weir/internal/policy"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/internal/test/process"
 	"github.com/weir-io/weir/internal/test/turns"
-	"github.com/weir-io/weir/limiter"
-	"github.com/weir-io/weir/policy"
 )
 
 // BenchmarkInProcess divides the rate of an embedded node's client by that of its limiter, called directly. The node with seeds

@@ -7,23 +7,23 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/weir-io/weir/api/admin"
-	"github.com/weir-io/weir/api/grpcapi"
-	"github.com/weir-io/weir/clock"
-	"github.com/weir-io/weir/internal/base/advertise"
-	"github.com/weir-io/weir/internal/base/connections"
+	"github.com/weir-io/weir/internal/api/admin"
+	"github.com/weir-io/weir/internal/api/connections"
+	"github.com/weir-io/weir/internal/api/grpcapi"
+	"github.com/weir-io/weir/internal/base/clock"
+	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/internal/base/noverdict"
 	"github.com/weir-io/weir/internal/base/shed"
-	"github.com/weir-io/weir/internal/base/stateless"
-	"github.com/weir-io/weir/internal/base/trouble"
-	"github.com/weir-io/weir/internal/subsystem/member"
-	"github.com/weir-io/weir/internal/subsystem/regions"
-	"github.com/weir-io/weir/internal/subsystem/security"
-	"github.com/weir-io/weir/internal/subsystem/sources"
-	"github.com/weir-io/weir/internal/subsystem/storage"
-	"github.com/weir-io/weir/internal/subsystem/watching"
-	"github.com/weir-io/weir/limiter"
-	"github.com/weir-io/weir/rollout"
+	"github.com/weir-io/weir/internal/limiter"
+	"github.com/weir-io/weir/internal/membership/advertise"
+	"github.com/weir-io/weir/internal/membership/stateless"
+	"github.com/weir-io/weir/internal/rollout"
+	"github.com/weir-io/weir/node/internal/subsystem/member"
+	"github.com/weir-io/weir/node/internal/subsystem/regions"
+	"github.com/weir-io/weir/node/internal/subsystem/security"
+	"github.com/weir-io/weir/node/internal/subsystem/sources"
+	"github.com/weir-io/weir/node/internal/subsystem/storage"
+	"github.com/weir-io/weir/node/internal/subsystem/watching"
 )
 
 // How long the steps of Close may take. They leave the last snapshot 2 s or more of the 30 s after
@@ -48,7 +48,7 @@ type instance struct {
 	metrics *registry
 
 	// troubles is filled by the warnings of log.
-	troubles    *trouble.List
+	troubles    *condition.List
 	policyNotes policyNotes
 	refusals    *noverdict.Tally
 
@@ -86,7 +86,7 @@ type instance struct {
 // startInstance starts an instance. cfg is valid, and has a logger and a registry.
 func startInstance(ctx context.Context, cfg Config, kept *statelessState, openStore storage.StoreOpener, fail func(error)) (*instance, error) {
 	n := &instance{cfg: cfg, done: make(chan struct{}), fail: fail, kept: kept, openStore: openStore, startOver: make(chan stateless.Restart, 1)}
-	n.log, n.troubles = trouble.Attach(cfg.Logger)
+	n.log, n.troubles = condition.Attach(cfg.Logger)
 	n.refusals = noverdict.New(n.log)
 	var system *clock.System
 	if n.cfg.Clock == nil {

@@ -10,10 +10,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/internal/base/netstack"
-	"github.com/weir-io/weir/internal/base/trouble"
-	"github.com/weir-io/weir/internal/subsystem/storage"
-	"github.com/weir-io/weir/policystore/probation"
+	"github.com/weir-io/weir/node/internal/subsystem/storage"
+	"github.com/weir-io/weir/policystore/crashloop"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -54,7 +54,7 @@ func start(ctx context.Context, cfg Config, openStore storage.StoreOpener) (*Nod
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	cfg.Logger, _ = trouble.Attach(cfg.Logger)
+	cfg.Logger, _ = condition.Attach(cfg.Logger)
 	cfg.Version = cmp.Or(cfg.Version, buildVersion())
 	if cfg.Registry == nil {
 		cfg.Registry = prometheus.NewRegistry()
@@ -132,7 +132,7 @@ func (n *Node) ReportCrashes() error {
 	if dir == nil {
 		return nil
 	}
-	return probation.ReportCrashes(dir.ProbationFile())
+	return crashloop.ReportCrashes(dir.ProbationFile())
 }
 
 // Close drains the node, answers what it took, leaves the table and stops. It

@@ -4,10 +4,10 @@ import (
 	"context"
 	"net"
 
+	"github.com/weir-io/weir/internal/base/condition"
+	"github.com/weir-io/weir/internal/base/listen"
 	"github.com/weir-io/weir/internal/base/loopback"
-	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/watch/profiling"
-	"github.com/weir-io/weir/listen"
 )
 
 // maxDebugConnections bounds the connections of the listener of profiles.
@@ -26,11 +26,11 @@ func (n *instance) serveProfiles(ctx context.Context) error {
 	if host, _, _ := net.SplitHostPort(n.cfg.DebugAddr); loopback.Host(host) {
 		n.log.Info("serving profiles", "addr", n.addr.Debug)
 	} else {
-		n.log.Warn("serving profiles beyond loopback, without TLS or credentials", "addr", n.addr.Debug, trouble.UntilRestart)
+		n.log.Warn("serving profiles beyond loopback, without TLS or credentials", "addr", n.addr.Debug, condition.UntilRestart)
 	}
 	n.wg.Go(func() {
 		if err := profiling.Serve(ctx, listen.Limit(l, maxDebugConnections)); err != nil {
-			n.log.Warn("profiles are served no longer", "err", err, trouble.UntilRestart)
+			n.log.Warn("profiles are served no longer", "err", err, condition.UntilRestart)
 		}
 	})
 	return nil

@@ -7,29 +7,29 @@ import (
 	"runtime"
 	"slices"
 
-	"github.com/weir-io/weir/api/admin"
-	"github.com/weir-io/weir/api/admission"
-	"github.com/weir-io/weir/api/decide"
-	"github.com/weir-io/weir/api/envoy"
-	"github.com/weir-io/weir/api/grpcapi"
-	"github.com/weir-io/weir/api/httpapi"
-	"github.com/weir-io/weir/api/openapi"
-	"github.com/weir-io/weir/api/resp"
-	"github.com/weir-io/weir/internal/base/fairqueue"
-	"github.com/weir-io/weir/internal/base/trouble"
-	"github.com/weir-io/weir/internal/frontend/authapi"
-	"github.com/weir-io/weir/internal/frontend/gubernator"
-	"github.com/weir-io/weir/internal/frontend/ownerhint"
-	"github.com/weir-io/weir/internal/frontend/settle"
-	"github.com/weir-io/weir/internal/frontend/ui"
+	"github.com/weir-io/weir/internal/api/admin"
+	"github.com/weir-io/weir/internal/api/admission"
+	"github.com/weir-io/weir/internal/api/authapi"
+	"github.com/weir-io/weir/internal/api/decide"
+	"github.com/weir-io/weir/internal/api/envoy"
+	"github.com/weir-io/weir/internal/api/fairqueue"
+	"github.com/weir-io/weir/internal/api/grpcapi"
+	"github.com/weir-io/weir/internal/api/gubernator"
+	"github.com/weir-io/weir/internal/api/httpapi"
+	"github.com/weir-io/weir/internal/api/openapi"
+	"github.com/weir-io/weir/internal/api/ownerhint"
+	"github.com/weir-io/weir/internal/api/resp"
+	"github.com/weir-io/weir/internal/base/condition"
+	"github.com/weir-io/weir/internal/dashboard"
+	"github.com/weir-io/weir/internal/limiter"
+	"github.com/weir-io/weir/internal/membership/settle"
+	"github.com/weir-io/weir/internal/policy"
+	"github.com/weir-io/weir/internal/policy/document"
+	"github.com/weir-io/weir/internal/rollout"
 	"github.com/weir-io/weir/internal/security/certs"
+	"github.com/weir-io/weir/internal/storage/snapshot"
 	"github.com/weir-io/weir/internal/watch/label"
-	"github.com/weir-io/weir/limiter"
-	"github.com/weir-io/weir/policy"
-	"github.com/weir-io/weir/policy/document"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
-	"github.com/weir-io/weir/rollout"
-	"github.com/weir-io/weir/snapshot"
 )
 
 // A service is the gRPC, HTTP or Redis server.
@@ -134,7 +134,7 @@ func (n *instance) mountOperations(grpc *grpcapi.Server, http *httpapi.Server, g
 	audit.Mount(http)
 	n.watching.API.Mount(http)
 	http.HandleBodiless(openapi.Path, openapi.Methods())
-	http.HandlePages(ui.Path, ui.New(ui.Config{
+	http.HandlePages(dashboard.Path, dashboard.New(dashboard.Config{
 		NodeID: n.ID(), Version: c.Version, Guard: n.security.Guard, Provider: n.security.CodeFlow, Gate: gate,
 		Watch: n.watching.API, Admin: n.admin, Limiter: n.limiter, Members: m.Cluster, Regions: n.regions.Links,
 		Policies: m.Store.Policies, Records: m.Store.Records, Quarantined: m.Store.Quarantined,
@@ -195,6 +195,6 @@ func (n *instance) served(err error) {
 	if err == nil {
 		return
 	}
-	n.log.Error("an API server stopped unexpectedly", "err", err, trouble.UntilRestart)
+	n.log.Error("an API server stopped unexpectedly", "err", err, condition.UntilRestart)
 	n.fail(err)
 }

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/weir-io/weir/internal/storage/snapshot"
+	"github.com/weir-io/weir/internal/storage/snapshot/file"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/internal/test/volume"
@@ -15,8 +17,6 @@ import (
 	"github.com/weir-io/weir/policystore"
 	"github.com/weir-io/weir/policystore/state"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
-	"github.com/weir-io/weir/snapshot"
-	"github.com/weir-io/weir/snapshot/file"
 )
 
 // replayed waits until nodes know what every key had used before they were started.

@@ -5,15 +5,15 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/weir-io/weir/clock"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/clock"
+	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/internal/storage/statefile"
-	"github.com/weir-io/weir/internal/subsystem/member"
-	"github.com/weir-io/weir/internal/subsystem/regions"
-	"github.com/weir-io/weir/internal/subsystem/security"
-	"github.com/weir-io/weir/internal/subsystem/sources"
-	"github.com/weir-io/weir/internal/subsystem/storage"
-	"github.com/weir-io/weir/internal/subsystem/watching"
+	"github.com/weir-io/weir/node/internal/subsystem/member"
+	"github.com/weir-io/weir/node/internal/subsystem/regions"
+	"github.com/weir-io/weir/node/internal/subsystem/security"
+	"github.com/weir-io/weir/node/internal/subsystem/sources"
+	"github.com/weir-io/weir/node/internal/subsystem/storage"
+	"github.com/weir-io/weir/node/internal/subsystem/watching"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -111,11 +111,11 @@ func (n *instance) serve() error {
 	}
 	if n.cfg.Stateless && n.cfg.unguarded() && n.cfg.Auth == "" && n.security.Certs.ServesClients() {
 		n.log.Warn("this node has a certificate, but other machines can call it without credentials: give --oidc-issuer, "+
-			"or --auth off if that is meant", trouble.UntilRestart)
+			"or --auth off if that is meant", condition.UntilRestart)
 	}
 	if _, lacksKeys := n.cfg.exposedWithoutKeys(); lacksKeys {
 		n.log.Warn("this stateless cluster has no secret, so it merges with any other that it meets: "+
-			"give each service and environment its own --gossip-keys", trouble.UntilRestart, trouble.Note)
+			"give each service and environment its own --gossip-keys", condition.UntilRestart, condition.Note)
 	}
 	n.log.Info("node started", "node", n.ID(), "boot", n.member.Self.Boot,
 		"grpc", n.addr.GRPC, "http", n.addr.HTTP, "peers", n.addr.Peer, "gossip", n.addr.Gossip)

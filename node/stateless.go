@@ -14,14 +14,14 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/base/await"
-	"github.com/weir-io/weir/internal/base/stateless"
-	"github.com/weir-io/weir/internal/base/trouble"
-	"github.com/weir-io/weir/internal/frontend/fallback"
+	"github.com/weir-io/weir/internal/base/condition"
+	"github.com/weir-io/weir/internal/base/listen"
+	"github.com/weir-io/weir/internal/membership/stateless"
+	"github.com/weir-io/weir/internal/policy/document"
 	"github.com/weir-io/weir/internal/security/keyring"
 	"github.com/weir-io/weir/internal/source/follow"
 	"github.com/weir-io/weir/internal/watch/totals"
-	"github.com/weir-io/weir/listen"
-	"github.com/weir-io/weir/policy/document"
+	"github.com/weir-io/weir/node/internal/fallback"
 )
 
 const (
@@ -159,7 +159,7 @@ func logStartOver(cfg *Config, why stateless.Restart) {
 	at := time.Now()
 	cfg.Logger.Warn("this stateless node has started over, and has dropped its counts, permits, reservations and manual changes",
 		"reason", why.Reason, "cause", cause, "old_cluster", why.Cluster,
-		trouble.While(func() bool { return time.Since(at) < startOverNoteTime }), trouble.Note)
+		condition.While(func() bool { return time.Since(at) < startOverNoteTime }), condition.Note)
 }
 
 // startNext starts the next instance. It tries until that succeeds or ctx ends.
@@ -173,7 +173,7 @@ func (n *Node) startNext(ctx context.Context, cfg Config, kept *statelessState) 
 		}
 		if ctx.Err() == nil {
 			n.restarting.Store(new(fmt.Errorf("%w, and has failed to start: %w", errStartingOver, err)))
-			cfg.Logger.Error("this stateless node cannot start again, and keeps trying", "err", err, trouble.Repeats)
+			cfg.Logger.Error("this stateless node cannot start again, and keeps trying", "err", err, condition.Repeats)
 		}
 		_ = await.Sleep(ctx, restartPause) // the loop checks ctx
 	}

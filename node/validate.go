@@ -11,18 +11,18 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/cluster/gossip"
+	"github.com/weir-io/weir/internal/base/bounds"
+	"github.com/weir-io/weir/internal/base/listen"
 	"github.com/weir-io/weir/internal/base/loopback"
 	"github.com/weir-io/weir/internal/security/audit"
 	"github.com/weir-io/weir/internal/security/certs"
 	"github.com/weir-io/weir/internal/security/jwks"
 	"github.com/weir-io/weir/internal/security/login"
 	"github.com/weir-io/weir/internal/security/usertoken"
+	"github.com/weir-io/weir/internal/storage/snapshot/location"
 	"github.com/weir-io/weir/internal/watch/cost"
 	"github.com/weir-io/weir/internal/watch/tracing"
-	"github.com/weir-io/weir/listen"
-	"github.com/weir-io/weir/snapshot/location"
 )
 
 // Bounds of settings.

@@ -10,7 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/base/clock"
 	"github.com/weir-io/weir/internal/security/audit/chain"
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/policystore/state"

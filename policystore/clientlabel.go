@@ -1,7 +1,7 @@
 package policystore
 
 import (
-	"github.com/weir-io/weir/policy/records"
+	"github.com/weir-io/weir/internal/policy/records"
 	"github.com/weir-io/weir/policystore/history"
 )
 

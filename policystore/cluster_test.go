@@ -15,15 +15,15 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/base/clock"
+	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/internal/base/netstack"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/policy"
+	"github.com/weir-io/weir/internal/policy/document"
 	"github.com/weir-io/weir/internal/security/seal"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/internal/test/suite"
 	"github.com/weir-io/weir/internal/test/volume"
-	"github.com/weir-io/weir/policy"
-	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policystore/datadir"
 	"github.com/weir-io/weir/policystore/raftdisk"
 	"github.com/weir-io/weir/policystore/raftnet"
@@ -106,7 +106,7 @@ func (c *testCluster) tryStart(id, path string) (*testNode, error) {
 	if err != nil {
 		return nil, err
 	}
-	log, _ := trouble.Attach(slog.New(slog.NewTextHandler(c.t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})))
+	log, _ := condition.Attach(slog.New(slog.NewTextHandler(c.t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})))
 	n := &testNode{id: id, addr: l.Addr().String(), path: path, c: c}
 	if path != "" {
 		if n.dir, err = datadir.OpenSealed(path, id, c.keys[id]); err != nil {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/internal/security/seal"
 	"github.com/weir-io/weir/policystore/datadir"
 	"github.com/weir-io/weir/policystore/raftdisk"
@@ -42,7 +42,7 @@ func (l guardedLog) GetLog(index uint64, entry *raft.Log) error {
 	l.streams.Cut()
 	s := l.store
 	if why := unusableLog(s.cfg.Dir, err); s.damaged.CompareAndSwap(nil, &why) {
-		s.log.Error("the log is stopped", "err", why, trouble.UntilRestart)
+		s.log.Error("the log is stopped", "err", why, condition.UntilRestart)
 		s.news.Send()
 		s.cfg.OnDamage(why)
 	}

@@ -17,7 +17,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/policystore/raftdisk"
@@ -339,7 +339,7 @@ func TestASlowDiskIsATrouble(t *testing.T) { bubble.Run(t, testASlowDiskIsATroub
 func testASlowDiskIsATrouble(t *testing.T) {
 	c, disks := faulty(t)
 	n := c.voters(1)[0]
-	_, troubles := trouble.Attach(n.log)
+	_, troubles := condition.Attach(n.log)
 	for i, name := range []string{"a", "b", "c"} {
 		if got := troubles.All(); len(got) > 0 {
 			t.Errorf("got the troubles %v after %d slow writes", got, i)

@@ -8,6 +8,9 @@
 // refused. The Store dates changes by the Clock of its Config; timeouts use the runtime's
 // clock.
 //
-// Package state has the state that the entries of the log produce, package inforce
+// Package state has the state that the entries of the log produce, package active
 // compiles it, and package datadir has the data directory.
+//
+// This package and those below it are not an API: they may change in any release. Programs use the packages
+// client and node.
 package policystore

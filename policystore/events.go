@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/policystore/state"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -90,7 +90,7 @@ func (s *Store) tellRollout(e Event, r *weirv1.Rollout) {
 
 // tell logs an event, as "rollout started", and passes it on.
 func (s *Store) tell(e Event, level slog.Level, attrs ...any) {
-	s.log.Log(context.Background(), level, e.Kind+" "+e.Action, append(attrs, "actor", e.Actor, "reason", e.Reason, trouble.Event)...)
+	s.log.Log(context.Background(), level, e.Kind+" "+e.Action, append(attrs, "actor", e.Actor, "reason", e.Reason, condition.Event)...)
 	if s.cfg.OnEvent != nil {
 		s.cfg.OnEvent(e)
 	}

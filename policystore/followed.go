@@ -4,8 +4,8 @@ import (
 	"context"
 	"strings"
 
+	"github.com/weir-io/weir/internal/policy/document"
 	"github.com/weir-io/weir/internal/security/audit/chain"
-	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policystore/state"
 )
 

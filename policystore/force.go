@@ -7,34 +7,34 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weir-io/weir/broadcast"
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/base/trouble"
-	"github.com/weir-io/weir/policystore/inforce"
-	"github.com/weir-io/weir/policystore/probation"
+	"github.com/weir-io/weir/internal/base/broadcast"
+	"github.com/weir-io/weir/internal/base/condition"
+	"github.com/weir-io/weir/policystore/active"
+	"github.com/weir-io/weir/policystore/crashloop"
 	"github.com/weir-io/weir/policystore/state"
 )
 
 // startInForce puts the last-good bundle in force, or an empty set if no bundle can be read.
 func (s *Store) startInForce() error {
-	empty, err := inforce.Empty()
+	empty, err := active.Empty()
 	if err != nil {
 		return err
 	}
 	s.force.Store(empty)
 	s.past.time = s.cfg.Clock.Now()
-	s.compiler = inforce.NewCompiler(inforce.Config{
+	s.compiler = active.NewCompiler(active.Config{
 		NodeID: s.cfg.NodeID, Snapshots: s.cfg.Snapshots, Admit: s.admit, Compiled: s.compiled, Protocol: s.cfg.Protocol,
 		ClientLabel: s.clientLabel, BeforeCompile: s.cfg.beforeCompile, Log: s.log, Stateless: s.cfg.Stateless,
 	})
 	if s.cfg.Dir == nil {
 		return nil
 	}
-	s.probation = probation.Open(s.cfg.Dir.ProbationFile(), s.log)
+	s.probation = crashloop.Open(s.cfg.Dir.ProbationFile(), s.log)
 	st, err := readBundle(s.cfg.Dir)
 	if err != nil {
 		s.log.Error("last-good policies are lost: none are active until the log is read", "err", err,
-			trouble.While(func() bool { return !s.applied.Load().Founded() }))
+			condition.While(func() bool { return !s.applied.Load().Founded() }))
 		return nil
 	}
 	if st == nil {
@@ -155,7 +155,7 @@ func (s *Store) activate(st *state.State) {
 }
 
 // enforce puts the policies of a state in force in place of what was.
-func (s *Store) enforce(was *inforce.Set, st *state.State) {
+func (s *Store) enforce(was *active.Set, st *state.State) {
 	at := s.cfg.Clock.Now()
 	now := s.compiler.Build(was, st.WithNewerRegions(s.Regions()), at)
 	s.force.Store(now)
@@ -165,7 +165,7 @@ func (s *Store) enforce(was *inforce.Set, st *state.State) {
 		level = slog.LevelDebug
 	}
 	s.log.Log(context.Background(), level, "policies are active", "policy_version", st.Version, "documents", len(now.Docs), "policy_hash", now.Snapshot.Hash,
-		trouble.Event)
+		condition.Event)
 	for _, q := range now.Quarantined {
 		if slices.Contains(was.Quarantined, q) {
 			continue
@@ -175,7 +175,7 @@ func (s *Store) enforce(was *inforce.Set, st *state.State) {
 			follows = "the node is not ready, and refuses checks of the domain"
 		}
 		s.log.Error("a document cannot be activated here: "+follows, "domain", q.Domain, "version", q.Version, "err", q.Reason,
-			trouble.While(func() bool { return slices.Contains(s.force.Load().Quarantined, q) }), trouble.Alert("Quarantined"))
+			condition.While(func() bool { return slices.Contains(s.force.Load().Quarantined, q) }), condition.Alert("Quarantined"))
 	}
 	s.tellExpired(was.Emergencies, at, st.Version)
 }
@@ -195,16 +195,16 @@ func (s *Store) keep() {
 		if s.cfg.Dir == nil || !st.Founded() {
 			continue
 		}
-		trouble.End(s.log, &s.unsaved) // what still fails is logged again
+		condition.End(s.log, &s.unsaved) // what still fails is logged again
 		if err := s.cfg.Dir.SetClusterID(st.Identity.Name()); err != nil {
 			s.log.Error("the cluster's id is not saved: a restart would not notice another cluster's log", "err", err,
-				trouble.Until(&s.unsaved), trouble.Alert("DataDirUnusable"))
+				condition.Until(&s.unsaved), condition.Alert("DataDirUnusable"))
 			continue
 		}
 		if s.mayVote() {
 			if err := s.keepVotes(); err != nil {
 				s.log.Warn("this node votes, but will not after a restart until its log has caught up again", "err", err,
-					trouble.Until(&s.unsaved), trouble.Alert("DataDirUnusable"))
+					condition.Until(&s.unsaved), condition.Alert("DataDirUnusable"))
 			}
 		}
 		began := time.Now()
@@ -214,7 +214,7 @@ func (s *Store) keep() {
 		good.Audit = st.Audit.Bare()
 		if err := writeBundle(s.cfg.Dir, &good); err != nil {
 			s.log.Warn("last-good policies are not saved: after a restart without quorum this node serves older ones", "err", err,
-				trouble.Until(&s.unsaved), trouble.Alert("DataDirUnusable"))
+				condition.Until(&s.unsaved), condition.Alert("DataDirUnusable"))
 		}
 		// With many records the bundle is large. Of changes that follow each other closely, the
 		// last one is saved.
@@ -235,7 +235,7 @@ func (s *Store) ours(log state.Identity) bool {
 	}
 	err := fmt.Errorf("the data dir belongs to cluster %s, but the members that this node met to cluster %s: join members of %s or give another --data-dir", s.home, log.Name(), s.home)
 	if s.foreign.Swap(&err) == nil {
-		s.log.Error("nothing of this log is applied", "err", err, trouble.UntilRestart, trouble.Alert("NotReady"))
+		s.log.Error("nothing of this log is applied", "err", err, condition.UntilRestart, condition.Alert("NotReady"))
 		s.news.Send()
 	}
 	return false

@@ -9,8 +9,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/weir-io/weir/broadcast"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/broadcast"
+	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/policystore/state"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
@@ -34,13 +34,13 @@ func (m *machine) Apply(entry *raft.Log) (result any) {
 		if r := recover(); r != nil {
 			m.quarantined.Add(1)
 			m.log.Error("log entry quarantined: applying it panicked", "index", entry.Index, "panic", r, "stack", string(debug.Stack()),
-				trouble.Event)
+				condition.Event)
 			result = before.Refuse(state.ErrQuarantined, "entry %d broke the state machine and was skipped: %v", entry.Index, r)
 		}
 	}()
 	after, res := before.Apply(state.Position{Index: entry.Index, Term: entry.Term}, entry.Data)
 	if err := res.Err(); errors.Is(err, state.ErrUnknown) {
-		m.log.Warn("log entry skipped", "index", entry.Index, "reason", err, trouble.Event)
+		m.log.Warn("log entry skipped", "index", entry.Index, "reason", err, condition.Event)
 	}
 	if after.Version > before.Version && res.Err() == nil {
 		m.changes.WithLabelValues(weirv1.Word(after.History[len(after.History)-1].Kind)).Inc()

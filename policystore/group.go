@@ -11,7 +11,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 
-	"github.com/weir-io/weir/collapse"
+	"github.com/weir-io/weir/internal/base/collapse"
 	"github.com/weir-io/weir/internal/storage/migrate"
 	"github.com/weir-io/weir/policystore/datadir"
 	"github.com/weir-io/weir/policystore/raftdisk"

@@ -6,8 +6,8 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/weir-io/weir/clock"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/clock"
+	"github.com/weir-io/weir/internal/base/condition"
 )
 
 // How a disk is found to hang or to fail.
@@ -66,7 +66,7 @@ func (w *slowWrites) record(log *slog.Logger) {
 	*w = slowWrites{w[1], w[2], now}
 	if now.Sub(w[0]) < time.Minute {
 		log.Warn("writes to the data dir take over half a second: changes and drains are slow, and may run out of time",
-			trouble.While(func() bool { return time.Since(now) < 2*time.Minute }), trouble.Alert("DiskFails"))
+			condition.While(func() bool { return time.Since(now) < 2*time.Minute }), condition.Alert("DiskFails"))
 	}
 }
 
@@ -78,7 +78,7 @@ func (s *Store) diskFails(err error) {
 		s.disk.Store(&err)
 		s.group.streams.Refuse(true)
 		s.log.Error("raft's connections are closed until the disk takes writes: another voter has to lead", "err", err,
-			trouble.While(func() bool { return s.disk.Load() != nil }), trouble.Alert("DiskFails"))
+			condition.While(func() bool { return s.disk.Load() != nil }), condition.Alert("DiskFails"))
 	case err == nil && was != nil:
 		s.disk.Store(nil)
 		s.group.streams.Refuse(false)

@@ -10,8 +10,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/weir-io/weir/internal/base/clustersecret"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
+	"github.com/weir-io/weir/internal/security/clustersecret"
 	"github.com/weir-io/weir/policystore/raftnet"
 	"github.com/weir-io/weir/policystore/state"
 )
@@ -84,7 +84,7 @@ func (s *Store) takeLead() {
 		}
 		if s.ctx.Err() == nil && r.State() == raft.Leader && !errors.Is(err, errDisk) {
 			s.log.Warn("elected, but earlier entries are not applied yet", "term", term, "err", err,
-				trouble.Repeats, trouble.Alert("NoLeader"))
+				condition.Repeats, condition.Alert("NoLeader"))
 		}
 		retry := time.NewTimer(leadRetry)
 		select {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/weir-io/weir/collapse"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/collapse"
+	"github.com/weir-io/weir/internal/base/condition"
 )
 
 // A raftLog passes raft's log lines on to slog, one level lower, and holds repeated ones back:
@@ -48,7 +48,7 @@ func (r raftLog) Accept(_ string, level hclog.Level, msg string, args ...any) {
 	for i := 0; i+1 < len(args); i += 2 {
 		attrs = append(attrs, slog.String(fmt.Sprint(args[i]), written(args[i+1])))
 	}
-	r.log.LogAttrs(ctx, to, "raft: "+msg, append(attrs, trouble.Repeats)...)
+	r.log.LogAttrs(ctx, to, "raft: "+msg, append(attrs, condition.Repeats)...)
 }
 
 // written formats a value at once: raft passes pointers to values that it changes later.

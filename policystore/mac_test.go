@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/internal/test/bubble"
-	"github.com/weir-io/weir/policystore/inforce"
+	"github.com/weir-io/weir/policystore/active"
 )
 
 func TestMACsAreSecretBeforeTheFirstPolicy(t *testing.T) {
@@ -12,7 +12,7 @@ func TestMACsAreSecretBeforeTheFirstPolicy(t *testing.T) {
 }
 
 func testMACsAreSecretBeforeTheFirstPolicy(t *testing.T) {
-	empty, err := inforce.Empty()
+	empty, err := active.Empty()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/weir-io/weir/policy"
+	"github.com/weir-io/weir/internal/policy"
 	"github.com/weir-io/weir/policystore/state"
 )
 

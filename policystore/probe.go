@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/weir-io/weir/internal/base/quorum"
+	"github.com/weir-io/weir/internal/membership/quorum"
 	"github.com/weir-io/weir/policystore/raftnet"
 	"github.com/weir-io/weir/ring"
 )

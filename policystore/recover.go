@@ -12,7 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/weir-io/weir/internal/base/lineage"
+	"github.com/weir-io/weir/internal/membership/lineage"
 	"github.com/weir-io/weir/internal/security/seal"
 	"github.com/weir-io/weir/internal/storage/migrate"
 	"github.com/weir-io/weir/policystore/datadir"

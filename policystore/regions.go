@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/weir-io/weir/broadcast"
+	"github.com/weir-io/weir/internal/base/broadcast"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

@@ -15,10 +15,10 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/policy/document"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/slow"
-	"github.com/weir-io/weir/policy/document"
-	"github.com/weir-io/weir/policystore/inforce"
+	"github.com/weir-io/weir/policystore/active"
 	"github.com/weir-io/weir/policystore/state"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
@@ -182,7 +182,7 @@ func testDocumentsThatAMemberMisreads(t *testing.T) {
 	c.protocol = protocol.Load
 	n := c.lone("")
 	docs := []Document{{Text: "domain: web\npolicies:\n  - {name: a, match: {a:b: c}, key: [], limits: [{algorithm: token_bucket, rate: 1/s}]}\n"}}
-	emergency, err := inforce.StartEmergency("flood", time.Hour, docs, nil)
+	emergency, err := active.StartEmergency("flood", time.Hour, docs, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -210,7 +210,7 @@ func testEmergencyEndsAfterARestartWithoutQuorum(t *testing.T) {
 	c, now := newTestCluster(t), &setClock{}
 	c.clock = now
 	nodes := c.voters(2)
-	flood, err := inforce.StartEmergency("flood", time.Hour, []Document{documentOf("shop", "tight")}, nil)
+	flood, err := active.StartEmergency("flood", time.Hour, []Document{documentOf("shop", "tight")}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,16 +12,16 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/weir-io/weir/broadcast"
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/base/broadcast"
+	"github.com/weir-io/weir/internal/base/clock"
+	"github.com/weir-io/weir/internal/policy"
+	"github.com/weir-io/weir/internal/policy/document"
+	"github.com/weir-io/weir/internal/policy/records"
 	"github.com/weir-io/weir/internal/security/auth"
-	"github.com/weir-io/weir/policy"
-	"github.com/weir-io/weir/policy/document"
-	"github.com/weir-io/weir/policy/records"
+	"github.com/weir-io/weir/policystore/active"
+	"github.com/weir-io/weir/policystore/crashloop"
 	"github.com/weir-io/weir/policystore/datadir"
-	"github.com/weir-io/weir/policystore/inforce"
-	"github.com/weir-io/weir/policystore/probation"
 	"github.com/weir-io/weir/policystore/raftdisk"
 	"github.com/weir-io/weir/policystore/state"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -39,7 +39,7 @@ type (
 	// A Result is the versions after a change.
 	Result = state.Result
 	// A Quarantined is a document that a node cannot put in force.
-	Quarantined = inforce.Quarantined
+	Quarantined = active.Quarantined
 )
 
 var (
@@ -173,7 +173,7 @@ type Store struct {
 	applied     atomic.Pointer[state.State] // stored by the state machine only
 	quarantined atomic.Uint64               // entries whose application panicked
 	table       atomic.Pointer[ring.Table]  // stored by deliver only, once it runs
-	force       atomic.Pointer[inforce.Set] // stored by activate only
+	force       atomic.Pointer[active.Set]  // stored by activate only
 	principals  atomic.Pointer[auth.Table]  // stored by the state machine only, once it runs
 	informed    atomic.Bool                 // principals are of the bundle, or the log has caught up
 	tried       atomic.Uint64               // newest policy version activate has dealt with
@@ -192,9 +192,9 @@ type Store struct {
 	unsaved   chan struct{}    // the directory lags; closed when deliver and activate ended
 	watch     chan raft.Observation
 
-	probation *probation.List        // nil without a directory
+	probation *crashloop.List        // nil without a directory
 	changes   *prometheus.CounterVec // by kind
-	compiler  *inforce.Compiler      // used only while work or loops is not done
+	compiler  *active.Compiler       // used only while work or loops is not done
 	propose   chan struct{}          // holds one token: changes of policies are checked and appended one by one
 	notes     chan struct{}          // holds a token for each note that raft has not answered
 	noting    chan struct{}          // holds a token for each note of this node that is on its way to the leader

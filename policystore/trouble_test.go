@@ -15,12 +15,12 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/policy/document"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/errtest"
-	"github.com/weir-io/weir/policy/document"
+	"github.com/weir-io/weir/policystore/active"
 	"github.com/weir-io/weir/policystore/datadir"
 	"github.com/weir-io/weir/policystore/history"
-	"github.com/weir-io/weir/policystore/inforce"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 )
@@ -309,7 +309,7 @@ func testEmergencies(t *testing.T) {
 	}
 	start := func(name string, lasts time.Duration, docs []Document, bypass ...string) error {
 		t.Helper()
-		ch, err := inforce.StartEmergency(name, lasts, docs, bypass)
+		ch, err := active.StartEmergency(name, lasts, docs, bypass)
 		if err != nil {
 			return err
 		}
@@ -330,7 +330,7 @@ func testEmergencies(t *testing.T) {
 		"runs already":   start("flood", time.Hour, []Document{documentOf("shop", "tight")}),
 		"no such policy": start("x", time.Hour, nil, "shop/none"),
 		"1 s to 7 days":  start("x", 8*24*time.Hour, nil, "shop/a"),
-		"does not run":   second(nodes[0].Apply(within(t, long), inforce.EndEmergency("x"))),
+		"does not run":   second(nodes[0].Apply(within(t, long), active.EndEmergency("x"))),
 	} {
 		if !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), name) {
 			t.Errorf("got %v, want %q", err, name)

@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/base/await"
+	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/internal/base/format"
-	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/billing/terms"
-	"github.com/weir-io/weir/internal/source/patch"
-	"github.com/weir-io/weir/policy/records"
+	"github.com/weir-io/weir/internal/policy/patch"
+	"github.com/weir-io/weir/internal/policy/records"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -91,7 +91,7 @@ func (s *Store) watchUpgrade() {
 	await.Loop(s.ctx, time.After, historiesEvery, func() {
 		term := s.Term()
 		if term == doneIn || !s.Leading() || !s.keepsHistory() {
-			trouble.End(s.log, &doneIn)
+			condition.End(s.log, &doneIn)
 			return
 		}
 		switch done, err := s.beginHistories(s.ctx); {
@@ -100,7 +100,7 @@ func (s *Store) watchUpgrade() {
 		case err != nil && s.ctx.Err() == nil && term != warnedIn:
 			warnedIn = term
 			s.log.Warn("the billing periods of records that expire were not stored, and are tried again", "err", err,
-				trouble.Until(&doneIn))
+				condition.Until(&doneIn))
 		}
 	})
 }

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/policystore/raftdisk"
 	"github.com/weir-io/weir/policystore/raftnet"
 	"github.com/weir-io/weir/ring"
@@ -39,7 +39,7 @@ func (s *Store) startVotes(fresh bool, mark *raftdisk.Mark) (func() raftnet.Trus
 	case mark.Restored():
 		meanwhile, s.restored = raftnet.Restored, true
 		s.log.Warn("raft's log was copied or restored from a backup: until it has caught up, this node votes only if all voters respond",
-			"if_a_voter_is_lost_remove", mark.RestoredFile(), trouble.While(func() bool { return !s.mayVote() }))
+			"if_a_voter_is_lost_remove", mark.RestoredFile(), condition.While(func() bool { return !s.mayVote() }))
 	default:
 		s.votes.Store(true)
 	}

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/billing/terms"
+	"github.com/weir-io/weir/internal/policy/records"
 	"github.com/weir-io/weir/internal/security/auth"
-	"github.com/weir-io/weir/policy/records"
 	"github.com/weir-io/weir/policystore/state"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"

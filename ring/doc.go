@@ -5,6 +5,8 @@
 // hashing; what routes is never that computation but the table the cluster has
 // committed, told apart by its epoch.
 //
+// This package is not an API: it may change in any release. Programs use the packages client and node.
+//
 // Tables are immutable once made and safe to share. The package does no I/O,
 // reads no clock and starts no goroutine.
 package ring

@@ -5,18 +5,18 @@ REGION_SEEDS ?= 2
 
 .PHONY: sim
 sim: ## Faults: the protocol in virtual time: SEEDS (20) seeds of each kind of run, and every rule broken once
-	$(GO) test -tags slow ./chaos/sim -v -seeds=$(SEEDS) -region-seeds=$(REGION_SEEDS) -timeout=2h
+	$(GO) test -tags slow ./cluster/internal/sim -v -seeds=$(SEEDS) -region-seeds=$(REGION_SEEDS) -timeout=2h
 
 SCENARIO ?=
 DRIVER   ?= proc
 
 .PHONY: chaos
 chaos: ## Faults: real processes that are killed, stopped and cut off, judged by an oracle: all scenarios, or SCENARIO=13; DRIVER=compose in containers
-	$(GO) run ./chaos -run='$(SCENARIO)' -driver='$(DRIVER)'
+	$(GO) run ./internal/test/chaos -run='$(SCENARIO)' -driver='$(DRIVER)'
 
 .PHONY: chaos-smoke
 chaos-smoke: ## Faults: the same, briefly: a kill, two nodes cut off, a rolling restart; fails only for bounds that hold at any speed
-	$(GO) run ./chaos -short -firm -rate=200 -run=1,4,13
+	$(GO) run ./internal/test/chaos -short -firm -rate=200 -run=1,4,13
 
 DRILL ?=
 
@@ -24,7 +24,7 @@ DRILL ?=
 drills: ## Faults: total stops, frozen and full disks (as root), failing compilers and 200 killed writers; DRILL=Disk for some
 	CGO_ENABLED=0 $(GO) build -tags faultinject -o dist/weir-faults ./cmd/weir
 	$(GO) test -tags slow ./internal/test/drill -count=1 -v -timeout=20m -run='$(DRILL)' -args -weir='$(CURDIR)/dist/weir-faults'
-	$(GO) test ./snapshot/file -run=KilledWriter -args -kills=200
+	$(GO) test ./internal/storage/snapshot/file -run=KilledWriter -args -kills=200
 
 # Each seed runs in a process of its own, and keeps about one core busy.
 SWARMS_AT_ONCE ?= $(shell getconf _NPROCESSORS_ONLN)

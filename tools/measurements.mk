@@ -20,8 +20,8 @@ bench-jvm: build ## Measurements: the Java client beside Bucket4j and Lettuce ov
 
 .PHONY: bench-protocol
 bench-protocol: build ## Measurements: what replication and leases cost, on against off, and what an idle node costs
-	$(GO) test ./chaos -run='^$$' -bench=Protocol -benchtime=5x -timeout=30m
-	$(GO) test ./chaos -run='^$$' -bench=Idle -benchtime=7x -args -weir='$(CURDIR)/bin/weir'
+	$(GO) test ./internal/test/chaos -run='^$$' -bench=Protocol -benchtime=5x -timeout=30m
+	$(GO) test ./internal/test/chaos -run='^$$' -bench=Idle -benchtime=7x -args -weir='$(CURDIR)/bin/weir'
 
 .PHONY: bench-proxies
 bench-proxies: build ## Measurements: nginx, HAProxy and weir proxy before a service, beside limit_req (see deploy/examples/fetch.sh)

@@ -4,11 +4,11 @@ import (
 	"context"
 	"time"
 
-	"github.com/weir-io/weir/cluster/rows"
+	"github.com/weir-io/weir/cluster/internal/replication"
 )
 
 // AwaitReplicas waits until the replicas of some partitions have all changes that were made before the call, and reports
-// whether they do. It gives up after most or after [rows.AwaitTime], whichever is shorter. closed is set if the Plane was
+// whether they do. It gives up after most or after [replication.AwaitTime], whichever is shorter. closed is set if the Plane was
 // closed first, so that the replicas will never get the changes.
 func (p *Plane) AwaitReplicas(ctx context.Context, partitions []int, most time.Duration) (copied, closed bool) {
 	result := make(chan bool, 1)
@@ -18,7 +18,7 @@ func (p *Plane) AwaitReplicas(ctx context.Context, partitions []int, most time.D
 		p.sendLocked(now, s.To, s.Flush)
 	}
 	p.mu.Unlock()
-	late := time.NewTimer(min(most, rows.AwaitTime(p.RoundTrip())))
+	late := time.NewTimer(min(most, replication.AwaitTime(p.RoundTrip())))
 	defer late.Stop()
 	select {
 	case copied = <-result:

@@ -1,8 +1,8 @@
 package control
 
 import (
-	"github.com/weir-io/weir/internal/base/trouble"
-	"github.com/weir-io/weir/internal/storage/recall"
+	"github.com/weir-io/weir/internal/base/condition"
+	"github.com/weir-io/weir/internal/storage/recovery"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -20,7 +20,7 @@ func (c Copies) Await() {
 }
 
 // Loaded takes the copies of the data directory, to hand them to the partitions' owners.
-func (c Copies) Loaded(copies []recall.Copy) {
+func (c Copies) Loaded(copies []recovery.Copy) {
 	c.plane.mu.Lock()
 	defer c.plane.mu.Unlock()
 	c.plane.recall.Loaded(c.plane.Now(), copies)
@@ -34,7 +34,7 @@ func (c Copies) Busy() bool {
 }
 
 // Configure sets the options of the node when it starts.
-func (c Copies) Configure(o recall.Options) {
+func (c Copies) Configure(o recovery.Options) {
 	c.plane.mu.Lock()
 	defer c.plane.mu.Unlock()
 	c.plane.recall.Configure(o)
@@ -62,30 +62,30 @@ func (c Copies) NeedsSnapshot(partition int) bool {
 }
 
 // Snapshot takes the snapshot's copy of a partition that this process owns since an epoch, or nil if there is none.
-func (c Copies) Snapshot(partition int, since ring.Epoch, stored *recall.Copy) {
+func (c Copies) Snapshot(partition int, since ring.Epoch, stored *recovery.Copy) {
 	c.plane.mu.Lock()
 	defer c.plane.mu.Unlock()
 	c.plane.recall.Snapshot(c.plane.Now(), partition, since, stored)
 }
 
 // Spares returns the copies that wait for their owners.
-func (c Copies) Spares() []recall.Copy {
+func (c Copies) Spares() []recovery.Copy {
 	c.plane.mu.Lock()
 	defer c.plane.mu.Unlock()
 	return c.plane.recall.Spares()
 }
 
 // Held returns the stamp that a copy of a partition would have now. ok is false unless the store has all of it.
-func (c Copies) Held(partition int) (s recall.Stamp, ok bool) {
+func (c Copies) Held(partition int) (s recovery.Stamp, ok bool) {
 	p := c.plane
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := p.Now()
 	h, ok := p.core.Rows().Held(now, partition)
-	return recall.Stamp{Partition: partition, Since: h.Since, AsOf: h.AsOf, Header: p.cfg.Store.Header(now.Now, partition)}, ok
+	return recovery.Stamp{Partition: partition, Since: h.Since, AsOf: h.AsOf, Header: p.cfg.Store.Header(now.Now, partition)}, ok
 }
 
-// mergeCopies runs the jobs of package recall until the plane closes. They run outside mu, so that pings and
+// mergeCopies runs the jobs of package recovery until the plane closes. They run outside mu, so that pings and
 // renewals of leases do not wait for them.
 func (p *Plane) mergeCopies() {
 	for p.ctx.Err() == nil {
@@ -115,7 +115,7 @@ func (p *Plane) logRecalledLocked() {
 	}
 	if cold := min(p.unlogged, p.cfg.Store.Cold(p.cfg.Clock.Now())); cold > 0 {
 		p.log.Warn("partitions start cold: no node in reach has their counts, so cold_start applies until a copy comes back", "partitions", cold,
-			trouble.While(p.hasCold), trouble.Alert("Cold"))
+			condition.While(p.hasCold), condition.Alert("Cold"))
 	}
 	p.recalled, p.unlogged = is, 0
 	if is.Restored > was.Restored {
@@ -123,11 +123,11 @@ func (p *Plane) logRecalledLocked() {
 	}
 	if is.Future > was.Future {
 		p.log.Warn("copies of counts are not used while their time lies in the future: check the clock of this machine", "partitions", is.Future-was.Future,
-			trouble.While(p.hasCold), trouble.Alert("Cold"))
+			condition.While(p.hasCold), condition.Alert("Cold"))
 	}
 	if is.Refused > was.Refused {
 		p.log.Warn("copies of cold partitions are refused: they are damaged, or bucket_memory has no room for them", "copies", is.Refused-was.Refused,
-			trouble.While(p.hasCold), trouble.Alert("Cold"))
+			condition.While(p.hasCold), condition.Alert("Cold"))
 	}
 }
 

@@ -2,7 +2,7 @@
 
 package control
 
-import "github.com/weir-io/weir/cluster/lease"
+import "github.com/weir-io/weir/cluster/internal/lease"
 
 // A tracer does nothing in builds without the tag faultinject.
 type tracer struct{}

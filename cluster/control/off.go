@@ -5,7 +5,7 @@ package control
 import (
 	"os"
 
-	"github.com/weir-io/weir/cluster/core"
+	"github.com/weir-io/weir/cluster/internal/core"
 )
 
 // protocolOff makes a process replicate no bucket and read no lease for local checks. It is the baseline of

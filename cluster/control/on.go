@@ -2,7 +2,7 @@
 
 package control
 
-import "github.com/weir-io/weir/cluster/core"
+import "github.com/weir-io/weir/cluster/internal/core"
 
 // Only builds with the tag faultinject can switch the protocol off.
 const protocolOff = false

@@ -7,10 +7,10 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/weir-io/weir/cluster/core/event"
-	"github.com/weir-io/weir/cluster/note"
+	"github.com/weir-io/weir/cluster/event"
+	"github.com/weir-io/weir/cluster/internal/controlmsg"
 	"github.com/weir-io/weir/internal/base/await"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -64,7 +64,7 @@ func (p *Plane) SetPeers(targets []Target, dial func(to event.Process, addr stri
 		}
 		conn, err := dial(t.Process, t.Addr)
 		if err != nil {
-			p.log.Warn("peer cannot be dialled", "peer", id, "err", err, trouble.Repeats, trouble.Alert("PeerUnreachable"))
+			p.log.Warn("peer cannot be dialled", "peer", id, "err", err, condition.Repeats, condition.Alert("PeerUnreachable"))
 			continue
 		}
 		ctx, stop := context.WithCancel(p.ctx)
@@ -107,7 +107,7 @@ func (n *peer) send(ctx context.Context, p *Plane) error {
 		return err
 	}
 	err = stream.Send(&weirv1.Note{Kind: &weirv1.Note_Start{Start: &weirv1.NoteStart{
-		Sender: note.EncodeProcess(p.cfg.Self), Receiver: note.EncodeProcess(n.process), ClusterId: p.cfg.ClusterID(),
+		Sender: controlmsg.EncodeProcess(p.cfg.Self), Receiver: controlmsg.EncodeProcess(n.process), ClusterId: p.cfg.ClusterID(),
 	}}})
 	for err == nil {
 		select {

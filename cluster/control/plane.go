@@ -12,17 +12,17 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"github.com/weir-io/weir/broadcast"
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/bucket/overlay"
-	"github.com/weir-io/weir/clock"
-	"github.com/weir-io/weir/cluster/core"
-	"github.com/weir-io/weir/cluster/core/event"
-	"github.com/weir-io/weir/cluster/lease"
-	"github.com/weir-io/weir/cluster/route"
-	"github.com/weir-io/weir/cluster/rows"
-	"github.com/weir-io/weir/internal/base/trouble"
-	"github.com/weir-io/weir/internal/storage/recall"
+	"github.com/weir-io/weir/cluster/event"
+	"github.com/weir-io/weir/cluster/internal/core"
+	"github.com/weir-io/weir/cluster/internal/lease"
+	"github.com/weir-io/weir/cluster/internal/overlay"
+	"github.com/weir-io/weir/cluster/internal/replication"
+	"github.com/weir-io/weir/cluster/internal/route"
+	"github.com/weir-io/weir/internal/base/broadcast"
+	"github.com/weir-io/weir/internal/base/clock"
+	"github.com/weir-io/weir/internal/base/condition"
+	"github.com/weir-io/weir/internal/storage/recovery"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -73,10 +73,10 @@ type Plane struct {
 	unsent unsent           // guarded by mu
 	noRoom rate.Sometimes   // logs that a copy found no memory
 
-	recall   *recall.Machine // guarded by mu: core's
-	jobs     chan struct{}   // wakes mergeCopies
-	recalled recall.Stats    // guarded by mu: what was logged of it
-	unlogged int             // guarded by mu: partitions that have started cold since then
+	recall   *recovery.Machine // guarded by mu: core's
+	jobs     chan struct{}     // wakes mergeCopies
+	recalled recovery.Stats    // guarded by mu: what was logged of it
+	unlogged int               // guarded by mu: partitions that have started cold since then
 
 	published atomic.Pointer[core.Published] // stored under mu
 	alone     atomic.Bool                    // stored by run
@@ -138,11 +138,11 @@ func (p *Plane) Finish(ctx context.Context) {
 func (p *Plane) logUnfinished(unsent, expected int) {
 	if unsent > 0 {
 		p.log.Warn("no owner has counted the hits that were admitted on this node's share: "+
-			"they are lost unless it starts again with its local copy", "buckets", unsent, trouble.Event)
+			"they are lost unless it starts again with its local copy", "buckets", unsent, condition.Event)
 	}
 	if expected > 0 {
 		p.log.Warn("hand-overs to this node were not committed before it stopped: a snapshot may lack their last hits", "partitions", expected,
-			trouble.Event)
+			condition.Event)
 	}
 }
 
@@ -239,7 +239,7 @@ func (p *Plane) step(ev core.Event) {
 		case core.Judged:
 			p.logStanding(e)
 		case core.Resign:
-			p.log.Warn("this node resigns as the leader: check its processor and its network", "reason", e.Reason, trouble.Event)
+			p.log.Warn("this node resigns as the leader: check its processor and its network", "reason", e.Reason, condition.Event)
 			p.abstain(true)
 		case core.Stand:
 			p.abstain(false)
@@ -271,12 +271,12 @@ func (p *Plane) abstain(on bool) {
 }
 
 // logLosses notes the counts that a step has lost, and tells operators of those that it has left without a copy.
-func (p *Plane) logLosses(before, after rows.Stats) {
+func (p *Plane) logLosses(before, after replication.Stats) {
 	p.unlogged += int(after.Cold - before.Cold)
 	if after.NoRoom > before.NoRoom {
 		p.noRoom.Do(func() {
 			p.log.Warn("this node has no memory for the copies of other nodes' partitions, so a crash of their owner loses counts: raise bucket_memory",
-				trouble.Every(time.Minute), trouble.Alert("MemoryNearlyFull"))
+				condition.Every(time.Minute), condition.Alert("MemoryNearlyFull"))
 		})
 	}
 }
@@ -296,18 +296,18 @@ func (p *Plane) logStanding(j core.Judged) {
 		log.Info("node renews its lease again: it gets partitions if it keeps doing so")
 		if j.Rest > 0 {
 			log.Warn("node gets no partitions for a while because it has lost them repeatedly: "+
-				"check its processor and network, and restart it to end the wait", "rest", j.Rest, trouble.While(lasts), trouble.Alert("SlowNode"))
+				"check its processor and network, and restart it to end the wait", "rest", j.Rest, condition.While(lasts), condition.Alert("SlowNode"))
 		}
 	case core.ClockOff:
 		log.Warn("node gets no further partitions because its clock is off: check its time service",
-			trouble.While(lasts), trouble.Alert("ClockSkew"))
+			condition.While(lasts), condition.Alert("ClockSkew"))
 	case core.ClockWrong:
-		log.Warn("node is drained because its clock is wrong: check its time service", trouble.While(lasts), trouble.Alert("ClockSkew"))
+		log.Warn("node is drained because its clock is wrong: check its time service", condition.While(lasts), condition.Alert("ClockSkew"))
 	case core.Gray:
 		log.Warn("node is drained because it does not respond to checks in time: check its processor and network",
-			trouble.While(lasts), trouble.Alert("SlowNode"))
+			condition.While(lasts), condition.Alert("SlowNode"))
 	case core.Fenced:
-		log.Warn("slow node has not handed its partitions over: its lease is not renewed", trouble.While(lasts), trouble.Alert("SlowNode"))
+		log.Warn("slow node has not handed its partitions over: its lease is not renewed", condition.While(lasts), condition.Alert("SlowNode"))
 	}
 }
 
@@ -322,7 +322,7 @@ func (p *Plane) proposeLocked(e core.Propose) {
 		epoch, err := p.cfg.Propose(ctx, e.Change)
 		if err != nil && !errors.Is(err, ring.ErrStaleMembers) && p.ctx.Err() == nil {
 			p.log.Warn("change of the table not committed", "rows", len(e.Change.Rows), "members", len(e.Change.Members), "err", err,
-				trouble.Repeats, trouble.Alert("NoLeader"))
+				condition.Repeats, condition.Alert("NoLeader"))
 		}
 		if e.Plan {
 			p.step(core.Committed{Epoch: epoch})

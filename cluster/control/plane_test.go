@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/bucket/overlay"
-	"github.com/weir-io/weir/clock"
-	"github.com/weir-io/weir/cluster/core/event"
-	"github.com/weir-io/weir/cluster/rows"
+	"github.com/weir-io/weir/cluster/event"
+	"github.com/weir-io/weir/cluster/internal/overlay"
+	"github.com/weir-io/weir/cluster/internal/replication"
+	"github.com/weir-io/weir/internal/base/clock"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -44,7 +44,7 @@ func newReplica(t *testing.T, memory int64, log io.Writer) *Plane {
 
 // receiveCut hands a replica the whole of an empty partition 0, stopped for a hand-over.
 func receiveCut(p *Plane) {
-	p.receive(owner, &rows.Flush{Session: 1, Number: 1, Frames: []rows.Frame{{Begin: true, Filled: true, Cut: 1}}})
+	p.receive(owner, &replication.Flush{Session: 1, Number: 1, Frames: []replication.Frame{{Begin: true, Filled: true, Cut: 1}}})
 }
 
 func TestFinishWaitsForAnAcknowledgedHandOver(t *testing.T) {
@@ -105,7 +105,7 @@ func TestReplicaWithoutMemoryWarnsOnceAMinute(t *testing.T) {
 			{time.Hour, nil, 2},
 		} {
 			time.Sleep(s.wait)
-			p.receive(owner, &rows.Flush{Session: 1, Number: uint64(i + 1), Frames: []rows.Frame{{Begin: true, Entries: s.entries}}})
+			p.receive(owner, &replication.Flush{Session: 1, Number: uint64(i + 1), Frames: []replication.Frame{{Begin: true, Entries: s.entries}}})
 			if got := strings.Count(log.String(), `WARN msg="this node has no memory for the copies`); got != s.want {
 				t.Errorf("step %d: %d warnings, want %d", i, got, s.want)
 			}

@@ -5,7 +5,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/weir-io/weir/cluster/note"
+	"github.com/weir-io/weir/cluster/internal/controlmsg"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -28,12 +28,12 @@ func (s *server) Notes(stream grpc.ClientStreamingServer[weirv1.Note, weirv1.Not
 		return err
 	}
 	start := first.GetStart()
-	from := note.DecodeProcess(start.GetSender())
+	from := controlmsg.DecodeProcess(start.GetSender())
 	switch {
 	case from.ID == "":
 		return p.refuse(codes.InvalidArgument, "a stream of notes begins with the name of its sender")
-	case note.DecodeProcess(start.GetReceiver()) != p.cfg.Self:
-		return p.refuse(codes.FailedPrecondition, "notes for %v came to %v", note.DecodeProcess(start.GetReceiver()), p.cfg.Self)
+	case controlmsg.DecodeProcess(start.GetReceiver()) != p.cfg.Self:
+		return p.refuse(codes.FailedPrecondition, "notes for %v came to %v", controlmsg.DecodeProcess(start.GetReceiver()), p.cfg.Self)
 	case start.GetClusterId() == "" || start.GetClusterId() != p.cfg.ClusterID():
 		return p.refuse(codes.FailedPrecondition, "notes of cluster %q came to cluster %q", start.GetClusterId(), p.cfg.ClusterID())
 	}
@@ -51,7 +51,7 @@ func (s *server) Notes(stream grpc.ClientStreamingServer[weirv1.Note, weirv1.Not
 		if err != nil {
 			return nil // the sender has disconnected, or will open another stream
 		}
-		m, err := note.Decode(next)
+		m, err := controlmsg.Decode(next)
 		if err != nil {
 			return p.refuse(codes.InvalidArgument, "%v", err)
 		}

@@ -10,15 +10,15 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/weir-io/weir/cluster/lease"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/cluster/internal/lease"
+	"github.com/weir-io/weir/internal/base/condition"
 )
 
 // traceFile names, in the environment, the file that a process appends its trace to.
 const traceFile = "WEIR_ROW_TRACE"
 
 // A tracer writes down for which partitions this process decides, and until when, so that the
-// traces of all nodes of one machine show whether two ever decided for the same. Package chaos/trace
+// traces of all nodes of one machine show whether two ever decided for the same. Package internal/test/chaos/trace
 // reads it. Only builds with the tag faultinject have one.
 type tracer struct {
 	open sync.Once
@@ -41,7 +41,7 @@ func (t *tracer) note(began int64, p *Plane, l lease.Lease) {
 		if name := os.Getenv(traceFile); name != "" {
 			f, err := os.OpenFile(name, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 			if err != nil {
-				p.log.Error("trace of partitions not written", "err", err, trouble.UntilRestart)
+				p.log.Error("trace of partitions not written", "err", err, condition.UntilRestart)
 				return
 			}
 			t.file = f
@@ -62,6 +62,6 @@ func (t *tracer) note(began int64, p *Plane, l lease.Lease) {
 	}
 	t.last = what
 	if _, err := fmt.Fprintf(t.file, "%d %d %d %s\n", began, now, until, hex.EncodeToString(serving)); err != nil {
-		p.log.Error("trace of partitions not written", "err", err, trouble.UntilRestart)
+		p.log.Error("trace of partitions not written", "err", err, condition.UntilRestart)
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/cluster/heal"
-	"github.com/weir-io/weir/cluster/note"
+	"github.com/weir-io/weir/cluster/internal/controlmsg"
+	"github.com/weir-io/weir/cluster/internal/heal"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -55,7 +55,7 @@ func (c Copies) Bequeath() ([]byte, error) {
 	if len(chunks) == 0 {
 		return nil, nil
 	}
-	return proto.Marshal(note.Encode(&heal.Delivery{Sent: now.Now, Chunks: chunks}))
+	return proto.Marshal(controlmsg.Encode(&heal.Delivery{Sent: now.Now, Chunks: chunks}))
 }
 
 // Inherit takes over the hits that an earlier process of this node has admitted since a time and has not delivered. If
@@ -92,7 +92,7 @@ func decodeUnsent(hits []byte) (heal.Delivery, error) {
 	if err := proto.Unmarshal(hits, &n); err != nil {
 		return heal.Delivery{}, err
 	}
-	m, err := note.Decode(&n)
+	m, err := controlmsg.Decode(&n)
 	if err != nil {
 		return heal.Delivery{}, err
 	}

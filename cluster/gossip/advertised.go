@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/weir-io/weir/internal/base/stateless"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
+	"github.com/weir-io/weir/internal/membership/stateless"
 )
 
 // wrongAddressSurveys is how many surveys in a row must find a wrong address before it is logged. A node may have stopped
@@ -69,9 +69,9 @@ func (g *Gossip) reportWrongAddresses(survey *stateless.Survey) {
 		}
 		if errors.Is(wrong.cause, errOwnAddress) {
 			g.log.Warn("a peer advertises this node's own address: give each node --advertise with an address that the others can dial",
-				"peer", peer, "addr", wrong.addr, trouble.While(lasts))
+				"peer", peer, "addr", wrong.addr, condition.While(lasts))
 		} else {
-			g.log.Warn(trouble.CannotDial, "peer", peer, "addr", wrong.addr, "err", wrong.cause, trouble.While(lasts))
+			g.log.Warn(condition.CannotDial, "peer", peer, "addr", wrong.addr, "err", wrong.cause, condition.While(lasts))
 		}
 	}
 }

@@ -11,10 +11,10 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"github.com/weir-io/weir/broadcast"
 	"github.com/weir-io/weir/cluster/nodeinfo"
-	"github.com/weir-io/weir/internal/base/lineage"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/broadcast"
+	"github.com/weir-io/weir/internal/base/condition"
+	"github.com/weir-io/weir/internal/membership/lineage"
 )
 
 // A delegate is a Gossip as memberlist calls it: under the library's lock, so it only
@@ -113,13 +113,13 @@ func (e *delegate) NotifyMerge(nodes []*memberlist.Node) error {
 	e.cfg.Met(cluster)
 	if lineage.Supersedes(e.self.ClusterID, cluster) { // no sign of wrong seeds or a wrong directory
 		e.foreign.Warn("former member refused: start it with an empty --data-dir", "cluster", cluster, "addr", foreign.Address(),
-			trouble.Every(time.Minute))
+			condition.Every(time.Minute))
 		return errFormer
 	}
 	e.foreignErr = fmt.Errorf("this node belongs to cluster %s, and the nodes that it meets to cluster %s, as %s does: check --join, or give this node its own --data-dir", e.self.ClusterID, cluster, foreign.Address())
 	e.met = time.Now()
 	e.foreign.Warn("nodes of another cluster refused", "cluster", cluster, "addr", foreign.Address(), "own_cluster", e.self.ClusterID,
-		trouble.Every(time.Minute))
+		condition.Every(time.Minute))
 	return errForeign
 }
 
@@ -161,7 +161,7 @@ func (e *delegate) hear(n *memberlist.Node) {
 	}
 	if err != nil {
 		e.log.Warn("gossip reports a member that is not a weir node", "name", strconv.QuoteToASCII(n.Name), "addr", n.Address(), "err", err,
-			trouble.Until(n.Name))
+			condition.Until(n.Name))
 		return
 	}
 	h.ID, h.Boot, h.addr = process.ID, process.Boot, n.Address()
@@ -199,7 +199,7 @@ func (e *delegate) NotifyLeave(n *memberlist.Node) {
 		return
 	}
 	defer done()
-	trouble.End(e.log, n.Name)
+	condition.End(e.log, n.Name)
 	e.mu.Lock()
 	h, known := e.seen[n.Name]
 	delete(e.seen, n.Name)
@@ -247,7 +247,7 @@ func (l libraryLog) Write(line []byte) (int, error) {
 		if !isolated {
 			name, _, _ := strings.Cut(rest, " ")
 			l.gossip.repeated.Warn("gossip reaches a node over TCP, but not over UDP: open the gossip port for both",
-				"process", name, trouble.Every(probeEvery))
+				"process", name, condition.Every(probeEvery))
 		}
 	}
 	return len(line), nil

@@ -20,12 +20,12 @@ import (
 	"github.com/hashicorp/memberlist"
 	"golang.org/x/time/rate"
 
-	"github.com/weir-io/weir/broadcast"
-	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/cluster/nodeinfo"
-	"github.com/weir-io/weir/collapse"
-	"github.com/weir-io/weir/internal/base/stateless"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/broadcast"
+	"github.com/weir-io/weir/internal/base/clock"
+	"github.com/weir-io/weir/internal/base/collapse"
+	"github.com/weir-io/weir/internal/base/condition"
+	"github.com/weir-io/weir/internal/membership/stateless"
 	"github.com/weir-io/weir/internal/security/keyring"
 )
 
@@ -300,10 +300,10 @@ func (g *Gossip) Update(change func(self *nodeinfo.Info)) {
 	}
 	g.mu.Unlock()
 	if err != nil {
-		g.log.Error("gossip cannot publish this node's metadata", "err", err, trouble.Until(g))
+		g.log.Error("gossip cannot publish this node's metadata", "err", err, condition.Until(g))
 		return
 	}
-	trouble.End(g.log, g)
+	condition.End(g.log, g)
 	broadcast.Notify(g.publish)
 	g.cfg.Changed()
 }

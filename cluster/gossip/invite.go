@@ -19,7 +19,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/weir-io/weir/cluster/nodeinfo"
-	"github.com/weir-io/weir/internal/base/lineage"
+	"github.com/weir-io/weir/internal/membership/lineage"
 	"github.com/weir-io/weir/ring"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
 
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
 )
 
 // How the gossip keys of two nodes can differ, and what to do then.
@@ -39,7 +39,7 @@ func (s *stream) refuse(how string) error {
 	}
 	if now.Sub(m.said) >= logRepeat {
 		m.said = now
-		s.of.log.Warn("node with other gossip keys refused", "reason", err, trouble.Every(logRepeat))
+		s.of.log.Warn("node with other gossip keys refused", "reason", err, condition.Every(logRepeat))
 	}
 	m.mu.Unlock()
 	if s.inbound {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/cluster/nodeinfo"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
 )
 
 // Several processes may go by one node's id: a restarted node and its predecessor, which gossip
@@ -144,7 +144,7 @@ func (g *Gossip) answered(h heard, lives bool) {
 		g.cfg.Changed()
 	}
 	if ends != nil {
-		g.log.Error("this node stops because of a duplicate node id", "reason", ends, trouble.Event)
+		g.log.Error("this node stops because of a duplicate node id", "reason", ends, condition.Event)
 		g.cfg.Ends(ends)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
 )
 
 // oldRelease remembers that a node of release 0215ba2 was met. Only that release compresses its gossip, and it
@@ -28,7 +28,7 @@ func (o *oldRelease) meet(addr net.Addr, log *slog.Logger) error {
 		"stop all nodes of that release, then start them with this one on their data directories", host)
 	if o.met.Sub(o.said) >= logRepeat {
 		o.said = o.met
-		log.Warn("node of an old release refused", "reason", o.err, trouble.Every(logRepeat))
+		log.Warn("node of an old release refused", "reason", o.err, condition.Every(logRepeat))
 	}
 	return o.err
 }

@@ -16,8 +16,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/weir-io/weir/cluster/nodeinfo"
-	"github.com/weir-io/weir/internal/base/stateless"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
+	"github.com/weir-io/weir/internal/membership/stateless"
 )
 
 // A stateless node gossips only with the cluster that it has founded or chosen. It learns about all other nodes by probes: one
@@ -253,5 +253,5 @@ func (g *Gossip) admitStateless(other *nodeinfo.Info, addr string) error {
 }
 
 func (g *Gossip) warnOfOtherMode(addr string) {
-	g.repeated.Warn("node of the other mode refused", "gossip_addr", addr, "reason", errOtherMode, trouble.Every(time.Minute))
+	g.repeated.Warn("node of the other mode refused", "gossip_addr", addr, "reason", errOtherMode, condition.Every(time.Minute))
 }

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
 )
 
 // memberlist drops a dead member permanently, so the two sides of a network partition never
@@ -119,7 +119,7 @@ func (g *Gossip) rejoinAll() {
 				err = first // memberlist's list of one error takes several lines
 			}
 			g.log.Warn("no other node responds: the addresses of --join and of lost members are retried", "join", g.cfg.Join, "err", err,
-				trouble.Every(logRepeat), trouble.Alert("NodeDown"))
+				condition.Every(logRepeat), condition.Alert("NodeDown"))
 		}
 		if !g.searched.Swap(true) {
 			g.cfg.Changed()

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"net"
 
-	"github.com/weir-io/weir/internal/base/seeds"
+	"github.com/weir-io/weir/internal/membership/seeds"
 )
 
 // ValidSeed returns why a text is no seed, nil if it is one. A seed is HOST:PORT, srv:NAME or file:PATH.

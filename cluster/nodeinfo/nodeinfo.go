@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/weir-io/weir/cluster/core/event"
+	"github.com/weir-io/weir/cluster/event"
 	"github.com/weir-io/weir/internal/base/varint"
 	"github.com/weir-io/weir/ring"
 )

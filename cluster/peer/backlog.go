@@ -3,8 +3,8 @@ package peer
 import (
 	"time"
 
-	"github.com/weir-io/weir/cluster/exchange"
-	"github.com/weir-io/weir/cluster/wire"
+	"github.com/weir-io/weir/cluster/internal/exchange"
+	"github.com/weir-io/weir/cluster/internal/wire"
 )
 
 const (

@@ -14,12 +14,12 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/weir-io/weir/cluster/core/event"
+	"github.com/weir-io/weir/cluster/event"
 	"github.com/weir-io/weir/cluster/nodeinfo"
-	"github.com/weir-io/weir/internal/base/lineage"
+	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/base/socket"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/membership/lineage"
 	"github.com/weir-io/weir/internal/security/certs"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
@@ -207,7 +207,7 @@ func (i *Identity) answer(c net.Conn, p purpose, certified string) (from Caller,
 	}
 	if refusal != nil {
 		i.log().Warn("connection of another node refused", "peer", from.Process.ID, "addr", host(c), "reason", refusal,
-			trouble.Repeats)
+			condition.Repeats)
 	} else if i.Refuse != nil {
 		// It may be accepted a moment later, if another process has ended by then.
 		if refusal = i.Refuse(from); refusal != nil {

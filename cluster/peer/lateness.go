@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
 )
 
 const (
@@ -43,6 +43,6 @@ func (p *Peer) notePing(took time.Duration, answered bool) {
 	case late >= lateFrom && answered && !l.late.Load():
 		l.late.Store(true)
 		p.log.Warn("node has responded to many of its last pings late, or not at all", "addr", p.cfg.Addr,
-			trouble.While(l.late.Load), trouble.Alert("ForwardsSlow"))
+			condition.While(l.late.Load), condition.Alert("ForwardsSlow"))
 	}
 }

@@ -7,9 +7,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/weir-io/weir/broadcast"
-	"github.com/weir-io/weir/cluster/exchange"
-	"github.com/weir-io/weir/cluster/wire"
+	"github.com/weir-io/weir/cluster/internal/exchange"
+	"github.com/weir-io/weir/cluster/internal/wire"
+	"github.com/weir-io/weir/internal/base/broadcast"
 )
 
 // An outbox guards an [exchange.Outbox] and wakes the goroutines that it concerns: the sender,

@@ -13,13 +13,13 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/clock"
-	"github.com/weir-io/weir/cluster/core/event"
-	"github.com/weir-io/weir/cluster/exchange"
-	"github.com/weir-io/weir/cluster/skew"
-	"github.com/weir-io/weir/cluster/wire"
-	"github.com/weir-io/weir/internal/base/missrate"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/cluster/event"
+	"github.com/weir-io/weir/cluster/internal/exchange"
+	"github.com/weir-io/weir/cluster/internal/missrate"
+	"github.com/weir-io/weir/cluster/internal/skew"
+	"github.com/weir-io/weir/cluster/internal/wire"
+	"github.com/weir-io/weir/internal/base/clock"
+	"github.com/weir-io/weir/internal/base/condition"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 )
@@ -377,7 +377,7 @@ func (p *Peer) redial() {
 	p.sender.cut()
 	calls, err := p.cfg.Self.dialCalls(p.cfg.Process, p.cfg.Addr, &p.agreed)
 	if err != nil {
-		p.log.Warn("peer cannot be dialled", "err", err, trouble.Repeats, trouble.Alert("PeerUnreachable"))
+		p.log.Warn("peer cannot be dialled", "err", err, condition.Repeats, condition.Alert("PeerUnreachable"))
 		return
 	}
 	if err := p.calls.Swap(calls).Close(); err != nil {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/weir-io/weir/cluster/core/event"
+	"github.com/weir-io/weir/cluster/event"
 )
 
 // Raft returns the connections of raft. advertise is the host:port that others dial. The

@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/weir-io/weir/cluster/core/event"
-	"github.com/weir-io/weir/cluster/wire"
+	"github.com/weir-io/weir/cluster/event"
+	"github.com/weir-io/weir/cluster/internal/wire"
 )
 
 const (

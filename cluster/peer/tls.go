@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/weir-io/weir/cluster/core/event"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/cluster/event"
+	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/internal/security/certs"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -62,14 +62,14 @@ func (i *Identity) secureAccepted(raw net.Conn) (c net.Conn, certified string, e
 		return secure, certified, nil
 	case certs.Plaintext(err) && !beginsAsNode(err): // a port scan or a health check
 	case certs.Plaintext(err):
-		i.log().Warn("connection of another node refused", "addr", host(raw), "reason", lacksTLS, trouble.Repeats)
+		i.log().Warn("connection of another node refused", "addr", host(raw), "reason", lacksTLS, condition.Repeats)
 		var answer bytes.Buffer
 		if writeMessage(&answer, nil, &weirv1.HelloResponse{Refused: needsTLS}) == nil {
 			certs.TurnAway(raw, answer.Bytes())
 		}
 	case i.TLS.IsDerived() && isAlert(err): // the other end has expected an earlier process at this address
 	case !broken(err):
-		i.log().Warn("connection of another node refused", "addr", host(raw), "reason", err, trouble.Repeats)
+		i.log().Warn("connection of another node refused", "addr", host(raw), "reason", err, condition.Repeats)
 	}
 	return raw, "", err
 }
@@ -83,7 +83,7 @@ func beginsAsNode(err error) bool {
 // logHello logs a connection that began with head instead of a purpose, if that is a handshake of TLS.
 func (i *Identity) logHello(c net.Conn, head []byte) {
 	if i.TLS == nil && bytes.HasPrefix(head, tlsHello) {
-		i.log().Warn("connection of another node refused", "addr", host(c), "reason", needsTLS, trouble.Repeats)
+		i.log().Warn("connection of another node refused", "addr", host(c), "reason", needsTLS, condition.Repeats)
 	}
 }
 
@@ -106,7 +106,7 @@ func (i *Identity) logTLS(to event.Process, addr string, err error) {
 		return
 	}
 	i.log().Warn("no connection to another node", "peer", to.ID, "addr", addr, "reason", reason,
-		trouble.Repeats, trouble.Alert("PeerUnreachable"))
+		condition.Repeats, condition.Alert("PeerUnreachable"))
 }
 
 // isAlert reports whether err is an alert that the other end of a TLS connection has sent.

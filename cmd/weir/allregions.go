@@ -16,7 +16,7 @@ import (
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
-	"github.com/weir-io/weir/policy/files"
+	"github.com/weir-io/weir/internal/policy/files"
 )
 
 // A regionalCommand embeds [nodes.EachRegion].

@@ -11,8 +11,8 @@ import (
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/internal/base/netstack"
-	"github.com/weir-io/weir/internal/frontend/manual"
-	"github.com/weir-io/weir/internal/frontend/ui"
+	"github.com/weir-io/weir/internal/dashboard"
+	"github.com/weir-io/weir/internal/manual"
 )
 
 type docsCmd struct {
@@ -37,13 +37,13 @@ func (c *docsCmd) Run(ctx context.Context, s *console.Streams) error {
 	if err != nil {
 		return fmt.Errorf("--listen: %w", err)
 	}
-	address := "http://" + listener.Addr().String() + ui.ManualPath + c.page()
+	address := "http://" + listener.Addr().String() + dashboard.ManualPath + c.page()
 	if s.JSON {
 		_ = s.PrintJSON(map[string]string{"url": address}) // the command's end reports a failed output
 	} else {
 		s.Printf("the manual is at %s\npress Ctrl-C to stop\n", address)
 	}
-	server := &http.Server{Handler: ui.Manual(), ReadTimeout: time.Minute, WriteTimeout: time.Minute, MaxHeaderBytes: 64 << 10}
+	server := &http.Server{Handler: dashboard.Manual(), ReadTimeout: time.Minute, WriteTimeout: time.Minute, MaxHeaderBytes: 64 << 10}
 	stop := context.AfterFunc(ctx, func() { _ = server.Close() }) // Serve reports the end
 	defer stop()
 	err = server.Serve(listener)

@@ -3,7 +3,7 @@ package main
 import (
 	"testing"
 
-	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/internal/api/apitest"
 	"github.com/weir-io/weir/internal/test/bubble"
 )
 

@@ -8,12 +8,12 @@ import (
 
 	"google.golang.org/protobuf/encoding/protojson"
 
-	"github.com/weir-io/weir/api/codec"
 	"github.com/weir-io/weir/cmd/weir/internal/checkcmd"
+	"github.com/weir-io/weir/internal/api/codec"
+	"github.com/weir-io/weir/internal/policy"
+	"github.com/weir-io/weir/internal/policy/document"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node/nodetest"
-	"github.com/weir-io/weir/policy"
-	"github.com/weir-io/weir/policy/document"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

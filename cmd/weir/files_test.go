@@ -7,11 +7,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/internal/api/apitest"
+	"github.com/weir-io/weir/internal/policy/records"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/internal/test/slow"
-	"github.com/weir-io/weir/policy/records"
 )
 
 const perAddress = `domain: site

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
 )
 
 // hangups receives SIGHUP, which would otherwise end the process.
@@ -32,9 +32,9 @@ func (h hangups) serve(log *slog.Logger, reload func() error) (stop func()) {
 			case <-h:
 			}
 			if err := reload(); err != nil {
-				log.Error("SIGHUP: a file cannot be used, and its earlier content stays active", "err", err, trouble.Until(h))
+				log.Error("SIGHUP: a file cannot be used, and its earlier content stays active", "err", err, condition.Until(h))
 			} else {
-				trouble.End(log, h)
+				condition.End(log, h)
 				log.Info("SIGHUP: files reloaded; changed settings need a restart")
 			}
 		}

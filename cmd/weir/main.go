@@ -10,8 +10,8 @@ import (
 	"os/signal"
 	"syscall"
 
+	"github.com/weir-io/weir/cmd/weir/internal/systemd"
 	"github.com/weir-io/weir/internal/base/gcpace"
-	"github.com/weir-io/weir/internal/base/systemd"
 )
 
 func main() {

@@ -6,7 +6,7 @@ import (
 	"math"
 	"runtime/debug"
 
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/node"
 )
 
@@ -43,5 +43,5 @@ func compareMemory(cfg node.Config, available int64, log *slog.Logger) {
 		advice += fmt.Sprintf(", or set bucket_memory and request_memory to %dMiB each", (left/2)>>20)
 	}
 	log.Warn("the memory settings exceed the cgroup's limit, so the kernel kills this node if they fill",
-		"limit", fmt.Sprintf("%dMiB", available>>20), "advice", advice, trouble.UntilRestart, trouble.Note)
+		"limit", fmt.Sprintf("%dMiB", available>>20), "advice", advice, condition.UntilRestart, condition.Note)
 }

@@ -6,13 +6,13 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/node"
 )
 
 func TestAdvisedMemorySettingsFitTheCgroup(t *testing.T) {
-	notes := func(cfg node.Config, limit int64) []trouble.Trouble {
-		log, list := trouble.Attach(slog.New(slog.DiscardHandler))
+	notes := func(cfg node.Config, limit int64) []condition.Trouble {
+		log, list := condition.Attach(slog.New(slog.DiscardHandler))
 		compareMemory(cfg, limit, log)
 		return list.All()
 	}

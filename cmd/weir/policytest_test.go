@@ -3,14 +3,14 @@ package main
 import (
 	"testing"
 
-	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/internal/api/apitest"
+	"github.com/weir-io/weir/internal/policy"
 	"github.com/weir-io/weir/internal/test/bubble"
-	"github.com/weir-io/weir/policy"
 )
 
 const (
-	company  = "../../policy/cases/testdata/company"
-	requests = "../../policy/cases/testdata/requests.yaml"
+	company  = "../../internal/policy/cases/testdata/company"
+	requests = "../../internal/policy/cases/testdata/requests.yaml"
 )
 
 func TestPolicyTest(t *testing.T) {

@@ -13,20 +13,20 @@ import (
 
 	"github.com/alecthomas/kong"
 
-	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
 	"github.com/weir-io/weir/cmd/weir/internal/serverlog"
 	"github.com/weir-io/weir/cmd/weir/internal/settings"
-	"github.com/weir-io/weir/collapse"
-	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/attribute/httpattr"
 	"github.com/weir-io/weir/internal/attribute/httpsource"
+	"github.com/weir-io/weir/internal/base/bounds"
+	"github.com/weir-io/weir/internal/base/collapse"
 	"github.com/weir-io/weir/internal/base/inprocess"
+	"github.com/weir-io/weir/internal/base/listen"
 	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/base/socket"
-	"github.com/weir-io/weir/listen"
-	"github.com/weir-io/weir/proxy"
+	"github.com/weir-io/weir/internal/proxy"
 )
 
 type proxyCmd struct {

@@ -7,11 +7,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/internal/attribute/httpsource"
+	"github.com/weir-io/weir/internal/base/bounds"
+	"github.com/weir-io/weir/internal/proxy"
 	"github.com/weir-io/weir/internal/watch/label"
-	"github.com/weir-io/weir/proxy"
 )
 
 // unknownSources are words that stand for a part of a request. As a constant, such a value would put all clients into

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/weir-io/weir/proxy"
+	"github.com/weir-io/weir/internal/proxy"
 )
 
 func TestProxyCountingRefusesBadFlags(t *testing.T) {

@@ -15,13 +15,13 @@ import (
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/settings"
-	"github.com/weir-io/weir/httpattr"
-	"github.com/weir-io/weir/internal/attribute/modelapi"
+	"github.com/weir-io/weir/internal/attribute/httpattr"
 	"github.com/weir-io/weir/internal/base/inprocess"
 	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/policy/document"
+	"github.com/weir-io/weir/internal/policy/files"
+	"github.com/weir-io/weir/internal/proxy/modelapi"
 	"github.com/weir-io/weir/node"
-	"github.com/weir-io/weir/policy/document"
-	"github.com/weir-io/weir/policy/files"
 )
 
 // proxyNode has the flags with which a proxy runs its own node. They do not read the environment, which may be meant for

@@ -11,9 +11,9 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/weir-io/weir/cmd/weir/internal/settings"
+	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/internal/base/inprocess"
-	"github.com/weir-io/weir/internal/base/trouble"
-	"github.com/weir-io/weir/proxy"
+	"github.com/weir-io/weir/internal/proxy"
 )
 
 // proxyNotes holds what the doctor says of a proxy that runs its own node.
@@ -25,7 +25,7 @@ type proxyNotes struct {
 
 // warn logs a flag or setting that has no effect, and keeps it for the doctor.
 func (n *proxyNotes) warn(log *slog.Logger, message, key, value string) {
-	log.Warn(message, key, value, trouble.UntilRestart)
+	log.Warn(message, key, value, condition.UntilRestart)
 	n.ofStart = append(n.ofStart, inprocess.Note{Message: message, Details: key + "=" + value, Since: n.began})
 }
 

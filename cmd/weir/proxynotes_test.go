@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/proxy"
 	"github.com/weir-io/weir/internal/test/bubble"
-	"github.com/weir-io/weir/proxy"
 )
 
 const uselessExemption = "  - {name: health, routes: [/healthz], key: [], limits: unlimited}\n"

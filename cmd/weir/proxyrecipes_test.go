@@ -14,9 +14,9 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/weir-io/weir/internal/base/freeaddr"
 	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/freeaddr"
 	"github.com/weir-io/weir/internal/test/oidctest"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node"

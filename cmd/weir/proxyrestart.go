@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
+	"github.com/weir-io/weir/internal/base/listen"
 	"github.com/weir-io/weir/internal/base/netstack"
-	"github.com/weir-io/weir/listen"
 )
 
 // proxyRestart has the flags with which a new proxy takes over from an old one.

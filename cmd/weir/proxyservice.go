@@ -4,8 +4,8 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
-	"github.com/weir-io/weir/internal/base/trouble"
-	"github.com/weir-io/weir/proxy"
+	"github.com/weir-io/weir/internal/base/condition"
+	"github.com/weir-io/weir/internal/proxy"
 )
 
 // proxyService has the flags that describe the service.
@@ -50,7 +50,7 @@ func (s *proxyService) apply(cfg *proxy.Config, async bool) error {
 func (c *proxyCmd) checkCombinations(cfg *proxy.Config) error {
 	reserves := cfg.API == "llm" || cfg.Counts != nil || len(cfg.CostFields) > 0
 	if c.AskOwner && reserves {
-		cfg.Logger.Warn("--ask-owner has no effect on reservations, which --api llm, --count-status and --cost-field make", trouble.Event)
+		cfg.Logger.Warn("--ask-owner has no effect on reservations, which --api llm, --count-status and --cost-field make", condition.Event)
 	}
 	if c.DenyBody != "" && (cfg.API == "mcp" || cfg.API == "grpc") {
 		return console.Usage("the clients of --api %s cannot read a page: leave out --deny-body", cfg.API)

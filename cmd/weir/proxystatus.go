@@ -15,7 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"google.golang.org/grpc"
 
-	"github.com/weir-io/weir/listen"
+	"github.com/weir-io/weir/internal/base/listen"
 )
 
 // Bounds of the listener of --status-listen.

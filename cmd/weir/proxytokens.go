@@ -9,7 +9,7 @@ import (
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/internal/file/pemfile"
-	"github.com/weir-io/weir/proxy"
+	"github.com/weir-io/weir/internal/proxy"
 )
 
 // proxyTokens has the flags that say which tokens of users are valid.

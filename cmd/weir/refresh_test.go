@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/weir-io/weir/internal/policy/records"
 	"github.com/weir-io/weir/internal/test/bubble"
-	"github.com/weir-io/weir/policy/records"
 )
 
 // wantEntries compares the entries of the list shop/pub, exceptions with a "!" before them.

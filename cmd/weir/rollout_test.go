@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/weir-io/weir/api/body"
+	"github.com/weir-io/weir/internal/api/body"
 	"github.com/weir-io/weir/internal/test/bubble"
 )
 

@@ -14,14 +14,14 @@ import (
 	"github.com/alecthomas/kong"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/weir-io/weir/api/envoy"
 	"github.com/weir-io/weir/cmd/weir/internal/cgroup"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/serverlog"
 	"github.com/weir-io/weir/cmd/weir/internal/settings"
-	"github.com/weir-io/weir/httpattr"
-	"github.com/weir-io/weir/internal/base/systemd"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/cmd/weir/internal/systemd"
+	"github.com/weir-io/weir/internal/api/envoy"
+	"github.com/weir-io/weir/internal/attribute/httpattr"
+	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/internal/file/jsonlog"
 	"github.com/weir-io/weir/internal/source/follow"
 	"github.com/weir-io/weir/node"
@@ -161,7 +161,7 @@ func (c *serveCmd) Run(ctx context.Context, s *console.Streams, env *environment
 	cfg.Logger, cfg.Version = logger, version()
 	for _, v := range env.unknown {
 		logger.Warn("unknown variable in the environment", "variable", v.Name, "did_you_mean", v.Meant,
-			trouble.UntilRestart, trouble.Note)
+			condition.UntilRestart, condition.Note)
 	}
 	if err := errors.Join(c.validateListeners(), cfg.Validate()); err != nil {
 		return &console.Exit{Code: console.ExitUsage, Err: err}
@@ -183,7 +183,7 @@ func (c *serveCmd) Run(ctx context.Context, s *console.Streams, env *environment
 	defer stopReloading()
 	if err := n.ReportCrashes(); err != nil {
 		logger.Warn("a policy version that crashes this node after its compilation will not be quarantined", "err", err,
-			trouble.UntilRestart)
+			condition.UntilRestart)
 	}
 	if err := c.announce(s, n.Addresses(), n.Dashboard()); err != nil {
 		return errors.Join(err, stop(n))
@@ -350,7 +350,7 @@ func awaitReady(ctx context.Context, n *node.Node, isStateless bool, log *slog.L
 		if time.Since(said) >= notReadyPause {
 			said = time.Now()
 			log.Warn("not ready yet", "missing", err,
-				trouble.While(func() bool { return n.Ready() != nil }), trouble.Alert("NotReady"))
+				condition.While(func() bool { return n.Ready() != nil }), condition.Alert("NotReady"))
 		}
 		select {
 		case <-tick.C:

@@ -12,11 +12,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weir-io/weir/api/body"
 	"github.com/weir-io/weir/cmd/weir/internal/bench"
 	"github.com/weir-io/weir/cmd/weir/internal/clustercmd"
 	"github.com/weir-io/weir/cmd/weir/internal/demo"
 	"github.com/weir-io/weir/cmd/weir/internal/input"
+	"github.com/weir-io/weir/internal/api/body"
 	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/test/bubble"

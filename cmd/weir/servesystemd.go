@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
-	"github.com/weir-io/weir/internal/base/systemd"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/cmd/weir/internal/systemd"
+	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/node"
 )
 
@@ -65,7 +65,7 @@ func tellSystemd(ctx context.Context, n *node.Node, log *slog.Logger) {
 			err = systemd.Status(status)
 		}
 		if shown = status; err != nil {
-			log.Warn("systemd was not told of the node's state", "err", err, trouble.Event)
+			log.Warn("systemd was not told of the node's state", "err", err, condition.Event)
 		}
 		select {
 		case <-time.After(pause):
@@ -81,7 +81,7 @@ func tellSystemd(ctx context.Context, n *node.Node, log *slog.Logger) {
 // tellSystemdOfProxy says that the proxy listens, and that it stops once ctx ends. The caller must call done.
 func tellSystemdOfProxy(ctx context.Context, log *slog.Logger) (done func()) {
 	if err := systemd.Ready("ready"); err != nil {
-		log.Warn("systemd was not told of the proxy's state", "err", err, trouble.Event)
+		log.Warn("systemd was not told of the proxy's state", "err", err, condition.Event)
 	}
 	stop := context.AfterFunc(ctx, func() { _ = systemd.Stopping("finishing requests") }) // the process ends anyway
 	return func() { stop() }

@@ -11,16 +11,16 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weir-io/weir/accesslog"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/input"
 	"github.com/weir-io/weir/cmd/weir/internal/logfiles"
 	"github.com/weir-io/weir/cmd/weir/internal/settings"
-	"github.com/weir-io/weir/policy"
-	"github.com/weir-io/weir/policy/document"
-	"github.com/weir-io/weir/policy/files"
-	"github.com/weir-io/weir/policy/records"
-	"github.com/weir-io/weir/simulate"
+	"github.com/weir-io/weir/internal/policy"
+	"github.com/weir-io/weir/internal/policy/document"
+	"github.com/weir-io/weir/internal/policy/files"
+	"github.com/weir-io/weir/internal/policy/records"
+	"github.com/weir-io/weir/internal/simulate"
+	"github.com/weir-io/weir/internal/simulate/accesslog"
 )
 
 type simulateCmd struct {

@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/cmd/weir/internal/demo"
+	"github.com/weir-io/weir/internal/simulate"
 	"github.com/weir-io/weir/internal/test/longpath"
-	"github.com/weir-io/weir/simulate"
 )
 
 const simPolicies = `domain: site

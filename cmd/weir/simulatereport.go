@@ -7,7 +7,7 @@ import (
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/logfiles"
 	"github.com/weir-io/weir/cmd/weir/internal/settings"
-	"github.com/weir-io/weir/simulate"
+	"github.com/weir-io/weir/internal/simulate"
 )
 
 // A simReport is what policies would have done.

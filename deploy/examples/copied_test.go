@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/weir-io/weir/internal/base/freeaddr"
+	"github.com/weir-io/weir/internal/test/freeaddr"
 )
 
 // blockOfThePage returns the first block in a language of the page about proxies.

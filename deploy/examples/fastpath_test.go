@@ -11,7 +11,7 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/weir-io/weir/internal/base/freeaddr"
+	"github.com/weir-io/weir/internal/test/freeaddr"
 )
 
 // nginxOfThePage starts the minimal configuration of the page about proxies.

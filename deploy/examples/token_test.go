@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weir-io/weir/internal/base/freeaddr"
+	"github.com/weir-io/weir/internal/test/freeaddr"
 	"github.com/weir-io/weir/internal/test/oidctest"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/weir-io/weir/internal/base/freeaddr"
+	"github.com/weir-io/weir/internal/test/freeaddr"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/internal/test/process"
 )

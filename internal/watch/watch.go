@@ -16,14 +16,14 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/weir-io/weir/clock"
-	"github.com/weir-io/weir/internal/base/ask"
+	"github.com/weir-io/weir/internal/base/clock"
+	"github.com/weir-io/weir/internal/base/fanout"
 	"github.com/weir-io/weir/internal/base/shed"
+	"github.com/weir-io/weir/internal/limiter"
+	"github.com/weir-io/weir/internal/policy"
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/internal/watch/directory"
 	"github.com/weir-io/weir/internal/watch/label"
-	"github.com/weir-io/weir/limiter"
-	"github.com/weir-io/weir/policy"
 )
 
 // Config is what each part of watching is made of.
@@ -43,8 +43,8 @@ type Config struct {
 
 // Members are the nodes of a cluster, this one included.
 type Members interface {
-	ask.Mux
-	ask.Gatherer
+	fanout.Mux
+	fanout.Gatherer
 }
 
 // askTime is how long a member may take to answer. It leaves the rest of a second for merging.
@@ -58,7 +58,7 @@ type Answers[A any] struct {
 }
 
 // Ask puts a question to all members. It returns an error only if the question cannot be encoded.
-func Ask[Q, A any](ctx context.Context, by *ask.Asker, topic ask.Topic[Q, A], question Q) (Answers[A], error) {
+func Ask[Q, A any](ctx context.Context, by *fanout.Asker, topic fanout.Topic[Q, A], question Q) (Answers[A], error) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	got, err := topic.Gather(ctx, by, question)
@@ -70,10 +70,10 @@ func Ask[Q, A any](ctx context.Context, by *ask.Asker, topic ask.Topic[Q, A], qu
 }
 
 // AskRaw is [Ask] for the topics of v0.3.0 whose handlers write their own bytes.
-func AskRaw[A any](ctx context.Context, by *ask.Asker, name string, question []byte,
+func AskRaw[A any](ctx context.Context, by *fanout.Asker, name string, question []byte,
 	decode func([]byte) (A, error),
 ) Answers[A] {
-	topic := ask.LegacyTopic(name, ask.Verbatim[[]byte](), ask.Codec[A]{Decode: decode})
+	topic := fanout.LegacyTopic(name, fanout.Verbatim[[]byte](), fanout.Codec[A]{Decode: decode})
 	answers, _ := Ask(ctx, by, topic, question) // bytes need no encoding
 	return answers
 }

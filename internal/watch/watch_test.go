@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/weir-io/weir/internal/base/ask"
+	"github.com/weir-io/weir/internal/base/fanout"
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/internal/watch"
@@ -30,7 +30,7 @@ func TestAskNamesTheMissingWithinASecond(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		var log strings.Builder
-		asker := ask.NewAsker(slowMembers{}, slog.New(slog.NewTextHandler(&log, nil)))
+		asker := fanout.NewAsker(slowMembers{}, slog.New(slog.NewTextHandler(&log, nil)))
 		got := watch.AskRaw(t.Context(), asker, "topic", nil, func(b []byte) (int, error) { return strconv.Atoi(string(b)) })
 		if !strings.Contains(log.String(), "peer=n2") {
 			t.Errorf("the log is %q, want the unreadable answer of n2", &log)

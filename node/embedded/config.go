@@ -12,10 +12,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weir-io/weir/internal/base/advertise"
+	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/internal/base/inprocess"
 	"github.com/weir-io/weir/internal/base/netstack"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/membership/advertise"
 	"github.com/weir-io/weir/node"
 )
 
@@ -124,7 +124,7 @@ func (c *Config) setAddresses(ctx context.Context, cfg *node.Config) error {
 		}
 		if choice.Guessed {
 			cfg.Logger.Warn("guessed the address for the other copies until Config.Join resolves; set Config.GossipAddr to use another",
-				"host", host, trouble.Event)
+				"host", host, condition.Event)
 		}
 	}
 	cfg.GossipAddr = cmp.Or(c.GossipAddr, net.JoinHostPort(host, "7946"))

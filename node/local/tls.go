@@ -8,8 +8,8 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"github.com/weir-io/weir/internal/base/listen"
 	"github.com/weir-io/weir/internal/security/certs"
-	"github.com/weir-io/weir/listen"
 	"github.com/weir-io/weir/node"
 )
 

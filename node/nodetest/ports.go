@@ -4,7 +4,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/weir-io/weir/internal/base/freeaddr"
+	"github.com/weir-io/weir/internal/test/freeaddr"
 	"github.com/weir-io/weir/node"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/policy/document"
+	"github.com/weir-io/weir/internal/policy/document"
 	"github.com/weir-io/weir/policystore/state"
 )
 

@@ -8,9 +8,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/weir-io/weir/broadcast"
-	"github.com/weir-io/weir/clock"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/broadcast"
+	"github.com/weir-io/weir/internal/base/clock"
+	"github.com/weir-io/weir/internal/base/condition"
 )
 
 const (
@@ -117,7 +117,7 @@ func (p *Pacer) warn(id raft.ServerID, args *raft.AppendEntriesRequest, err erro
 	}
 	p.Log.Warn("a follower responds but does not get its log entries: check the link to it, and its disk",
 		"peer", string(id), "entries", len(args.Entries), "bytes", size, "err", err,
-		trouble.Repeats, trouble.Alert("PeerUnreachable"))
+		condition.Repeats, condition.Alert("PeerUnreachable"))
 }
 
 func (p *Pacer) isLive(id raft.ServerID) bool {

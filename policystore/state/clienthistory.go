@@ -8,7 +8,7 @@ import (
 
 	"github.com/weir-io/weir/internal/billing/succession"
 	"github.com/weir-io/weir/internal/billing/terms"
-	"github.com/weir-io/weir/policy/records"
+	"github.com/weir-io/weir/internal/policy/records"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

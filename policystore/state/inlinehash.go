@@ -3,7 +3,7 @@ package state
 import (
 	"google.golang.org/protobuf/proto"
 
-	"github.com/weir-io/weir/policy"
+	"github.com/weir-io/weir/internal/policy"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

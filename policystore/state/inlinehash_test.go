@@ -3,7 +3,7 @@ package state
 import (
 	"testing"
 
-	"github.com/weir-io/weir/policy"
+	"github.com/weir-io/weir/internal/policy"
 )
 
 func TestPinnedInlineHashNeverChanges(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/weir-io/weir/policy"
+	"github.com/weir-io/weir/internal/policy"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

@@ -14,9 +14,9 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/base/format"
-	"github.com/weir-io/weir/internal/base/lineage"
-	"github.com/weir-io/weir/policy"
-	"github.com/weir-io/weir/policy/records"
+	"github.com/weir-io/weir/internal/membership/lineage"
+	"github.com/weir-io/weir/internal/policy"
+	"github.com/weir-io/weir/internal/policy/records"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 )

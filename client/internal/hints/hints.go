@@ -14,7 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/weir-io/weir/bounds"
+	"github.com/weir-io/weir/internal/base/bounds"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/weir-io/weir/api/problem"
-	"github.com/weir-io/weir/limiter"
+	"github.com/weir-io/weir/internal/api/problem"
+	"github.com/weir-io/weir/internal/limiter"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

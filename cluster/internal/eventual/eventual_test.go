@@ -7,7 +7,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/bucket/limit"
-	"github.com/weir-io/weir/charge"
+	"github.com/weir-io/weir/internal/limiter/charge"
 )
 
 // start is the beginning of an hour.

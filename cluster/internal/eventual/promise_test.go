@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/charge"
-	"github.com/weir-io/weir/charge/chargetest"
+	"github.com/weir-io/weir/internal/limiter/charge"
+	"github.com/weir-io/weir/internal/limiter/charge/chargetest"
 )
 
 const period = time.Second

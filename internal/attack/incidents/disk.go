@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/attack/detect"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
 )
 
 // The name and the format version of the state file.
@@ -50,7 +50,7 @@ func (t *Tracker) store() {
 	maps.DeleteFunc(s.Saves, func(_ string, saved []byte) bool { return now.Sub(detect.SavedAt(saved)) > keepFor })
 	content, err := json.Marshal(s)
 	if err != nil {
-		t.cfg.Logger.Warn("incidents were not saved", "err", err, trouble.Every(time.Minute))
+		t.cfg.Logger.Warn("incidents were not saved", "err", err, condition.Every(time.Minute))
 		return
 	}
 	t.file.Save(content)

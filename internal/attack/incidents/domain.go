@@ -11,8 +11,8 @@ import (
 
 	"github.com/weir-io/weir/internal/attack/detect"
 	"github.com/weir-io/weir/internal/attack/respond"
-	"github.com/weir-io/weir/internal/base/ask"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
+	"github.com/weir-io/weir/internal/base/fanout"
 	"github.com/weir-io/weir/internal/watch"
 )
 
@@ -180,7 +180,7 @@ func (j *judge) step(ctx context.Context, name string, d *domain, events []detec
 func (j *judge) lastSave(ctx context.Context, name string) []byte {
 	saved, _ := j.answerSave(ctx, []byte(name))
 	if j.now.Sub(detect.SavedAt(saved)) > 2*saveEvery {
-		for _, b := range watch.AskRaw(ctx, j.asker, savedTopic, []byte(name), ask.Verbatim[[]byte]().Decode).Of {
+		for _, b := range watch.AskRaw(ctx, j.asker, savedTopic, []byte(name), fanout.Verbatim[[]byte]().Decode).Of {
 			if detect.SavedAt(b).After(detect.SavedAt(saved)) {
 				saved = b
 			}
@@ -195,7 +195,7 @@ func (j *judge) restore(name string, saved []byte) Detector {
 	if len(saved) > 0 {
 		if err := d.Restore(saved); err != nil {
 			j.cfg.Logger.Warn("saved baselines cannot be read: the detector learns them again", "domain", name, "err", err,
-				trouble.Event)
+				condition.Event)
 			return j.cfg.Detector(cfg)
 		}
 	}
@@ -223,7 +223,7 @@ func (j *judge) shrink() {
 		if sum <= j.cfg.Memory/2 {
 			return
 		}
-		j.cfg.Logger.Warn("the memory of detection is full: a domain keeps only its baselines", "domain", worst, trouble.Repeats)
+		j.cfg.Logger.Warn("the memory of detection is full: a domain keeps only its baselines", "domain", worst, condition.Repeats)
 		delete(j.domains, worst)
 	}
 }

@@ -11,11 +11,11 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/weir-io/weir/broadcast"
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/internal/attack/detect"
-	"github.com/weir-io/weir/internal/base/ask"
+	"github.com/weir-io/weir/internal/base/broadcast"
+	"github.com/weir-io/weir/internal/base/clock"
+	"github.com/weir-io/weir/internal/base/fanout"
 	"github.com/weir-io/weir/internal/security/audit"
 	"github.com/weir-io/weir/internal/storage/statefile"
 	"github.com/weir-io/weir/internal/watch"
@@ -56,7 +56,7 @@ func Memory(asked int64) int64 { return min(max(asked, minMemory), maxMemory) }
 // errors of type *limiter.Error.
 type Tracker struct {
 	cfg     Config
-	asker   *ask.Asker
+	asker   *fanout.Asker
 	sampler *sampler
 	metrics metrics
 	news    broadcast.Broadcast // of board and stopped
@@ -84,7 +84,7 @@ func New(cfg Config) *Tracker {
 		cfg.Detector = func(c detect.Config) Detector { return detect.New(c) }
 	}
 	t := &Tracker{cfg: cfg, board: &board{}, saves: map[string][]byte{}, turn: make(chan struct{}, 1)}
-	t.asker = ask.NewAsker(cfg.Members, cfg.Logger)
+	t.asker = fanout.NewAsker(cfg.Members, cfg.Logger)
 	t.sampler = newSampler(int(cfg.Memory / 128 * 7))
 	t.file = cfg.Dir.File(fileName, fileVersion)
 	t.file.Load(t.load)

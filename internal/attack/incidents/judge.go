@@ -13,7 +13,7 @@ import (
 
 	"github.com/weir-io/weir/internal/attack/detect"
 	"github.com/weir-io/weir/internal/attack/respond"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/internal/watch"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -164,7 +164,7 @@ func (j *judge) detect(ctx context.Context, events map[string][]detect.Event) (r
 		found, err := j.step(ctx, name, d, events[name])
 		if err != nil && ctx.Err() == nil {
 			j.cfg.Logger.Error("the checks of a domain were not evaluated for attacks", "domain", name, "err", err,
-				trouble.Repeats)
+				condition.Repeats)
 		}
 		for i := range found {
 			raised = j.note(name, &found[i]) || raised
@@ -174,7 +174,7 @@ func (j *judge) detect(ctx context.Context, events map[string][]detect.Event) (r
 		if c.GetState() == Open && j.now.Sub(c.seen) >= lostAfter {
 			c.State, c.found = Ended, nil
 			j.cfg.Logger.Warn("incident ended: its detector has lost it", "incident", c.GetId(), "domain", c.GetDomain(),
-				trouble.Event)
+				condition.Event)
 		}
 	}
 	if j.stuck.Load() < maxStuck {
@@ -197,13 +197,13 @@ func (j *judge) note(domain string, in *detect.Incident) (raised bool) {
 		if in.Severity == detect.Info {
 			log.Info("incident began", "subjects", len(in.Subjects))
 		} else {
-			log.Warn("incident began", "subjects", len(in.Subjects), trouble.Event) // the doctor lists open incidents itself
+			log.Warn("incident began", "subjects", len(in.Subjects), condition.Event) // the doctor lists open incidents itself
 		}
 	case c.GetState() == Dismissed:
 		return false
 	case m.GetSeverity() != c.GetSeverity():
 		c.simulated = time.Time{}
-		log.Warn("incident changed its severity", "was", c.GetSeverity(), trouble.Event)
+		log.Warn("incident changed its severity", "was", c.GetSeverity(), condition.Event)
 	case !in.Open && c.GetState() == Open:
 		log.Info("incident ended")
 	}
@@ -269,7 +269,7 @@ func (j *judge) hand(ctx context.Context) {
 	}
 	text, err := json.Marshal(b)
 	if err != nil {
-		j.cfg.Logger.Warn("incidents were not handed to the members", "err", err, trouble.Repeats)
+		j.cfg.Logger.Warn("incidents were not handed to the members", "err", err, condition.Repeats)
 		return
 	}
 	j.tell(ctx, handTopic, text)

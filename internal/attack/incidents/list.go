@@ -9,11 +9,11 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/internal/attack/detect"
+	"github.com/weir-io/weir/internal/base/bounds"
 	"github.com/weir-io/weir/internal/base/shed"
+	"github.com/weir-io/weir/internal/limiter"
 	"github.com/weir-io/weir/internal/watch"
-	"github.com/weir-io/weir/limiter"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/weir-io/weir/internal/attack/detect"
 	"github.com/weir-io/weir/internal/attack/respond"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
 )
 
 // The values of the label mode.
@@ -43,7 +43,7 @@ func (t *Tracker) register() {
 	}
 	for _, c := range all {
 		if err := t.cfg.Metrics.Register(c); err != nil {
-			t.cfg.Logger.Warn("incidents are missing from the metrics", "err", err, trouble.UntilRestart)
+			t.cfg.Logger.Warn("incidents are missing from the metrics", "err", err, condition.UntilRestart)
 		}
 	}
 }

@@ -7,12 +7,12 @@ import (
 	"iter"
 	"strconv"
 
-	"github.com/weir-io/weir/bounds"
-	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/attack/detect"
+	"github.com/weir-io/weir/internal/attribute/httpattr"
+	"github.com/weir-io/weir/internal/base/bounds"
+	"github.com/weir-io/weir/internal/limiter"
 	"github.com/weir-io/weir/internal/watch/label"
 	"github.com/weir-io/weir/internal/watch/tap"
-	"github.com/weir-io/weir/limiter"
 )
 
 // A record is one check: its time (8 bytes), weight (4), hash of the query (4), status (2) and flags (1), and then

@@ -13,9 +13,9 @@ import (
 
 	"github.com/weir-io/weir/internal/attack/detect"
 	"github.com/weir-io/weir/internal/attack/respond"
-	"github.com/weir-io/weir/internal/base/trouble"
-	"github.com/weir-io/weir/policy/document"
-	"github.com/weir-io/weir/policystore/inforce"
+	"github.com/weir-io/weir/internal/base/condition"
+	"github.com/weir-io/weir/internal/policy/document"
+	"github.com/weir-io/weir/policystore/active"
 	"github.com/weir-io/weir/policystore/state"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -67,7 +67,7 @@ func (t *Tracker) change(ctx context.Context, c state.Change, by state.Origin) e
 // end ends emergencies, and reports whether one of them had been ended already.
 func (t *Tracker) end(ctx context.Context, all []*weirv1.Emergency, by state.Origin) (gone bool, _ error) {
 	for _, e := range all {
-		switch err := t.change(ctx, inforce.EndEmergency(e.GetName()), by); {
+		switch err := t.change(ctx, active.EndEmergency(e.GetName()), by); {
 		case errors.Is(err, state.ErrInvalid):
 			gone = gone || e.GetUntilNanos() > t.cfg.Clock.Now()
 		case err != nil:
@@ -111,7 +111,7 @@ func (j *judge) settle(ctx context.Context, c *incident, mode document.Respond) 
 	}
 	if _, err := j.end(ctx, own, byDetector(c, "needs this response no more")); err != nil {
 		j.cfg.Logger.Warn("a response was not ended; the next round tries again", "incident", c.GetId(), "err", err,
-			trouble.Every(time.Minute))
+			condition.Every(time.Minute))
 		return false
 	}
 	switch was := c.GetProposal().GetState(); {
@@ -174,7 +174,7 @@ func (j *judge) respond(ctx context.Context, c *incident) {
 	}
 	if err := j.start(ctx, c, p, left, byDetector(c, "goes on")); err != nil {
 		c.Proposal.Reason = "it could not be applied: " + err.Error()
-		j.cfg.Logger.Warn("a response was not applied", "incident", c.GetId(), "err", err, trouble.Every(time.Minute))
+		j.cfg.Logger.Warn("a response was not applied", "incident", c.GetId(), "err", err, condition.Every(time.Minute))
 	}
 }
 
@@ -187,7 +187,7 @@ func (j *judge) simulate(ctx context.Context, c *incident) *weirv1.Proposal {
 	}
 	var p *weirv1.Proposal
 	if err := j.guard(ctx, d, func() { p = d.recent.Propose(name, in, now) }); err != nil {
-		j.cfg.Logger.Error("a response was not simulated", "incident", in.ID, "err", err, trouble.Every(time.Minute))
+		j.cfg.Logger.Error("a response was not simulated", "incident", in.ID, "err", err, condition.Every(time.Minute))
 		return nil
 	}
 	c.simulated = now
@@ -204,7 +204,7 @@ func (j *judge) start(ctx context.Context, c *incident, p *weirv1.Proposal, last
 	if len(old) > 0 && old[0].GetName() == name {
 		name += otherName
 	}
-	change, err := inforce.StartEmergency(name, lasts, []state.Document{{Text: p.GetDocument()}}, nil)
+	change, err := active.StartEmergency(name, lasts, []state.Document{{Text: p.GetDocument()}}, nil)
 	if err != nil {
 		return err
 	}
@@ -228,7 +228,7 @@ func (j *judge) start(ctx context.Context, c *incident, p *weirv1.Proposal, last
 	inForce(p, started)
 	c.Proposal, c.covered, c.target, p.Reason = p, len(c.subjects()), c.GetTarget().GetPath(), ""
 	j.cfg.Logger.Warn("response applied", "incident", c.GetId(), "domain", c.GetDomain(), "action", p.GetAction(), "emergency", name,
-		trouble.Event)
+		condition.Event)
 	if gone, _ := j.end(ctx, old, by); gone { // an operator has undone it meanwhile; settle ends whatever is left
 		j.mark(c, undone)
 		j.settle(ctx, c, document.RespondApply)

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/attack/detect"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
+	"github.com/weir-io/weir/internal/limiter"
 	"github.com/weir-io/weir/internal/watch/tap"
-	"github.com/weir-io/weir/limiter"
 )
 
 const (
@@ -100,7 +100,7 @@ func (t *Tracker) warnOfDomain(domain string) {
 	now, last := t.cfg.Clock.Now(), t.warned.Load()
 	if now-last >= int64(10*time.Minute) && t.warned.CompareAndSwap(last, now) {
 		t.cfg.Logger.Warn("too many domains have checks: some are not evaluated for attacks", "domain", domain,
-			"most_with_a_document", maxDomains, "most_without", maxStrangers, trouble.Every(10*time.Minute))
+			"most_with_a_document", maxDomains, "most_without", maxStrangers, condition.Every(10*time.Minute))
 	}
 }
 

@@ -9,13 +9,13 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/internal/attack/detect"
+	"github.com/weir-io/weir/internal/base/bounds"
+	"github.com/weir-io/weir/internal/base/printable"
+	"github.com/weir-io/weir/internal/policy"
+	"github.com/weir-io/weir/internal/policy/document"
+	"github.com/weir-io/weir/internal/policy/pattern"
 	"github.com/weir-io/weir/internal/watch/label"
-	"github.com/weir-io/weir/policy"
-	"github.com/weir-io/weir/policy/document"
-	"github.com/weir-io/weir/policy/pattern"
-	"github.com/weir-io/weir/printable"
 )
 
 // maxValues bounds the bytes of subjects and target in a document. An emergency has at most 64 KiB.

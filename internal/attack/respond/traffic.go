@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/attack/detect"
-	"github.com/weir-io/weir/policy"
+	"github.com/weir-io/weir/internal/attribute/httpattr"
+	"github.com/weir-io/weir/internal/policy"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

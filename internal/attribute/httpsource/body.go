@@ -13,8 +13,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/internal/attribute/urlpath"
+	"github.com/weir-io/weir/internal/base/bounds"
 )
 
 // A Body has the values that the body of a request gives to sources.

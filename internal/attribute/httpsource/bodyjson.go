@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/weir-io/weir/internal/base/jsonwalk"
+	"github.com/weir-io/weir/internal/attribute/jsonwalk"
 )
 
 var (

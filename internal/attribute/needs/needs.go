@@ -6,8 +6,8 @@ package needs
 import (
 	"slices"
 
-	"github.com/weir-io/weir/policy"
-	"github.com/weir-io/weir/policy/document"
+	"github.com/weir-io/weir/internal/policy"
+	"github.com/weir-io/weir/internal/policy/document"
 )
 
 // A Need is an attribute that a policy of a domain has in its match, key or conditions.

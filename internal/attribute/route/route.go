@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/weir-io/weir/internal/attribute/urlpath"
-	"github.com/weir-io/weir/policy/pattern"
+	"github.com/weir-io/weir/internal/policy/pattern"
 )
 
 // A Route is one route of a policy.

@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
 )
 
 // JoinTimeout is how long a program waits by default for its stateless node to be ready.
@@ -16,7 +16,7 @@ const JoinTimeout = 30 * time.Second
 func WarnNotJoined(log *slog.Logger, cause error) {
 	if cause != nil {
 		log.Warn("the node has not joined its cluster in time, and keeps trying; this process limits by itself meanwhile",
-			"cause", cause, trouble.Event)
+			"cause", cause, condition.Event)
 	}
 }
 

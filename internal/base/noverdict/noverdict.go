@@ -15,7 +15,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
 )
 
 const (
@@ -113,15 +113,15 @@ func (t *Tally) record(from source, reason string, pause time.Duration) {
 		defer t.mu.Unlock()
 		return time.Now().Before(s.ends) && (steady || s.logged.IsZero())
 	}
-	log, domains := t.log.With("caller", from.host, "call", from.call, "reason", shown), trouble.Domains(strings.Fields(from.domains))
+	log, domains := t.log.With("caller", from.host, "call", from.call, "reason", shown), condition.Domains(strings.Fields(from.domains))
 	if steady {
-		log.Warn("a caller steadily gets no verdict", domains, trouble.While(lasts))
+		log.Warn("a caller steadily gets no verdict", domains, condition.While(lasts))
 		return
 	}
 	// A port scan gets this far too, so the log has no line for it.
 	r := slog.NewRecord(time.Now(), slog.LevelWarn, "a caller has begun to get no verdict, which is a problem if it goes on for 45 s", 0)
-	r.AddAttrs(domains, trouble.While(lasts), trouble.Note)
-	trouble.Withheld(log.Handler(), r)
+	r.AddAttrs(domains, condition.While(lasts), condition.Note)
+	condition.Withheld(log.Handler(), r)
 }
 
 // count adds a refusal to its series. If that is to be noted or logged now, it returns the series and a bounded copy of the reason.

@@ -13,12 +13,12 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/clock"
-	"github.com/weir-io/weir/internal/base/ask"
 	"github.com/weir-io/weir/internal/base/await"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/clock"
+	"github.com/weir-io/weir/internal/base/condition"
+	"github.com/weir-io/weir/internal/base/fanout"
 	"github.com/weir-io/weir/internal/billing/spending"
-	"github.com/weir-io/weir/policy"
+	"github.com/weir-io/weir/internal/policy"
 	"github.com/weir-io/weir/policystore"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -32,12 +32,12 @@ const (
 	maxEntries = 2000
 )
 
-var topic = ask.NewTopic[*weirv1.CheckpointQuery, *weirv1.Checkpoint]("balances.checkpoint")
+var topic = fanout.NewTopic[*weirv1.CheckpointQuery, *weirv1.Checkpoint]("balances.checkpoint")
 
 // Members carries questions between the nodes of the cluster.
 type Members interface {
-	ask.Mux
-	ask.Gatherer
+	fanout.Mux
+	fanout.Gatherer
 }
 
 // Config is what a Writer is made of.
@@ -52,7 +52,7 @@ type Config struct {
 // A Writer is one node's part in writing checkpoints. It is safe for concurrent use.
 type Writer struct {
 	cfg   Config
-	asker *ask.Asker
+	asker *fanout.Asker
 
 	mu sync.Mutex
 	// next is the partition with which the next answer begins, so that all get their turn. mu guards it.
@@ -61,7 +61,7 @@ type Writer struct {
 
 // New returns a Writer that answers the leader's questions, and lets the buckets use the checkpoints of the log.
 func New(cfg Config) *Writer {
-	w := &Writer{cfg: cfg, asker: ask.NewAsker(cfg.Members, cfg.Logger)}
+	w := &Writer{cfg: cfg, asker: fanout.NewAsker(cfg.Members, cfg.Logger)}
 	cfg.Buckets.SetCheckpoints(w.newest)
 	topic.Handle(cfg.Members, w.answer)
 	return w
@@ -77,7 +77,7 @@ func (w *Writer) Run(ctx context.Context) {
 		}
 		if err := w.round(ctx); err != nil && ctx.Err() == nil && !errors.Is(err, policystore.ErrUnknown) {
 			w.cfg.Logger.Warn("a checkpoint of prepaid balances was not written, and is tried again", "err", err,
-				trouble.Repeats, trouble.Alert("NoLeader"))
+				condition.Repeats, condition.Alert("NoLeader"))
 		}
 	})
 }

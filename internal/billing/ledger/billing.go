@@ -10,10 +10,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/internal/attribute/reserved"
+	"github.com/weir-io/weir/internal/base/bounds"
+	"github.com/weir-io/weir/internal/base/printable"
 	"github.com/weir-io/weir/internal/watch"
-	"github.com/weir-io/weir/printable"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

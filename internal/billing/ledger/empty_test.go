@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/base/clock"
 )
 
 func TestWithoutEmpty(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/billing/rowname"
 	"github.com/weir-io/weir/internal/billing/terms"
-	"github.com/weir-io/weir/policy/records"
+	"github.com/weir-io/weir/internal/policy/records"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

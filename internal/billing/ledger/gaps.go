@@ -12,7 +12,7 @@ import (
 	"github.com/weir-io/weir/internal/billing/metermonth"
 	"github.com/weir-io/weir/internal/billing/rowname"
 	"github.com/weir-io/weir/internal/billing/terms"
-	"github.com/weir-io/weir/policy"
+	"github.com/weir-io/weir/internal/policy"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

@@ -16,15 +16,15 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/base/ask"
+	"github.com/weir-io/weir/internal/base/fanout"
 	"github.com/weir-io/weir/internal/billing/losscause"
 	"github.com/weir-io/weir/internal/billing/terms"
+	"github.com/weir-io/weir/internal/limiter"
+	"github.com/weir-io/weir/internal/policy"
+	"github.com/weir-io/weir/internal/policy/records"
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/internal/watch/directory"
-	"github.com/weir-io/weir/limiter"
-	"github.com/weir-io/weir/policy"
-	"github.com/weir-io/weir/policy/records"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -60,17 +60,17 @@ const maxReaders = 4
 // A Ledger answers for the whole cluster.
 type Ledger struct {
 	cfg     Config
-	asker   *ask.Asker
+	asker   *fanout.Asker
 	readers chan struct{}
 	// recent holds the notices that were sent lately, newest first. It also acts as the lock for sending notices.
 	recent chan []sentNotice
 }
 
-var readTopic = ask.NewTopic[*weirv1.GetLedgerRequest, *weirv1.LedgerPart]("ledger.read")
+var readTopic = fanout.NewTopic[*weirv1.GetLedgerRequest, *weirv1.LedgerPart]("ledger.read")
 
 // New returns a Ledger, and has it answer other members.
 func New(cfg Config) *Ledger {
-	l := &Ledger{cfg: cfg, asker: ask.NewAsker(cfg.Members, cfg.Logger), readers: make(chan struct{}, maxReaders)}
+	l := &Ledger{cfg: cfg, asker: fanout.NewAsker(cfg.Members, cfg.Logger), readers: make(chan struct{}, maxReaders)}
 	l.recent = make(chan []sentNotice, 1)
 	l.recent <- nil
 	readTopic.Handle(cfg.Members, l.readOwn)
@@ -157,7 +157,7 @@ func (l *Ledger) gather(ctx context.Context, q *query, in *weirv1.GetLedgerReque
 
 // complete gives a page the marks that no owner can know of. It also drops the rows of other customers, which members of
 // release v0.4.0 send.
-func (l *Ledger) complete(q *query, page *weirv1.GetLedgerResponse, parts ask.Answers[*weirv1.LedgerPart]) {
+func (l *Ledger) complete(q *query, page *weirv1.GetLedgerResponse, parts fanout.Answers[*weirv1.LedgerPart]) {
 	page.Rows = slices.DeleteFunc(page.Rows, func(row *weirv1.LedgerRow) bool { return !q.customer.has(row) })
 	joined := l.cfg.Joined()
 	for _, row := range page.GetRows() {

@@ -12,9 +12,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/base/ask"
+	"github.com/weir-io/weir/internal/base/fanout"
 	"github.com/weir-io/weir/internal/billing/losscause"
-	"github.com/weir-io/weir/limiter"
+	"github.com/weir-io/weir/internal/limiter"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -124,7 +124,7 @@ func Unaccepted(losses []*weirv1.Loss) []*weirv1.Loss {
 	return slices.DeleteFunc(slices.Clone(losses), (*weirv1.Loss).GetAccepted)
 }
 
-var acceptTopic = ask.NewTopic[*weirv1.AcceptLossesRequest, *weirv1.Losses]("ledger.accept")
+var acceptTopic = fanout.NewTopic[*weirv1.AcceptLossesRequest, *weirv1.Losses]("ledger.accept")
 
 // Accept records in all partitions that an operator accepts their losses so far. A member that is down needs no record,
 // because its partitions have other owners.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/billing/rowname"
-	"github.com/weir-io/weir/limiter"
-	"github.com/weir-io/weir/policy"
+	"github.com/weir-io/weir/internal/limiter"
+	"github.com/weir-io/weir/internal/policy"
 )
 
 // A name says what a bucket stands for, in the form of package rowname. An attribute begins with keyTag or clientTag.

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/base/ask"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
+	"github.com/weir-io/weir/internal/base/fanout"
+	"github.com/weir-io/weir/internal/base/printable"
 	"github.com/weir-io/weir/internal/watch/notify"
-	"github.com/weir-io/weir/printable"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -31,7 +31,7 @@ const (
 )
 
 // sentTopic reaches the new owner of a partition that moved soon after its notice was sent.
-var sentTopic = ask.NewTopic[*weirv1.NoticeSent, *weirv1.NoticeSent]("ledger.sent")
+var sentTopic = fanout.NewTopic[*weirv1.NoticeSent, *weirv1.NoticeSent]("ledger.sent")
 
 // A notice is one that is due in a partition of this node.
 type notice struct {
@@ -129,7 +129,7 @@ func (l *Ledger) due(receivers int) [][]notice {
 			}
 			if receivers == 0 {
 				l.cfg.Logger.Warn("a quota's notice has no receiver: add one of severity info to the file of notify", "notice", l.alertOf(&n).Summary,
-					trouble.Every(time.Minute))
+					condition.Every(time.Minute))
 			}
 			for i := range due {
 				if n.Told>>i&1 == 0 && len(due[i]) < noticesAtOnce {

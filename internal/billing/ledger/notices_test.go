@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/policy"
+	"github.com/weir-io/weir/internal/policy"
 )
 
 func TestTheNoticeOfABalanceHasNoEnd(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"github.com/weir-io/weir/internal/billing/terms"
 	"github.com/weir-io/weir/internal/file/filetext"
 	"github.com/weir-io/weir/internal/file/since"
+	"github.com/weir-io/weir/internal/policy/records"
 	"github.com/weir-io/weir/internal/watch"
-	"github.com/weir-io/weir/policy/records"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

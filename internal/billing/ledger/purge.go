@@ -7,12 +7,12 @@ import (
 	"slices"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/base/ask"
+	"github.com/weir-io/weir/internal/base/fanout"
 	"github.com/weir-io/weir/internal/watch"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-var purgeTopic = ask.NewTopic[*weirv1.PurgeLedgerRequest, *weirv1.PurgeLedgerResponse]("ledger.purge")
+var purgeTopic = fanout.NewTopic[*weirv1.PurgeLedgerRequest, *weirv1.PurgeLedgerResponse]("ledger.purge")
 
 // Purge deletes all rows of the keys that a request selects, at all members.
 func (l *Ledger) Purge(ctx context.Context, in *weirv1.PurgeLedgerRequest) (*weirv1.PurgeLedgerResponse, error) {

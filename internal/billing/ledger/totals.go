@@ -9,8 +9,8 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/billing/rowname"
 	"github.com/weir-io/weir/internal/billing/terms"
+	"github.com/weir-io/weir/internal/policy/records"
 	"github.com/weir-io/weir/internal/watch"
-	"github.com/weir-io/weir/policy/records"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

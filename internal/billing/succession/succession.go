@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/billing/terms"
-	"github.com/weir-io/weir/policy/records"
+	"github.com/weir-io/weir/internal/policy/records"
 )
 
 // A Change is what a log entry says about the replacement of a record.

@@ -12,8 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/weir-io/weir/broadcast"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/broadcast"
+	"github.com/weir-io/weir/internal/base/condition"
 )
 
 const (
@@ -85,7 +85,7 @@ func (l *Log) Close() {
 	case <-l.done:
 	case <-late.C:
 		l.out.close() // ends a write to a named pipe
-		l.cfg.Logger.Warn(l.cfg.Name+" takes no writes: its last lines are lost", "path", l.cfg.Path, trouble.Event)
+		l.cfg.Logger.Warn(l.cfg.Name+" takes no writes: its last lines are lost", "path", l.cfg.Path, condition.Event)
 	}
 }
 
@@ -141,9 +141,9 @@ func (l *Log) write(text []byte) (lost int) {
 	n, err := l.out.write(text)
 	switch {
 	case err != nil && !l.failing:
-		l.cfg.Logger.Error(l.cfg.Name+" cannot be written: its lines are only counted", "err", err, trouble.Until(l))
+		l.cfg.Logger.Error(l.cfg.Name+" cannot be written: its lines are only counted", "err", err, condition.Until(l))
 	case err == nil && l.failing:
-		trouble.End(l.cfg.Logger, l)
+		condition.End(l.cfg.Logger, l)
 		l.cfg.Logger.Info(l.cfg.Name + " is written again")
 	}
 	l.failing = err != nil

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/file/filetext"
-	"github.com/weir-io/weir/policy/document"
+	"github.com/weir-io/weir/internal/policy/document"
 )
 
 // Parse reads an age such as 24h, which is counted back from now, or what [filetext.DateOrTime] reads.

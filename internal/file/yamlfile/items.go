@@ -8,7 +8,7 @@ import (
 
 	"github.com/goccy/go-yaml/ast"
 
-	"github.com/weir-io/weir/policy/strictyaml"
+	"github.com/weir-io/weir/internal/policy/strictyaml"
 )
 
 // Items returns the list that a field holds, if the file has nothing else.

@@ -11,7 +11,7 @@ import (
 	oracle "go.yaml.in/yaml/v3"
 
 	"github.com/weir-io/weir/internal/file/yamlfile"
-	"github.com/weir-io/weir/policy/strictyaml"
+	"github.com/weir-io/weir/internal/policy/strictyaml"
 )
 
 // A writer writes a random document with anchors, aliases, merge keys and block text. All its scalars are strings.

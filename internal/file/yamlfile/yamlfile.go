@@ -20,7 +20,7 @@ import (
 
 	"github.com/weir-io/weir/internal/file/filetext"
 	"github.com/weir-io/weir/internal/file/yamlforms"
-	"github.com/weir-io/weir/policy/strictyaml"
+	"github.com/weir-io/weir/internal/policy/strictyaml"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/internal/file/yamlfile"
-	"github.com/weir-io/weir/policy/document"
+	"github.com/weir-io/weir/internal/policy/document"
 )
 
 func TestNestingIsRefusedBeforeItIsParsed(t *testing.T) {

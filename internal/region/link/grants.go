@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/billing/metermonth"
+	"github.com/weir-io/weir/internal/policy"
+	"github.com/weir-io/weir/internal/policy/records"
 	"github.com/weir-io/weir/internal/region/exchange"
-	"github.com/weir-io/weir/policy"
-	"github.com/weir-io/weir/policy/records"
 )
 
 // digestEvery bounds how often a node reads all grants, of which there may be millions.

@@ -15,14 +15,14 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/cluster"
-	"github.com/weir-io/weir/internal/base/ask"
+	"github.com/weir-io/weir/internal/base/clock"
+	"github.com/weir-io/weir/internal/base/fanout"
+	"github.com/weir-io/weir/internal/policy"
+	"github.com/weir-io/weir/internal/policy/records"
 	"github.com/weir-io/weir/internal/region/exchange"
 	"github.com/weir-io/weir/internal/region/peering"
 	"github.com/weir-io/weir/internal/security/audit"
-	"github.com/weir-io/weir/policy"
-	"github.com/weir-io/weir/policy/records"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -49,7 +49,7 @@ type Links struct {
 
 	cfg    Config
 	began  time.Time
-	asker  *ask.Asker
+	asker  *fanout.Asker
 	setup  atomic.Pointer[setup]   // is stored by follow
 	links  atomic.Pointer[[]*link] // is stored by Run, in the order of the regions' names
 	behind atomic.Bool
@@ -66,7 +66,7 @@ type setup struct {
 
 // New returns Links that answer other regions and members. They send nothing before Run.
 func New(cfg Config) *Links {
-	l := &Links{cfg: cfg, began: time.Now(), asker: ask.NewAsker(cfg.Cluster, cfg.Log)}
+	l := &Links{cfg: cfg, began: time.Now(), asker: fanout.NewAsker(cfg.Cluster, cfg.Log)}
 	l.links.Store(new([]*link))
 	l.setup.Store(&setup{message: &weirv1.RegionSetup{}})
 	l.behind.Store(len(l.follow()) > 0)

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/weir-io/weir/internal/base/ask"
+	"github.com/weir-io/weir/internal/base/fanout"
 	"github.com/weir-io/weir/internal/region/exchange"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -23,7 +23,7 @@ const (
 // stalls has for some owners when they last let a frame time out.
 type stalls map[string]time.Time
 
-var countsTopic = ask.NewTopic[*weirv1.RegionFrame, *weirv1.RegionReply]("region-counts")
+var countsTopic = fanout.NewTopic[*weirv1.RegionFrame, *weirv1.RegionReply]("region-counts")
 
 // Share takes the frames of one node of another region. The caller is checked for each, so removing a region ends its
 // streams.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/base/await"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/internal/region/exchange"
 	"github.com/weir-io/weir/internal/security/audit/chain"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -60,7 +60,7 @@ func (k *link) reset(ctx context.Context, in *weirv1.ResetBucketsRequest) bool {
 		return false
 	}
 	if _, err := client.ResetBuckets(ctx, in); err != nil {
-		k.of.cfg.Log.WarnContext(ctx, "a region did not confirm a reset", "region", k.peer.Name, "err", err, trouble.Event)
+		k.of.cfg.Log.WarnContext(ctx, "a region did not confirm a reset", "region", k.peer.Name, "err", err, condition.Event)
 		return false
 	}
 	_ = await.Sleep(ctx, 3*exchange.Tick)

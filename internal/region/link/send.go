@@ -16,9 +16,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/clock"
-	"github.com/weir-io/weir/grpccodec"
+	"github.com/weir-io/weir/internal/api/grpccodec"
 	"github.com/weir-io/weir/internal/base/await"
+	"github.com/weir-io/weir/internal/base/clock"
 	"github.com/weir-io/weir/internal/region/exchange"
 	"github.com/weir-io/weir/internal/region/peering"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"

@@ -9,8 +9,8 @@ import (
 
 	"google.golang.org/protobuf/types/known/durationpb"
 
-	"github.com/weir-io/weir/internal/base/ask"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
+	"github.com/weir-io/weir/internal/base/fanout"
 	"github.com/weir-io/weir/internal/region/exchange"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -21,7 +21,7 @@ const (
 	listTimeout = 2 * time.Second
 )
 
-var statusTopic = ask.NewTopic[*weirv1.ListRegionsRequest, *weirv1.ListRegionsResponse]("region-status")
+var statusTopic = fanout.NewTopic[*weirv1.ListRegionsRequest, *weirv1.ListRegionsResponse]("region-status")
 
 // evaluate renews the link's status, logs its changes, and reports whether the region is in sync.
 func (k *link) evaluate() bool {
@@ -33,7 +33,7 @@ func (k *link) evaluate() bool {
 	k.mu.Unlock()
 	if warn && !warned {
 		k.of.cfg.Log.Warn("a region is behind: verdicts of global policies are degraded", "region", k.peer.Name, "why", problem,
-			trouble.While(k.isBehind), trouble.Alert("RegionBehind"))
+			condition.While(k.isBehind), condition.Alert("RegionBehind"))
 	} else if warned && !warn {
 		k.of.cfg.Log.Info("a region is in sync again", "region", k.peer.Name)
 	}

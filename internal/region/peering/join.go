@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/weir-io/weir/printable"
+	"github.com/weir-io/weir/internal/base/printable"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/tap"
 
-	"github.com/weir-io/weir/listen"
+	"github.com/weir-io/weir/internal/base/listen"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

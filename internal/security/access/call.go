@@ -10,8 +10,8 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/weir-io/weir/internal/limiter"
 	"github.com/weir-io/weir/internal/security/auth"
-	"github.com/weir-io/weir/limiter"
 )
 
 // A Call admits the requests of one method.

@@ -3,7 +3,7 @@ package access
 import (
 	"context"
 
-	"github.com/weir-io/weir/limiter"
+	"github.com/weir-io/weir/internal/limiter"
 )
 
 type passKey struct{}

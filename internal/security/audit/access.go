@@ -12,8 +12,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/weir-io/weir/clock"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/clock"
+	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/internal/file/atomicfile"
 	"github.com/weir-io/weir/internal/security/auth"
 )
@@ -159,10 +159,10 @@ func (l *AccessLog) run() {
 		if err != nil {
 			l.lose(events)
 			if !failed {
-				l.log.Error("the access log cannot be written: its events are only counted", "err", err, trouble.Until(l))
+				l.log.Error("the access log cannot be written: its events are only counted", "err", err, condition.Until(l))
 			}
 		} else {
-			trouble.End(l.log, l)
+			condition.End(l.log, l)
 		}
 		failed = err != nil
 	}

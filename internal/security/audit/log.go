@@ -11,8 +11,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/weir-io/weir/broadcast"
-	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/base/broadcast"
+	"github.com/weir-io/weir/internal/base/clock"
 	"github.com/weir-io/weir/internal/security/audit/chain"
 )
 

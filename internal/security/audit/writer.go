@@ -5,8 +5,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/weir-io/weir/clock"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/clock"
+	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/internal/security/audit/chain"
 )
 
@@ -68,7 +68,7 @@ func (w *writer) step(ctx context.Context) error {
 			}
 			if !follows(lines[0], end) {
 				w.cfg.Logger.Error("the audit log has a gap: no member has the records that are missing",
-					"after_index", end.Index, "before_index", lines[0].Index, trouble.Event)
+					"after_index", end.Index, "before_index", lines[0].Index, condition.Event)
 			}
 		}
 		lines = linked(lines)
@@ -106,7 +106,7 @@ func (w *writer) endOfChain(recent []chain.Line) (chain.Line, error) {
 		if err != nil {
 			return end, err
 		}
-		w.cfg.Logger.Error("the audit files hold another chain than the cluster's, and were moved", "to", folder, trouble.Event)
+		w.cfg.Logger.Error("the audit files hold another chain than the cluster's, and were moved", "to", folder, condition.Event)
 		if end, err = w.sink.end(); err != nil {
 			return end, err
 		}
@@ -164,9 +164,9 @@ func (w *writer) report(err error) {
 	switch {
 	case err != nil && was == nil:
 		w.cfg.Logger.Error("the audit log cannot be written: changes are refused until it can", "err", err,
-			trouble.Until(&w.failed), trouble.Alert("AuditStopped"))
+			condition.Until(&w.failed), condition.Alert("AuditStopped"))
 	case err == nil && was != nil:
-		trouble.End(w.cfg.Logger, &w.failed)
+		condition.End(w.cfg.Logger, &w.failed)
 		w.cfg.Logger.Info("the audit log is written again")
 	}
 }
@@ -178,8 +178,8 @@ func (w *writer) expire() {
 		return
 	}
 	w.expiredAt = now
-	trouble.End(w.cfg.Logger, &w.expiredAt)
+	condition.End(w.cfg.Logger, &w.expiredAt)
 	if err := w.files.expire(now - int64(retention)); err != nil {
-		w.cfg.Logger.Warn("expired audit files are not removed", "err", err, trouble.Until(&w.expiredAt))
+		w.cfg.Logger.Warn("expired audit files are not removed", "err", err, condition.Until(&w.expiredAt))
 	}
 }

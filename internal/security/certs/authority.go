@@ -20,7 +20,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weir-io/weir/bounds"
+	"github.com/weir-io/weir/internal/base/bounds"
 	"github.com/weir-io/weir/internal/file/atomicfile"
 	"github.com/weir-io/weir/internal/file/pemfile"
 	"github.com/weir-io/weir/internal/file/smallfile"

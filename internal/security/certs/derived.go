@@ -16,7 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/internal/security/keyring"
 )
 
@@ -66,7 +66,7 @@ func (s *Store) followKeys() {
 	}
 	changed, err := s.derive()
 	if err != nil {
-		s.cfg.Logger.Error("no certificate was derived from the new gossip keys", "err", err, trouble.Repeats)
+		s.cfg.Logger.Error("no certificate was derived from the new gossip keys", "err", err, condition.Repeats)
 	}
 	if changed {
 		s.endUntrusted()

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
 )
 
 // An authorityID identifies an authority across renewals that keep its name and key.
@@ -108,11 +108,11 @@ func (s *Store) logExpiry(of *source) {
 	err := s.checkExpiry(of.expiring(), of.files[0].flag)
 	if err != nil && !of.expired {
 		s.cfg.Logger.Error("a certificate in use has expired: new connections fail", "use", of.use, "file", of.files[0].path, "err", err,
-			trouble.Until(of), trouble.Alert("CertificateExpires"))
+			condition.Until(of), condition.Alert("CertificateExpires"))
 	}
 	of.expired = err != nil
 	if !of.expired {
-		trouble.End(s.cfg.Logger, of)
+		condition.End(s.cfg.Logger, of)
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/weir-io/weir/bounds"
+	"github.com/weir-io/weir/internal/base/bounds"
 )
 
 // scheme is that of the URI that names the holder of a certificate.

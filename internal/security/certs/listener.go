@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/weir-io/weir/collapse"
+	"github.com/weir-io/weir/internal/base/collapse"
 	"github.com/weir-io/weir/internal/base/noverdict"
 )
 

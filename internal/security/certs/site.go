@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/base/clock"
 )
 
 // Bounds of a site's handshakes. They are wider than a node's, since its clients are many and far away.

@@ -8,7 +8,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/weir-io/weir/bounds"
+	"github.com/weir-io/weir/internal/base/bounds"
 )
 
 // SPIFFE says which SPIFFE ids name nodes and clients. A mesh gives every workload a certificate of the same

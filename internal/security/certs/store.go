@@ -13,10 +13,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/internal/base/await"
+	"github.com/weir-io/weir/internal/base/clock"
+	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/internal/base/noverdict"
-	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/file/pemfile"
 	"github.com/weir-io/weir/internal/security/keyring"
 )
@@ -112,7 +112,7 @@ func (s *Store) look() {
 		switch changed, err := source.look(); {
 		case err != nil:
 			s.cfg.Logger.Warn("TLS file not loaded: the last good one stays in use", "use", source.use, "err", err,
-				trouble.While(source.stale.Load))
+				condition.While(source.stale.Load))
 		case changed:
 			s.cfg.Logger.Info("TLS file loaded", "use", source.use, "file", source.files[0].path, "not_after", source.notAfter())
 			s.endUntrusted()
@@ -125,7 +125,7 @@ func (s *Store) look() {
 	// The authorities count even so: an operator must be able to take out one whose key was stolen.
 	if err := s.ownRefused(); err != nil {
 		s.cfg.Logger.Error("other nodes with these CAs refuse this node's certificate", "file", s.cfg.Own.Cert, "err", err,
-			trouble.While(func() bool { return s.ownRefused() != nil }))
+			condition.While(func() bool { return s.ownRefused() != nil }))
 	}
 }
 

@@ -12,9 +12,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/internal/base/await"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/clock"
+	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/internal/file/atomicfile"
 	"github.com/weir-io/weir/internal/file/filepoll"
 	"github.com/weir-io/weir/internal/security/keyring"
@@ -67,11 +67,11 @@ func (f *File) reload() {
 	keys, err := f.read()
 	switch {
 	case err == nil:
-		trouble.End(f.log, f)
+		condition.End(f.log, f)
 		f.useLocked(keys)
 	case err.Error() != f.bad:
 		f.bad = err.Error()
-		f.log.Error("the file of --gossip-keys cannot be used: the last good keys stay active", "err", err, trouble.Until(f))
+		f.log.Error("the file of --gossip-keys cannot be used: the last good keys stay active", "err", err, condition.Until(f))
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/oauth2"
 	"golang.org/x/time/rate"
 
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/internal/security/jwks"
 )
 
@@ -140,7 +140,7 @@ func (f *CodeFlow) redeem(ctx context.Context, a Attempt, code string) (string, 
 		return "", fmt.Errorf("the provider issued no token: %.64s %.300s", refusal.ErrorCode, refusal.ErrorDescription)
 	} else if err != nil {
 		p.log.Warn("a login through the OpenID provider failed", "issuer", p.issuer, "err", fmt.Sprintf("%.300s", err.Error()),
-			trouble.Every(time.Minute))
+			condition.Every(time.Minute))
 		return "", errors.New("this node got no token from the provider, and its log says why: try again")
 	}
 	token, _ := got.Extra("id_token").(string)

@@ -10,7 +10,7 @@ import (
 	"log/slog"
 	"strings"
 
-	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/base/clock"
 	"github.com/weir-io/weir/internal/security/auth"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
-	"github.com/weir-io/weir/clock"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/clock"
+	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/internal/security/jwks"
 )
 
@@ -127,7 +127,7 @@ func (p *provider) refresh(ctx context.Context, had *keySet) {
 		if !had.failed {
 			p.log.Warn("the keys of the OpenID provider cannot be read: tokens of unknown keys are refused",
 				"issuer", p.issuer, "err", fmt.Sprintf("%.300s", err.Error()),
-				trouble.While(func() bool { return p.keys.Load().failed }))
+				condition.While(func() bool { return p.keys.Load().failed }))
 		}
 	case had.failed:
 		p.log.Info("the keys of the OpenID provider can be read again", "issuer", p.issuer)

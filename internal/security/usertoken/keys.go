@@ -15,7 +15,7 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/internal/file/filepoll"
 	"github.com/weir-io/weir/internal/file/filetext"
 	"github.com/weir-io/weir/internal/file/smallfile"
@@ -239,7 +239,7 @@ func (k *keyring) refresh(ctx context.Context) {
 	switch failing := had.err != nil && !errors.Is(had.err, errNotRead); {
 	case next.err != nil && !failing:
 		k.log.Warn("the keys of users' tokens cannot be read", "err", next.err, "keys_in_use", len(next.keys),
-			trouble.While(func() bool { return k.current.Load().err != nil }), trouble.Alert("TokenKeysStale"))
+			condition.While(func() bool { return k.current.Load().err != nil }), condition.Alert("TokenKeysStale"))
 	case next.err == nil && failing:
 		k.log.Info("the keys of users' tokens can be read again")
 	}

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/weir-io/weir/httpverdict"
+	"github.com/weir-io/weir/internal/api/httpverdict"
 )
 
 // IsPreflight reports whether a request with this method and header is a CORS preflight. Browsers send no token with

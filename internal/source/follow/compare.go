@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"github.com/weir-io/weir/internal/base/trouble"
-	"github.com/weir-io/weir/policy/document"
+	"github.com/weir-io/weir/internal/base/condition"
+	"github.com/weir-io/weir/internal/policy/document"
 	"github.com/weir-io/weir/policystore/history"
 	"github.com/weir-io/weir/policystore/state"
 )
@@ -15,10 +15,10 @@ func (f *Follower) compare(context.Context) {
 	settled, fresh := f.read()
 	if fresh && f.now.invalid != nil {
 		f.log.Warn("policy files cannot be compared with the active policies", "err", f.now.invalid,
-			trouble.Until(&f.now.invalid))
+			condition.Until(&f.now.invalid))
 	}
 	if f.now.invalid == nil {
-		trouble.End(f.log, &f.now.invalid)
+		condition.End(f.log, &f.now.invalid)
 	}
 	st := f.cfg.Store.State()
 	if !settled || f.now.invalid != nil || st.Version == 0 { // the seed is on its way
@@ -37,15 +37,15 @@ func (f *Follower) compare(context.Context) {
 		}
 	}
 	if !unapplied {
-		trouble.End(f.log, &f.diff)
+		condition.End(f.log, &f.diff)
 	}
 	const differ = "policy files differ from the active policies, and only seed an empty cluster: " +
 		"run weir policy apply, or set policies_follow"
 	switch first := f.firstTime(f.now.good.digest + some(domains)); {
 	case first && unapplied:
-		f.log.Warn(differ, "domains", some(domains), trouble.Until(&f.diff))
+		f.log.Warn(differ, "domains", some(domains), condition.Until(&f.diff))
 	case first && len(domains) > 0: // later changes have replaced the seed, which is its ordinary use
-		f.log.Warn(differ, "domains", some(domains), trouble.Event)
+		f.log.Warn(differ, "domains", some(domains), condition.Event)
 	}
 }
 

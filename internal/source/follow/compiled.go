@@ -3,8 +3,8 @@ package follow
 import (
 	"crypto/rand"
 
-	"github.com/weir-io/weir/policy"
-	"github.com/weir-io/weir/policy/document"
+	"github.com/weir-io/weir/internal/policy"
+	"github.com/weir-io/weir/internal/policy/document"
 )
 
 // Compiled compiles the last valid policies of a stateless node for use without a cluster. It is not safe for concurrent use.

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/policystore"
 	"github.com/weir-io/weir/policystore/state"
 	"github.com/weir-io/weir/ring"
@@ -159,7 +159,7 @@ func (f *Follower) noteOtherServices(answers map[string]answer) {
 		f.publish()
 		f.log.Warn("members have no domain in common with this node: unless a deployment is renaming its domains, "+
 			"they belong to another service, which needs its own secret",
-			"members", some(others), trouble.While(func() bool { return f.view.Load().isMixed }), trouble.Note)
+			"members", some(others), condition.While(func() bool { return f.view.Load().isMixed }), condition.Note)
 	}
 }
 

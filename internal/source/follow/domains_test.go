@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/weir-io/weir/internal/policy/document"
 	"github.com/weir-io/weir/internal/test/slow"
-	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policystore"
 	"github.com/weir-io/weir/policystore/state"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"

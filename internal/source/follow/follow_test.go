@@ -20,9 +20,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
+	"github.com/weir-io/weir/internal/policy/document"
 	"github.com/weir-io/weir/internal/test/errtest"
-	"github.com/weir-io/weir/policy/document"
 	"github.com/weir-io/weir/policystore"
 	"github.com/weir-io/weir/policystore/state"
 	"github.com/weir-io/weir/ring"
@@ -456,7 +456,7 @@ func TestWithoutTheFlagANodeOnlyWarns(t *testing.T) {
 
 func TestSeedFilesAreATroubleOnlyIfTheyWereNeverInForce(t *testing.T) {
 	w := newWorld(t, 1)
-	log, troubles := trouble.Attach(slog.New(slog.DiscardHandler))
+	log, troubles := condition.Attach(slog.New(slog.DiscardHandler))
 	w.nodes[0].Follower = New(Config{NodeID: "n0", Path: w.nodes[0].dir, Store: w, Members: w, Logger: log})
 	expect := func(after string, want int) {
 		t.Helper()

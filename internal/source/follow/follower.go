@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/base/ask"
 	"github.com/weir-io/weir/internal/base/await"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
+	"github.com/weir-io/weir/internal/base/fanout"
 	"github.com/weir-io/weir/internal/file/filepoll"
 	"github.com/weir-io/weir/policystore"
 	"github.com/weir-io/weir/policystore/state"
@@ -87,7 +87,7 @@ type view struct {
 // A Follower is one node's part in following files.
 type Follower struct {
 	cfg   Config
-	asker *ask.Asker
+	asker *fanout.Asker
 	log   *slog.Logger
 	view  atomic.Pointer[view] // a copy of now
 
@@ -112,7 +112,7 @@ func New(cfg Config) *Follower {
 		cfg.Path, cfg.Follow = cfg.Stateless.path, true
 	}
 	f := &Follower{cfg: cfg, log: cfg.Logger.With("path", cfg.Path), idle: map[string]bool{}}
-	f.asker = ask.NewAsker(cfg.Members, cfg.Logger)
+	f.asker = fanout.NewAsker(cfg.Members, cfg.Logger)
 	f.files.path, f.now.good = cfg.Path, &set{}
 	if cfg.Stateless != nil {
 		f.files, f.now.good = cfg.Stateless.reader(), cfg.Stateless.last.Load()
@@ -205,7 +205,7 @@ func (f *Follower) isActive() bool {
 func (f *Follower) reportInvalid() {
 	f.now.errors++
 	f.log.Error("policy files are invalid; the active policies stay until the files are fixed", "err", f.now.invalid,
-		trouble.While(func() bool { return f.view.Load().invalid != nil }), trouble.Alert("PolicyFilesInvalid"))
+		condition.While(func() bool { return f.view.Load().invalid != nil }), condition.Alert("PolicyFilesInvalid"))
 }
 
 // read looks at the files, and loads them once they have settled. fresh says that they have other texts than before.
@@ -283,7 +283,7 @@ func (f *Follower) wait(why string) bool {
 	f.now.waiting = why
 	if f.waited++; f.waited >= patienceRounds && f.firstTime(f.now.good.digest+why) {
 		f.log.Warn("policy files of this node are not active", "domains", some(f.diff.domains()), "why", why,
-			trouble.While(func() bool { return !f.view.Load().inForce }), trouble.Alert("PolicyFilesDiffer"))
+			condition.While(func() bool { return !f.view.Load().inForce }), condition.Alert("PolicyFilesDiffer"))
 	}
 	return false
 }
@@ -312,11 +312,11 @@ func (f *Follower) propose(ctx context.Context, st *state.State, diff *differenc
 			"domains", some(diff.domains()), "policy_version", res.PolicyVersion)
 		if len(diff.emptied) > 0 {
 			f.log.Warn("domains have no policies in the files any more: their requests are not limited",
-				"domains", some(diff.emptied), trouble.Event)
+				"domains", some(diff.emptied), condition.Event)
 		}
 		if !f.cfg.Proxy.exists() { // a proxy has logged them when it read the files
 			for _, w := range f.now.good.warnings {
-				f.log.Warn("the policy files are applied, but a policy may not do what is meant", "warning", w, trouble.Event)
+				f.log.Warn("the policy files are applied, but a policy may not do what is meant", "warning", w, condition.Event)
 			}
 		}
 		f.update(f.cfg.Store.State())
@@ -329,7 +329,7 @@ func (f *Follower) propose(ctx context.Context, st *state.State, diff *differenc
 		if f.firstTime(digest + err.Error()) {
 			f.now.errors++
 			f.log.Error("the cluster refuses the policy files; the active policies stay, and this node tries again",
-				"err", err, trouble.While(f.isRefused), trouble.Alert("PolicyFilesInvalid"))
+				"err", err, condition.While(f.isRefused), condition.Alert("PolicyFilesInvalid"))
 		}
 	default:
 		f.wait(err.Error())

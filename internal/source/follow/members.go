@@ -9,14 +9,14 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/base/ask"
+	"github.com/weir-io/weir/internal/base/fanout"
 	"github.com/weir-io/weir/policystore/state"
 )
 
 // Topic names the questions that [Follower.Answer] answers.
 const Topic = "policy-files"
 
-var filesTopic = ask.LegacyTopic(Topic, ask.JSON[[]string](), ask.JSON[answer]())
+var filesTopic = fanout.LegacyTopic(Topic, fanout.JSON[[]string](), fanout.JSON[answer]())
 
 const (
 	askTimeout = 5 * time.Second

@@ -3,7 +3,7 @@ package follow
 import (
 	"testing"
 
-	"github.com/weir-io/weir/policy/document"
+	"github.com/weir-io/weir/internal/policy/document"
 )
 
 // Members compare these digests to find the files that most of them have. The expected value is that of v0.9.0.

@@ -6,14 +6,14 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/attribute/httpattr"
 	"github.com/weir-io/weir/internal/attribute/reserved"
 	"github.com/weir-io/weir/internal/attribute/route"
-	"github.com/weir-io/weir/internal/base/finding"
-	"github.com/weir-io/weir/internal/base/trouble"
-	"github.com/weir-io/weir/policy"
-	"github.com/weir-io/weir/policy/document"
-	"github.com/weir-io/weir/policy/pattern"
+	"github.com/weir-io/weir/internal/base/condition"
+	"github.com/weir-io/weir/internal/policy"
+	"github.com/weir-io/weir/internal/policy/document"
+	"github.com/weir-io/weir/internal/policy/finding"
+	"github.com/weir-io/weir/internal/policy/pattern"
 )
 
 // A Proxy describes the checks of a proxy that runs in the node's process. The zero Proxy stands for none.
@@ -146,11 +146,11 @@ func (f *Follower) warnProxy() {
 	}
 	good := f.now.good
 	for _, w := range good.warnings {
-		f.log.Warn(finding.Message, "warning", w, trouble.Event)
+		f.log.Warn(finding.Message, "warning", w, condition.Event)
 	}
 	f.publish()
 	for _, a := range good.unsent {
-		f.log.Warn(finding.Message, "attribute", a.name, "warning", a.warning, trouble.While(func() bool { return f.view.Load().good == good }), trouble.Note)
+		f.log.Warn(finding.Message, "attribute", a.name, "warning", a.warning, condition.While(func() bool { return f.view.Load().good == good }), condition.Note)
 	}
 }
 

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/base/await"
-	"github.com/weir-io/weir/internal/base/trouble"
-	"github.com/weir-io/weir/policy/document"
+	"github.com/weir-io/weir/internal/base/condition"
+	"github.com/weir-io/weir/internal/policy/document"
 	"github.com/weir-io/weir/policystore"
 )
 
@@ -100,6 +100,6 @@ func (f *Follower) warnOfMissingLists() {
 	if f.now.missing != "" && f.now.missing != before {
 		f.publish()
 		f.log.Warn("policies name lists that do not exist, and so count as empty: create them with weir lists put, or correct their names",
-			"lists", f.now.missing, trouble.While(func() bool { return f.view.Load().missing != "" }))
+			"lists", f.now.missing, condition.While(func() bool { return f.view.Load().missing != "" }))
 	}
 }

@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 	"slices"
 
-	"github.com/weir-io/weir/bounds"
-	"github.com/weir-io/weir/policy/records"
+	"github.com/weir-io/weir/internal/base/bounds"
+	"github.com/weir-io/weir/internal/policy/records"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

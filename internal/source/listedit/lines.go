@@ -9,7 +9,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/weir-io/weir/policy/pattern"
+	"github.com/weir-io/weir/internal/policy/pattern"
 )
 
 var (

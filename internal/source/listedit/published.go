@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/weir-io/weir/internal/file/filetext"
-	"github.com/weir-io/weir/policy/pattern"
+	"github.com/weir-io/weir/internal/policy/pattern"
 )
 
 // ErrCutOff is returned for a source whose end is missing.

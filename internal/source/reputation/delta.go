@@ -10,9 +10,9 @@ import (
 
 	"github.com/gaissmai/bart"
 
+	"github.com/weir-io/weir/internal/policy/document"
+	"github.com/weir-io/weir/internal/policy/records"
 	"github.com/weir-io/weir/internal/source/listedit"
-	"github.com/weir-io/weir/policy/document"
-	"github.com/weir-io/weir/policy/records"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

@@ -21,13 +21,13 @@ import (
 
 	"github.com/goccy/go-yaml/ast"
 
-	"github.com/weir-io/weir/bounds"
+	"github.com/weir-io/weir/internal/base/bounds"
 	"github.com/weir-io/weir/internal/file/filetext"
 	"github.com/weir-io/weir/internal/file/smallfile"
 	"github.com/weir-io/weir/internal/file/yamlfile"
-	"github.com/weir-io/weir/policy/document"
-	"github.com/weir-io/weir/policy/records"
-	"github.com/weir-io/weir/policy/strictyaml"
+	"github.com/weir-io/weir/internal/policy/document"
+	"github.com/weir-io/weir/internal/policy/records"
+	"github.com/weir-io/weir/internal/policy/strictyaml"
 )
 
 // A Feed is a list, and the source that it follows.

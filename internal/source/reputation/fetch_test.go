@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/weir-io/weir/internal/policy/records"
 	"github.com/weir-io/weir/internal/test/errtest"
-	"github.com/weir-io/weir/policy/records"
 )
 
 func packed(text string) string {

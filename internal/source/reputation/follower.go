@@ -15,15 +15,15 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/weir-io/weir/clock"
-	"github.com/weir-io/weir/internal/base/ask"
 	"github.com/weir-io/weir/internal/base/await"
+	"github.com/weir-io/weir/internal/base/clock"
+	"github.com/weir-io/weir/internal/base/condition"
+	"github.com/weir-io/weir/internal/base/fanout"
 	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/base/retryafter"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/policy/records"
 	"github.com/weir-io/weir/internal/source/listedit"
 	"github.com/weir-io/weir/internal/storage/statefile"
-	"github.com/weir-io/weir/policy/records"
 	"github.com/weir-io/weir/policystore"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -59,7 +59,7 @@ type Config struct {
 type Follower struct {
 	cfg    Config
 	client *http.Client
-	asker  *ask.Asker
+	asker  *fanout.Asker
 	file   *statefile.File
 	slots  chan struct{} // bounds the large downloads
 	tries  sync.WaitGroup
@@ -85,7 +85,7 @@ type state struct {
 func New(cfg Config) *Follower {
 	f := &Follower{cfg: cfg, client: newClient(), slots: make(chan struct{}, maxLarge)}
 	f.client.Transport.(*http.Transport).TLSClientConfig = &tls.Config{RootCAs: cfg.RootCAs, MinVersion: tls.VersionTLS12}
-	f.asker, f.file = ask.NewAsker(cfg.Members, cfg.Logger), cfg.Dir.File("feeds", format.Feeds)
+	f.asker, f.file = fanout.NewAsker(cfg.Members, cfg.Logger), cfg.Dir.File("feeds", format.Feeds)
 	f.SetFeeds(cfg.Feeds)
 	f.file.Load(f.restore)
 	pollsTopic.Handle(cfg.Members, f.answer)
@@ -96,13 +96,13 @@ func New(cfg Config) *Follower {
 func (f *Follower) SetFeeds(feeds []Feed) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	trouble.End(f.cfg.Logger, f)
+	condition.End(f.cfg.Logger, f)
 	states := map[string]*state{}
 	for _, feed := range feeds {
 		s := cmp.Or(f.states[feed.key()], &state{})
 		s.feed, states[feed.key()] = feed, s
 		if problem := listedit.UnknownBot(feed.list); problem != "" {
-			f.cfg.Logger.Warn("a feed is named after an unknown bot", "list", feed.list, "problem", problem, trouble.Until(f))
+			f.cfg.Logger.Warn("a feed is named after an unknown bot", "list", feed.list, "problem", problem, condition.Until(f))
 		}
 	}
 	f.states = states
@@ -209,10 +209,10 @@ func (f *Follower) try(ctx context.Context, store Store, feed *Feed, last *weirv
 	poll.BackOff, poll.RetryAfter = int64(backOff), int64(asked)
 	if len(h.own) > 0 && h.inForce == 0 {
 		log.Error("feed failed, and its entries have passed max_age", "err", err, "retry", max(backOff, asked),
-			trouble.While(func() bool { return f.fails(feed) }), trouble.Alert("FeedFails"))
+			condition.While(func() bool { return f.fails(feed) }), condition.Alert("FeedFails"))
 	} else {
 		log.Warn("feed failed; its list keeps its entries", "err", err, "retry", max(backOff, asked),
-			trouble.While(func() bool { return f.fails(feed) }), trouble.Alert("FeedFails"))
+			condition.While(func() bool { return f.fails(feed) }), condition.Alert("FeedFails"))
 	}
 	return poll
 }

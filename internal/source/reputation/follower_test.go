@@ -9,8 +9,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/weir-io/weir/internal/policy/records"
 	"github.com/weir-io/weir/internal/storage/statefile"
-	"github.com/weir-io/weir/policy/records"
 	"github.com/weir-io/weir/policystore"
 	logstate "github.com/weir-io/weir/policystore/state"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"net/netip"
 
+	"github.com/weir-io/weir/internal/policy/document"
+	"github.com/weir-io/weir/internal/policy/records"
 	"github.com/weir-io/weir/internal/source/listedit"
-	"github.com/weir-io/weir/policy/document"
-	"github.com/weir-io/weir/policy/records"
 )
 
 // The widest networks that a source may have, in bits.

@@ -6,7 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/weir-io/weir/internal/base/ask"
+	"github.com/weir-io/weir/internal/base/fanout"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -19,12 +19,12 @@ const (
 
 // Members are the nodes of a cluster, this one included.
 type Members interface {
-	ask.Mux
-	ask.Gatherer
+	fanout.Mux
+	fanout.Gatherer
 }
 
 // pollsTopic gives a member the leader's polls, and is answered with the member's.
-var pollsTopic = ask.NewTopic[*weirv1.FeedPolls, *weirv1.FeedPolls]("feeds.polls")
+var pollsTopic = fanout.NewTopic[*weirv1.FeedPolls, *weirv1.FeedPolls]("feeds.polls")
 
 // share exchanges polls with all members.
 func (f *Follower) share(ctx context.Context) {

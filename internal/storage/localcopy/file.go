@@ -11,7 +11,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/base/format"
-	"github.com/weir-io/weir/internal/storage/recall"
+	"github.com/weir-io/weir/internal/storage/recovery"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -52,7 +52,7 @@ var (
 )
 
 // writeRecord writes one record, and returns its size.
-func writeRecord(w io.Writer, k kind, c recall.Copy) (int64, error) {
+func writeRecord(w io.Writer, k kind, c recovery.Copy) (int64, error) {
 	b, err := binary.Append(make([]byte, 0, headBytes), binary.BigEndian, head{
 		Kind: k, Replayed: c.Header.Replayed, Outdated: c.Outdated, Partition: uint16(c.Partition), Since: uint64(c.Since),
 		AsOf: c.AsOf, ColdSince: c.Header.ColdSince, Gap: c.Header.Gap,
@@ -70,7 +70,7 @@ func writeRecord(w io.Writer, k kind, c recall.Copy) (int64, error) {
 
 // read returns the copies in a file of size bytes. With an error it returns those that were intact until there.
 // A last record that is cut short, as by a crash, is no error.
-func read(file io.Reader, size int64, cluster string) (copies []recall.Copy, err error) {
+func read(file io.Reader, size int64, cluster string) (copies []recovery.Copy, err error) {
 	r := bufio.NewReaderSize(io.LimitReader(file, size), bufferBytes)
 	if err := readFirstLine(r, cluster); err != nil {
 		return nil, err
@@ -91,7 +91,7 @@ func read(file io.Reader, size int64, cluster string) (copies []recall.Copy, err
 		case k == spare:
 			copies = append(copies, c)
 		case k == changes && begun:
-			copies[place] = recall.NewCopy(c.Stamp, append(copies[place].Buckets, c.Buckets...))
+			copies[place] = recovery.NewCopy(c.Stamp, append(copies[place].Buckets, c.Buckets...))
 		case k == dropped && begun:
 			copies[place].Outdated = true
 		default:
@@ -122,27 +122,27 @@ func readFirstLine(r *bufio.Reader, cluster string) error {
 }
 
 // readRecord reads the next record of a file of size bytes.
-func readRecord(r io.Reader, size int64) (kind, recall.Copy, error) {
+func readRecord(r io.Reader, size int64) (kind, recovery.Copy, error) {
 	b := make([]byte, headBytes)
 	if _, err := io.ReadFull(r, b); err != nil {
-		return 0, recall.Copy{}, err
+		return 0, recovery.Copy{}, err
 	}
 	var h head
 	n, err := binary.Decode(b, binary.BigEndian, &h)
 	if err != nil || crc32.Checksum(b[:n], castagnoli) != binary.BigEndian.Uint32(b[n:]) || h.Partition >= ring.Partitions {
-		return 0, recall.Copy{}, errDamaged
+		return 0, recovery.Copy{}, errDamaged
 	}
 	if int64(h.Size) > size {
-		return 0, recall.Copy{}, io.ErrUnexpectedEOF
+		return 0, recovery.Copy{}, io.ErrUnexpectedEOF
 	}
 	buckets := make([]byte, h.Size)
 	if _, err := io.ReadFull(r, buckets); err != nil {
-		return 0, recall.Copy{}, err
+		return 0, recovery.Copy{}, err
 	}
 	if crc32.Checksum(buckets, castagnoli) != h.Sum {
-		return 0, recall.Copy{}, errDamaged
+		return 0, recovery.Copy{}, errDamaged
 	}
-	return h.Kind, recall.NewCopy(recall.Stamp{
+	return h.Kind, recovery.NewCopy(recovery.Stamp{
 		Partition: int(h.Partition), Since: ring.Epoch(h.Since), AsOf: h.AsOf, Outdated: h.Outdated,
 		Header: bucket.Header{ColdSince: h.ColdSince, Replayed: h.Replayed, Gap: h.Gap},
 	}, buckets), nil

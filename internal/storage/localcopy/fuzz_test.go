@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/internal/base/format"
-	"github.com/weir-io/weir/internal/storage/recall"
+	"github.com/weir-io/weir/internal/storage/recovery"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -29,14 +29,14 @@ func withChecksums(file []byte) []byte {
 
 // Any file gives copies that are no larger than it, and that are read the same after they have been written again.
 func FuzzRead(f *testing.F) {
-	write := func(t testing.TB, to *bytes.Buffer, k kind, c recall.Copy) {
+	write := func(t testing.TB, to *bytes.Buffer, k kind, c recovery.Copy) {
 		if _, err := writeRecord(to, k, c); err != nil {
 			t.Fatal(err)
 		}
 	}
 	seed := bytes.NewBufferString(firstLine("c"))
 	for _, k := range []kind{whole, changes, spare, dropped} {
-		write(f, seed, k, recall.NewCopy(recall.Stamp{Partition: 7, Since: 2, AsOf: 3}, []byte("buckets")))
+		write(f, seed, k, recovery.NewCopy(recovery.Stamp{Partition: 7, Since: 2, AsOf: 3}, []byte("buckets")))
 	}
 	if !bytes.Equal(withChecksums(seed.Bytes()), seed.Bytes()) {
 		f.Fatal("withChecksums changes an intact file")

@@ -8,7 +8,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/file/atomicfile"
 	"github.com/weir-io/weir/internal/security/seal"
-	"github.com/weir-io/weir/internal/storage/recall"
+	"github.com/weir-io/weir/internal/storage/recovery"
 )
 
 const (
@@ -32,14 +32,14 @@ type output struct {
 	obsolete  time.Time // since when it has partitions that the node does not hold; zero = it has none
 
 	rows    [bucket.Partitions]written
-	spares  map[recall.Stamp]bool // that the file has
+	spares  map[recovery.Stamp]bool // that the file has
 	buckets []byte
 }
 
 // A written is what the file has of a partition. The zero written is nothing.
 type written struct {
 	begun bool
-	stamp recall.Stamp // of the last record, without AsOf and Size
+	stamp recovery.Stamp // of the last record, without AsOf and Size
 }
 
 // write appends what has changed, or writes a new file if that is due. The last round of a process only appends,
@@ -66,7 +66,7 @@ func (o *output) write(last bool) error {
 // writeSpares writes the spare copies that the file lacks.
 func (o *output) writeSpares() error {
 	had := o.spares
-	o.spares = map[recall.Stamp]bool{}
+	o.spares = map[recovery.Stamp]bool{}
 	for _, c := range o.cfg.Node.Spares() {
 		stamp := c.Stamp
 		stamp.Outdated = false // it stays the same copy
@@ -125,7 +125,7 @@ func (o *output) writeRow(p int) error {
 		store.Capture(p, bucket.LocalCopy, false)
 		*row = written{}
 		o.noteObsolete()
-		return o.record(dropped, recall.Copy{Stamp: recall.Stamp{Partition: p}})
+		return o.record(dropped, recovery.Copy{Stamp: recovery.Stamp{Partition: p}})
 	}
 	k := changes
 	if !row.begun || !store.Captures(p, bucket.LocalCopy) {
@@ -143,8 +143,8 @@ func (o *output) writeRow(p int) error {
 		store.Capture(p, bucket.LocalCopy, false)
 		return nil
 	}
-	c := recall.NewCopy(stamp, o.buckets)
-	next := written{begun: true, stamp: recall.Stamp{Partition: p, Since: c.Since, Header: c.Header}}
+	c := recovery.NewCopy(stamp, o.buckets)
+	next := written{begun: true, stamp: recovery.Stamp{Partition: p, Since: c.Since, Header: c.Header}}
 	if k == changes && c.Size == 0 && next == *row {
 		return nil
 	}
@@ -152,7 +152,7 @@ func (o *output) writeRow(p int) error {
 	return o.record(k, c)
 }
 
-func (o *output) record(k kind, c recall.Copy) error {
+func (o *output) record(k kind, c recovery.Copy) error {
 	n, err := writeRecord(o.buffer, k, c)
 	o.size, o.unsynced = o.size+n, true
 	return err

@@ -14,22 +14,22 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/collapse"
+	"github.com/weir-io/weir/internal/base/collapse"
+	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/internal/base/format"
-	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/file/atomicfile"
 	"github.com/weir-io/weir/internal/security/seal"
-	"github.com/weir-io/weir/internal/storage/recall"
+	"github.com/weir-io/weir/internal/storage/recovery"
 )
 
 // A Node knows whose counts its store has, and hands copies to their owners.
 type Node interface {
 	// Held returns the stamp that a copy of a partition would have now. ok is false unless the store has all of it.
-	Held(partition int) (s recall.Stamp, ok bool)
+	Held(partition int) (s recovery.Stamp, ok bool)
 	// Spares returns the copies that wait for their owners.
-	Spares() []recall.Copy
+	Spares() []recovery.Copy
 	// Loaded takes the copies that the file had at the start. It is called at least once.
-	Loaded([]recall.Copy)
+	Loaded([]recovery.Copy)
 }
 
 // Config configures a Writer.
@@ -132,7 +132,7 @@ func (w *Writer) Lag() time.Duration { return time.Since(*w.copied.Load()) }
 // load gives the node the copies in the file, and reports whether the file may be replaced.
 func (w *Writer) load() bool {
 	slow := time.AfterFunc(stallTime, func() {
-		w.log.Warn("the local copy of counts takes long to read: the node starts without it, and adds it later", trouble.Event)
+		w.log.Warn("the local copy of counts takes long to read: the node starts without it, and adds it later", condition.Event)
 		w.cfg.Node.Loaded(nil)
 	})
 	copies, err := w.cfg.read(func() { slow.Reset(stallTime) })
@@ -144,11 +144,11 @@ func (w *Writer) load() bool {
 	switch {
 	case errors.As(err, new(*format.NewerError)), seal.LacksKey(err):
 		w.log.Warn("the local copy of counts is neither read nor written", "err", err,
-			trouble.UntilRestart, trouble.Alert("LocalCopyStale"))
+			condition.UntilRestart, condition.Alert("LocalCopyStale"))
 		return false
 	case err != nil:
 		w.log.Warn("the local copy of counts is not read to its end: counts that no other node has may be lost", "err", err, "copies", len(copies),
-			trouble.Event)
+			condition.Event)
 	}
 	return true
 }
@@ -165,7 +165,7 @@ func (r watchedReader) Read(b []byte) (int, error) {
 }
 
 // read returns the copies in the file, and calls progress whenever the disk has answered.
-func (c *Config) read(progress func()) ([]recall.Copy, error) {
+func (c *Config) read(progress func()) ([]recovery.Copy, error) {
 	f, err := os.Open(c.Path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -209,7 +209,7 @@ func (w *Writer) round(last bool) time.Duration {
 	stalled := time.AfterFunc(stallTime, func() {
 		w.out.release()
 		w.log.Warn("the local copy of counts falls behind: the disk is too slow; checks are not affected",
-			trouble.Until(w), trouble.Alert("LocalCopyStale"))
+			condition.Until(w), condition.Alert("LocalCopyStale"))
 	})
 	defer stalled.Stop()
 	err := w.out.write(last)
@@ -221,7 +221,7 @@ func (w *Writer) round(last bool) time.Duration {
 	if err != nil {
 		return w.fail(err)
 	}
-	trouble.End(w.log, w)
+	condition.End(w.log, w)
 	w.copied.Store(&began)
 	w.bytes.Store(w.out.size)
 	return max(w.cfg.Interval-time.Since(began), min((costShare-1)*took, maxPause))
@@ -232,11 +232,11 @@ func (w *Writer) fail(err error) time.Duration {
 	w.out.abandon()
 	if !atomicfile.DiskFull(err) {
 		w.log.Warn("the local copy of counts is not written; checks are not affected", "err", err,
-			trouble.Until(w), trouble.Alert("LocalCopyStale"))
+			condition.Until(w), condition.Alert("LocalCopyStale"))
 		return retryPause
 	}
 	w.log.Warn("the disk is full, so the local copy of counts falls behind: make room; checks are not affected", "err", err,
-		trouble.Until(w), trouble.Alert("LocalCopyStale"))
+		condition.Until(w), condition.Alert("LocalCopyStale"))
 	return fullPause
 }
 

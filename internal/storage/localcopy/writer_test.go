@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/storage/recall"
+	"github.com/weir-io/weir/internal/storage/recovery"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -40,15 +40,15 @@ type node struct {
 	*Writer
 	store  *bucket.Store
 	since  ring.Epoch // 0 = it holds nothing
-	spares []recall.Copy
+	spares []recovery.Copy
 	log    bytes.Buffer
 }
 
-func (n *node) Spares() []recall.Copy       { return n.spares }
-func (n *node) Loaded(copies []recall.Copy) { n.spares = copies }
+func (n *node) Spares() []recovery.Copy       { return n.spares }
+func (n *node) Loaded(copies []recovery.Copy) { n.spares = copies }
 
-func (n *node) Held(p int) (recall.Stamp, bool) {
-	return recall.Stamp{Partition: p, Since: n.since, Header: n.store.Header(now, p)}, p == partition && n.since != 0
+func (n *node) Held(p int) (recovery.Stamp, bool) {
+	return recovery.Stamp{Partition: p, Since: n.since, Header: n.store.Header(now, p)}, p == partition && n.since != 0
 }
 
 func newNode(path, cluster string, since ring.Epoch) *node {

@@ -6,8 +6,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/internal/base/format"
-	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/policystore/datadir"
 )
 
@@ -47,7 +47,7 @@ func Dir(dir *datadir.Dir, snapshots raft.SnapshotStore, log *slog.Logger) error
 	}
 	if isState0(bundle) {
 		if err := migrateBundle(dir, bundle); err != nil { // the log has all that it has
-			log.Warn("the last-good bundle is not migrated", "file", dir.BundleFile(), "err", err, trouble.Event)
+			log.Warn("the last-good bundle is not migrated", "file", dir.BundleFile(), "err", err, condition.Event)
 		}
 	}
 	return nil

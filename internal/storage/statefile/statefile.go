@@ -18,8 +18,8 @@ import (
 	"path/filepath"
 	"sync"
 
+	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/internal/base/format"
-	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/file/atomicfile"
 	"github.com/weir-io/weir/internal/security/seal"
 )
@@ -80,9 +80,9 @@ func (f *File) Load(decode func(content []byte) error) {
 	switch {
 	case f.readOnly:
 		f.dir.Logger.Warn("a state file cannot be read and is not updated; to start afresh, remove it and restart",
-			"file", f.path(), "err", err, trouble.UntilRestart)
+			"file", f.path(), "err", err, condition.UntilRestart)
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
-		f.dir.Logger.Warn("a state file cannot be read and will be replaced", "file", f.path(), "err", err, trouble.Event)
+		f.dir.Logger.Warn("a state file cannot be read and will be replaced", "file", f.path(), "err", err, condition.Event)
 	}
 }
 
@@ -138,10 +138,10 @@ func (f *File) Save(content []byte) bool {
 	err := f.write(append(fmt.Appendf(nil, headLine, f.version, sum), content...))
 	if err == nil {
 		f.saved = sum
-		trouble.End(f.dir.Logger, f)
+		condition.End(f.dir.Logger, f)
 	} else if !f.failing {
 		f.dir.Logger.Warn("a state file cannot be written", "file", f.path(), "err", err,
-			trouble.Until(f), trouble.Alert("DataDirUnusable"))
+			condition.Until(f), condition.Alert("DataDirUnusable"))
 	}
 	f.failing = err != nil
 	return err == nil

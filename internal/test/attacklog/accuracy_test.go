@@ -17,8 +17,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weir-io/weir/accesslog"
 	"github.com/weir-io/weir/internal/attack/detect"
+	"github.com/weir-io/weir/internal/simulate/accesslog"
 	"github.com/weir-io/weir/internal/test/reallog"
 )
 

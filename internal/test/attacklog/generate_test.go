@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weir-io/weir/accesslog"
 	"github.com/weir-io/weir/internal/attack/detect"
+	"github.com/weir-io/weir/internal/simulate/accesslog"
 	_ "github.com/weir-io/weir/internal/test/testenv"
 )
 

@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/proxy"
 	"github.com/weir-io/weir/internal/test/oidctest"
 	"github.com/weir-io/weir/node/nodetest"
-	"github.com/weir-io/weir/proxy"
 )
 
 // startAPI runs the recipe for tokens before a service that allows any origin. served counts all but its preflights.

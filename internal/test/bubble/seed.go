@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"os"
 
-	"github.com/weir-io/weir/internal/base/clustersecret"
+	"github.com/weir-io/weir/internal/security/clustersecret"
 	"github.com/weir-io/weir/internal/test/memnet"
 )
 

@@ -10,10 +10,10 @@ import (
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
-	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/limiter"
-	"github.com/weir-io/weir/policy"
+	"github.com/weir-io/weir/internal/base/bounds"
+	"github.com/weir-io/weir/internal/limiter"
+	"github.com/weir-io/weir/internal/policy"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

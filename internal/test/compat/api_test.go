@@ -24,8 +24,9 @@ func tool(t *testing.T, name string) string {
 }
 
 var (
-	// documented matches the entries of apidiff about the packages that the manual shows.
-	documented = regexp.MustCompile(`^(package )?(client|node|node/embedded|node/nodetest|proto/weir/v1)[.:]`)
+	// documented matches the entries of apidiff about the packages that the manual shows. Package local has the types
+	// of nodetest.
+	documented = regexp.MustCompile(`^(package )?(client|node|node/embedded|node/nodetest|node/local|proto/weir/v1)[.:]`)
 	// newCall is how apidiff reports a new call of a gRPC service. Only generated code implements a client's interface.
 	newCall = regexp.MustCompile(`^proto/weir/v1\.\w+Client\.\w+: added$`)
 )

@@ -89,7 +89,7 @@ var (
 // servedBy returns the HTTP routes and gRPC services of a node. It tries the paths of this tree's OpenAPI
 // description and those in known: a method that a path does not take is answered with those that it does.
 func servedBy(t *testing.T, binary string, known []string) (lines []string) {
-	description, err := os.ReadFile(filepath.Join(root, "api/openapi/openapi.yaml"))
+	description, err := os.ReadFile(filepath.Join(root, "internal/api/openapi/openapi.yaml"))
 	must(t, err)
 	var paths []string
 	for _, m := range describedPath.FindAllStringSubmatch(string(description), -1) {

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/mem"
 
-	"github.com/weir-io/weir/grpccodec"
+	"github.com/weir-io/weir/internal/api/grpccodec"
 	"github.com/weir-io/weir/internal/base/gcpace"
 )
 

@@ -15,13 +15,13 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/storage/snapshot"
+	"github.com/weir-io/weir/internal/storage/snapshot/chunk"
+	"github.com/weir-io/weir/internal/storage/snapshot/redis"
+	"github.com/weir-io/weir/internal/storage/snapshot/snapshottest"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/internal/test/process"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
-	"github.com/weir-io/weir/snapshot"
-	"github.com/weir-io/weir/snapshot/chunk"
-	"github.com/weir-io/weir/snapshot/redis"
-	"github.com/weir-io/weir/snapshot/snapshottest"
 )
 
 // lasting admits every check, and forgets no key while a benchmark runs.

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weir-io/weir/adapt"
+	"github.com/weir-io/weir/internal/adapt"
 	"github.com/weir-io/weir/internal/test/flood"
 	"github.com/weir-io/weir/internal/test/process"
 )

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/internal/api/apitest"
 	"github.com/weir-io/weir/internal/test/flood"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )

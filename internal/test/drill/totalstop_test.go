@@ -11,11 +11,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/weir-io/weir/internal/storage/snapshot/snapshottest"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/internal/test/process"
 	"github.com/weir-io/weir/internal/test/volume"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
-	"github.com/weir-io/weir/snapshot/snapshottest"
 )
 
 // limits allow 20 hits by each algorithm. None comes back while a drill runs.

@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weir-io/weir/api/admission"
-	"github.com/weir-io/weir/api/problem"
-	"github.com/weir-io/weir/internal/base/freeaddr"
+	"github.com/weir-io/weir/internal/api/admission"
+	"github.com/weir-io/weir/internal/api/problem"
 	"github.com/weir-io/weir/internal/test/certstest"
+	"github.com/weir-io/weir/internal/test/freeaddr"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/internal/test/suite"
 	"github.com/weir-io/weir/node/nodetest"

@@ -19,7 +19,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/weir-io/weir/grpccodec"
+	"github.com/weir-io/weir/internal/api/grpccodec"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

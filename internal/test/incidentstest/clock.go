@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/internal/attack/detect"
+	"github.com/weir-io/weir/internal/base/clock"
 )
 
 // A Clock is the clock of all nodes of a test. It tells the system's time until the first call of [Clock.Rounds],

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/weir-io/weir/api/apitest"
+	"github.com/weir-io/weir/internal/api/apitest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

@@ -12,13 +12,13 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
-	"github.com/weir-io/weir/api/apitest"
-	"github.com/weir-io/weir/api/codec"
-	"github.com/weir-io/weir/api/resp"
-	"github.com/weir-io/weir/internal/base/fairqueue"
+	"github.com/weir-io/weir/internal/api/apitest"
+	"github.com/weir-io/weir/internal/api/codec"
+	"github.com/weir-io/weir/internal/api/fairqueue"
+	"github.com/weir-io/weir/internal/api/resp"
+	"github.com/weir-io/weir/internal/limiter"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
-	"github.com/weir-io/weir/limiter"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"

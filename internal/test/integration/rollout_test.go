@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weir-io/weir/api/apitest"
-	"github.com/weir-io/weir/api/body"
+	"github.com/weir-io/weir/internal/api/apitest"
+	"github.com/weir-io/weir/internal/api/body"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/node/nodetest"

@@ -15,7 +15,7 @@ import (
 
 	"google.golang.org/grpc/metadata"
 
-	"github.com/weir-io/weir/internal/frontend/ui"
+	"github.com/weir-io/weir/internal/dashboard"
 	"github.com/weir-io/weir/internal/security/access"
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/internal/test/bubble"
@@ -202,7 +202,7 @@ func testEveryPageIsGuarded(t *testing.T) {
 		callers[g.newKey(fmt.Sprint("p", len(callers)), role, domain).GetKey()] = &auth.Caller{Name: who, Roles: roles, Scope: auth.Scope{domain}}
 	}
 	wildcards, admin := regexp.MustCompile(`\{\w+(\.\.\.)?\}`), g.logIn(g.key)
-	for pattern, call := range ui.CallsByPattern() {
+	for pattern, call := range dashboard.CallsByPattern() {
 		request := wildcards.ReplaceAllString(strings.NewReplacer("{$}", "", "{domain}", "shop").Replace(pattern), hidden)
 		posts := strings.HasPrefix(request, "POST ")
 		if posts {

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/weir-io/weir/accesslog"
+	"github.com/weir-io/weir/internal/simulate/accesslog"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/reallog"
 	"github.com/weir-io/weir/node"

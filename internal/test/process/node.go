@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/weir-io/weir/internal/base/freeaddr"
+	"github.com/weir-io/weir/internal/test/freeaddr"
 )
 
 // A Node has the settings of `weir serve`, and its process while one runs. A test may change ID, Args and Env

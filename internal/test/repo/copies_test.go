@@ -24,7 +24,7 @@ func TestSharedCodeIsNotCopied(t *testing.T) {
 		{regexp.MustCompile(`, "\.?localhost"\)`), "internal/base/loopback", nil},
 	}
 	for _, p := range packages(t) {
-		if below("internal/test", p.folder()) || below("chaos", p.folder()) {
+		if below("internal/test", p.folder()) {
 			continue
 		}
 		for _, name := range p.GoFiles {

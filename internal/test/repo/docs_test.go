@@ -14,8 +14,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/weir-io/weir/policy"
-	"github.com/weir-io/weir/policy/document"
+	"github.com/weir-io/weir/internal/policy"
+	"github.com/weir-io/weir/internal/policy/document"
 )
 
 // These tests keep the documentation true: what it quotes, what it tells people to type

@@ -40,16 +40,16 @@ var apart = []struct {
 }{
 	{"cluster", "policystore", nil, "cluster and policystore know each other through interfaces, and node connects them"},
 	{"policystore", "cluster", nil, "cluster and policystore know each other through interfaces, and node connects them"},
-	{"cluster", "policy", nil, "an owner needs no policy for a charge"},
-	{"limiter", "cluster", nil, "the limiter and the cluster share package charge, and node connects them"},
-	{"limiter", "proto", nil, "the limiter knows no protocol"},
+	{"cluster", "internal/policy", nil, "an owner needs no policy for a charge"},
+	{"internal/limiter", "cluster", nil, "the limiter and the cluster share package charge, and node connects them"},
+	{"internal/limiter", "proto", nil, "the limiter knows no protocol"},
 	{"client", "", []string{
-		"proto", "bounds", "httpattr", "httpverdict", "internal/base/errreason",
+		"proto", "internal/base/bounds", "internal/attribute/httpattr", "internal/api/httpverdict", "internal/base/errreason",
 		"internal/attribute/urlpath", "internal/base/loopback", "internal/base/netstack", "internal/security/usertoken",
 		"internal/base/await", "internal/base/socket", "internal/base/inprocess",
 		"internal/base/ratetext", "internal/file/filetext", "bucket/limit",
 	}, "the client stands apart: it imports the protocol and leaf packages alone"},
-	{"chaos/oracle", "", nil, "the oracle shares no code with what it judges"},
+	{"internal/watch/oracle", "", nil, "the oracle shares no code with what it judges"},
 }
 
 // A pkg is what `go list` says of a package.
@@ -259,6 +259,18 @@ func TestImportsPointDown(t *testing.T) {
 	}
 }
 
+// A rule for a folder that has moved would forbid nothing.
+func TestImportRulesNameFoldersThatExist(t *testing.T) {
+	t.Parallel()
+	for _, rule := range apart {
+		for _, folder := range slices.Concat([]string{rule.from, rule.to}, rule.except) {
+			if !slices.ContainsFunc(packages(t), func(p pkg) bool { return below(folder, p.folder()) }) {
+				t.Errorf("the rule %q names %s, which has no package", rule.why, folder)
+			}
+		}
+	}
+}
+
 // TestImportRules lists imports that the table and the rules above must allow or refuse,
 // so that no package has to break a rule to test it.
 func TestImportRules(t *testing.T) {
@@ -269,35 +281,35 @@ func TestImportRules(t *testing.T) {
 		ok            bool
 	}{
 		{"cmd/weir", module + "/node", true},
-		{"node", module + "/api/grpcapi", true},
-		{"api/grpcapi", module + "/policystore", true},
+		{"node", module + "/internal/api/grpcapi", true},
+		{"internal/api/grpcapi", module + "/policystore", true},
 		{"cluster", "net", true},
 		{"cluster", module + "/proto/weir/v1", true},
-		{"policy/document", "github.com/goccy/go-yaml/ast", true},
-		{"policy", "net/netip", true},
+		{"internal/policy/document", "github.com/goccy/go-yaml/ast", true},
+		{"internal/policy", "net/netip", true},
 		{"client", module + "/proto/weir/v1", true},
 
-		{"api/grpcapi", module + "/node", false},
-		{"limiter", module + "/api/grpcapi", false},
-		{"cluster", module + "/limiter", false},
+		{"internal/api/grpcapi", module + "/node", false},
+		{"internal/limiter", module + "/internal/api/grpcapi", false},
+		{"cluster", module + "/internal/limiter", false},
 		{"cluster", module + "/policystore", false},
-		{"cluster", module + "/policy", false},
+		{"cluster", module + "/internal/policy", false},
 		{"policystore", module + "/cluster", false},
-		{"limiter", module + "/proto/weir/v1", false},
-		{"policy", module + "/policystore", false},
-		{"bucket", module + "/clock", false},
-		{"client", module + "/policy", false},
+		{"internal/limiter", module + "/proto/weir/v1", false},
+		{"internal/policy", module + "/policystore", false},
+		{"bucket", module + "/internal/base/clock", false},
+		{"client", module + "/internal/policy", false},
 		{"proto/weir/v1", module + "/bucket", false},
 		{"node", module + "/cmd/weir", false},
-		{"chaos/oracle", module + "/bucket", false},
+		{"internal/watch/oracle", module + "/bucket", false},
 		{"bucket", module + "/unknown", false},
 		{"bucket", "os", false},
 		{"bucket", "os/signal", false},
 		{"ring", "net/http", false},
 		{"ring", "hash/maphash", false},
-		{"accesslog", "log/slog", false},
-		{"accesslog", "github.com/goccy/go-yaml", false},
-		{"policy", "github.com/dchest/siphash2", false},
+		{"internal/simulate/accesslog", "log/slog", false},
+		{"internal/simulate/accesslog", "github.com/goccy/go-yaml", false},
+		{"internal/policy", "github.com/dchest/siphash2", false},
 	} {
 		from, ok := all[c.from]
 		if !ok {

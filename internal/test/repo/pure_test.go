@@ -40,7 +40,8 @@ func TestPure(t *testing.T) {
 				t.Errorf("%v", err)
 				continue
 			}
-			impure(f, below("bucket", p.folder()), func(pos token.Pos, what string) {
+			wholeNumbers := below("bucket", p.folder()) || p.folder() == "cluster/internal/overlay"
+			impure(f, wholeNumbers, func(pos token.Pos, what string) {
 				at := fset.Position(pos)
 				t.Errorf("%s/%s:%d: %s", p.folder(), filepath.Base(file), at.Line, what)
 			})

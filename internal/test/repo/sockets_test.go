@@ -16,7 +16,7 @@ var opensSockets = regexp.MustCompile(`^(net\.(Dial\w*|Listen(Config|IP|Packet|T
 
 // withOwnSockets are the folders that may do so: the seam, and tools that always run beside real processes.
 var withOwnSockets = []string{
-	"internal/base/netstack", "chaos", "examples", "snapshot/snapshottest",
+	"internal/base/netstack", "internal/test/chaos", "examples", "internal/storage/snapshot/snapshottest",
 	"internal/test/constantgrpc", "internal/test/distance", "internal/test/flood", "internal/test/process",
 }
 

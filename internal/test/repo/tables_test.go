@@ -91,7 +91,7 @@ func TestRoutesTable(t *testing.T) {
 		}
 	}
 	var path string
-	for _, key := range captures(`(?m)^(  "?/\S+|    (?:get|put|post|patch|delete)):$`, read(t, "api/openapi/openapi.yaml")) {
+	for _, key := range captures(`(?m)^(  "?/\S+|    (?:get|put|post|patch|delete)):$`, read(t, "internal/api/openapi/openapi.yaml")) {
 		if key = strings.Trim(key, ` "`); strings.HasPrefix(key, "/") {
 			path = key
 		} else {

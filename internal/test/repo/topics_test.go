@@ -37,14 +37,14 @@ func TestNewTopicsAreProtobuf(t *testing.T) {
 	hasCall := func(file string) bool { return call.MatchString(read(t, file)) }
 	seen := map[string]bool{}
 	for _, p := range packages(t) {
-		passesNamesOn := slices.Contains([]string{"cluster", "internal/base/ask", "internal/watch"}, p.folder())
+		passesNamesOn := slices.Contains([]string{"cluster", "internal/base/fanout", "internal/watch"}, p.folder())
 		if exports[p.ImportPath] == "" || !slices.ContainsFunc(p.files(), hasCall) {
 			continue
 		}
 		for at, name := range rawTopics(t, fset, &conf, p) {
 			seen[name] = true
 			if !slices.Contains(legacyTopics, name) && (name != "" || !passesNamesOn) {
-				t.Errorf("%s: the topic %q is new or no constant: declare it with ask.NewTopic", fset.Position(at), name)
+				t.Errorf("%s: the topic %q is new or no constant: declare it with fanout.NewTopic", fset.Position(at), name)
 			}
 		}
 	}
@@ -55,7 +55,7 @@ func TestNewTopicsAreProtobuf(t *testing.T) {
 	}
 }
 
-// rawTopics returns the topics that a package answers with bytes, or makes with ask.LegacyTopic.
+// rawTopics returns the topics that a package answers with bytes, or makes with fanout.LegacyTopic.
 // A name that is no constant is returned as "".
 func rawTopics(t *testing.T, fset *token.FileSet, conf *types.Config, p pkg) map[token.Pos]string {
 	t.Helper()
@@ -79,7 +79,7 @@ func rawTopics(t *testing.T, fset *token.FileSet, conf *types.Config, p pkg) map
 			continue
 		}
 		second := info.TypeOf(call.Args[1])
-		if !handler.MatchString(second.Underlying().String()) && !strings.Contains(second.String(), "/ask.Codec[") {
+		if !handler.MatchString(second.Underlying().String()) && !strings.Contains(second.String(), "/fanout.Codec[") {
 			continue
 		}
 		found[call.Pos()] = ""

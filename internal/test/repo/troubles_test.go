@@ -14,15 +14,15 @@ import (
 
 // outsideNodes are the folders and files whose logs are not a node's.
 var outsideNodes = []string{
-	"chaos", "client", "proxy", "examples", "internal/test", "cmd/weir/internal", "cmd/weir/proxy.go", "cmd/weir/proxyattributes.go",
+	"client", "internal/proxy", "examples", "internal/test", "cmd/weir/internal", "cmd/weir/proxy.go", "cmd/weir/proxyattributes.go",
 	"cmd/weir/proxystatus.go",
 }
 
 var (
 	// notLoggers matches what has methods like a logger's: packages, tests, and the terminal of a command.
 	notLoggers = regexp.MustCompile(`^(http|status|skew|s|t|tb|\w+\.t)$`)
-	duration   = regexp.MustCompile(`\btrouble\.(Event|UntilRestart|Repeats|Every|While|Until)\b`)
-	alertName  = regexp.MustCompile(`trouble\.Alert\("(\w+)"\)`)
+	duration   = regexp.MustCompile(`\bcondition\.(Event|UntilRestart|Repeats|Every|While|Until)\b`)
+	alertName  = regexp.MustCompile(`condition\.Alert\("(\w+)"\)`)
 )
 
 // A warning that does not say how long its state lasts could be missing from the doctor's output, or stay in it.
@@ -45,9 +45,9 @@ func TestWarningsSayHowLongTheyLast(t *testing.T) {
 			}
 			for n := range ast.Preorder(f) {
 				if isUndeclaredWarning(n) {
-					t.Errorf("%s: add trouble.Event, or say how long the state lasts: see package trouble", fset.Position(n.Pos()))
+					t.Errorf("%s: add condition.Event, or say how long the state lasts: see package condition", fset.Position(n.Pos()))
 				}
-				if call, ok := n.(*ast.CallExpr); ok && types.ExprString(call.Fun) == "trouble.Alert" {
+				if call, ok := n.(*ast.CallExpr); ok && types.ExprString(call.Fun) == "condition.Alert" {
 					name := alertName.FindStringSubmatch(types.ExprString(call))
 					if name == nil || !strings.Contains(string(rules), "alert: Weir"+name[1]+"\n") {
 						t.Errorf("%s: %s names no alert", fset.Position(n.Pos()), types.ExprString(call))
@@ -84,7 +84,7 @@ func TestUndeclaredWarningsAreSeen(t *testing.T) {
 	t.Parallel()
 	for code, want := range map[string]bool{
 		`log.Warn("a")`: true, `n.cfg.Logger.ErrorContext(ctx, "a")`: true, `log.Log(ctx, level, "a")`: true,
-		`log.Warn("a", trouble.Alert("Cold"))`: true, `log.Warn("a", trouble.Event)`: false, `log.Error("a", trouble.While(f))`: false,
+		`log.Warn("a", condition.Alert("Cold"))`: true, `log.Warn("a", condition.Event)`: false, `log.Error("a", condition.While(f))`: false,
 		`log.Info("a")`: false, `err.Error()`: false, `status.Error(code, "a")`: false,
 	} {
 		expr, err := parser.ParseExpr(code)

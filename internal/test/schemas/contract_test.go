@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weir-io/weir/api/openapi"
+	"github.com/weir-io/weir/internal/api/openapi"
 	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/internal/test/incidentstest"
 	_ "github.com/weir-io/weir/internal/test/testenv"

@@ -14,7 +14,7 @@ import (
 	"github.com/getkin/kin-openapi/openapi3filter"
 	"github.com/getkin/kin-openapi/routers"
 
-	"github.com/weir-io/weir/api/openapi"
+	"github.com/weir-io/weir/internal/api/openapi"
 )
 
 // A description judges requests and responses by an OpenAPI document.

@@ -25,7 +25,7 @@ const routesHead = `# HTTP endpoints by example
 
 This page has one request to each route, and the response of a real node. A test has sent them in sequence, with this document
 in the domain ` + "`shop`" + `. Lists are cut to their first item. [The API](api.md) has the rules, and the
-[OpenAPI description](../api/openapi/openapi.yaml) has every field.
+[OpenAPI description](../internal/api/openapi/openapi.yaml) has every field.
 `
 
 // An example is the first successful call of an operation.

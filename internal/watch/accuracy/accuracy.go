@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/clock"
-	"github.com/weir-io/weir/internal/base/ask"
 	"github.com/weir-io/weir/internal/base/await"
+	"github.com/weir-io/weir/internal/base/clock"
+	"github.com/weir-io/weir/internal/base/fanout"
 	"github.com/weir-io/weir/internal/watch"
 )
 
@@ -44,7 +44,7 @@ type Config struct {
 // A Meter is safe for concurrent use.
 type Meter struct {
 	cfg    Config
-	asker  *ask.Asker
+	asker  *fanout.Asker
 	book   book
 	ledger *ledger
 
@@ -56,7 +56,7 @@ type Meter struct {
 // New returns a Meter, and has it answer other members.
 func New(cfg Config) *Meter {
 	m := &Meter{cfg: cfg, ledger: newLedger(cfg.Metrics)}
-	m.asker = ask.NewAsker(cfg.Members, cfg.Logger)
+	m.asker = fanout.NewAsker(cfg.Members, cfg.Logger)
 	m.judge.most = min(max(int(cfg.Memory/keyBytes), 1), maxKeys)
 	m.book.sample.Store(&sample{})
 	cfg.Members.Handle(notesTopic, m.answerNotes)

@@ -10,9 +10,9 @@ import (
 	"unsafe"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/charge"
+	"github.com/weir-io/weir/internal/limiter"
+	"github.com/weir-io/weir/internal/limiter/charge"
 	"github.com/weir-io/weir/internal/watch"
-	"github.com/weir-io/weir/limiter"
 )
 
 const (

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/charge"
-	"github.com/weir-io/weir/limiter"
+	"github.com/weir-io/weir/internal/limiter"
+	"github.com/weir-io/weir/internal/limiter/charge"
 )
 
 // Keys returns keys that tell m of the resets, refunds, releases and renewals that go through them.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/internal/watch"
 )
 
@@ -45,7 +45,7 @@ func (m *Meter) hold(ctx context.Context) {
 	m.ledger.add(sent, &t)
 	if t.over > 0 || t.under > 0 {
 		m.cfg.Logger.WarnContext(ctx, "the oracle found wrong decisions", "over", t.over, "under", t.under, "last", t.example,
-			trouble.Repeats, trouble.Alert("Inexact"))
+			condition.Repeats, condition.Alert("Inexact"))
 	}
 	held := 0
 	for _, k := range j.tracks {

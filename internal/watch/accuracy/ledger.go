@@ -8,12 +8,12 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/weir-io/weir/internal/base/ask"
+	"github.com/weir-io/weir/internal/base/fanout"
 	"github.com/weir-io/weir/internal/watch"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-var totalsTopic = ask.LegacyTopic("watch.accuracy.totals", ask.Verbatim[string](), ask.Proto[*weirv1.Accuracy]())
+var totalsTopic = fanout.LegacyTopic("watch.accuracy.totals", fanout.Verbatim[string](), fanout.Proto[*weirv1.Accuracy]())
 
 // A tally counts the checks of one round.
 type tally struct {

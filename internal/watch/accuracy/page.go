@@ -5,8 +5,8 @@ import (
 	"sync"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/limiter"
 	"github.com/weir-io/weir/internal/watch/tap"
-	"github.com/weir-io/weir/limiter"
 )
 
 // A page has the notes of one key.

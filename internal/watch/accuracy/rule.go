@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/chaos/oracle"
+	"github.com/weir-io/weir/internal/watch/oracle"
 )
 
 // minPeriod is the shortest window that is judged. The times of a call say nothing about shorter ones.

@@ -1,8 +1,8 @@
 package accuracy
 
 import (
+	"github.com/weir-io/weir/internal/limiter"
 	"github.com/weir-io/weir/internal/watch/tap"
-	"github.com/weir-io/weir/limiter"
 )
 
 // manyVerdicts is the size of a batch from which runs save more time than they take.

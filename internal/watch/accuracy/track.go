@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weir-io/weir/chaos/oracle"
+	"github.com/weir-io/weir/internal/watch/oracle"
 )
 
 // slack is added to every doubt about a time, for what clocks drift and offsets shrink within a round.

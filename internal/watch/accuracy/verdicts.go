@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weir-io/weir/chaos/oracle"
+	"github.com/weir-io/weir/internal/watch/oracle"
 )
 
 // maxWeight is the most checks that count as judged for one note. Without it, a flood of refusals would hide the

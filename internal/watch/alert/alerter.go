@@ -10,10 +10,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/weir-io/weir/clock"
-	"github.com/weir-io/weir/internal/base/ask"
+	"github.com/weir-io/weir/internal/base/clock"
+	"github.com/weir-io/weir/internal/base/condition"
+	"github.com/weir-io/weir/internal/base/fanout"
 	"github.com/weir-io/weir/internal/base/format"
-	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/storage/statefile"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/internal/watch/notify"
@@ -64,7 +64,7 @@ type Alerter struct {
 	cfg       Config
 	round     time.Duration
 	date      func() int64
-	asker     *ask.Asker
+	asker     *fanout.Asker
 	notifier  *notify.Notifier
 	delivered chan struct{} // holds one element after a receiver has taken a message
 	file      *statefile.File
@@ -95,7 +95,7 @@ func New(cfg Config) *Alerter {
 	if p, ok := cfg.Clock.(pacer); ok {
 		a.round, a.date = p.AlertRound(), p.AlertDate
 	}
-	a.asker = ask.NewAsker(cfg.Members, cfg.Logger)
+	a.asker = fanout.NewAsker(cfg.Members, cfg.Logger)
 	a.notifier = notify.New(notify.Config{
 		Receivers: cfg.Receivers, Cluster: cfg.Cluster, Transport: cfg.Transport, Clock: cfg.Clock, Metrics: cfg.Registry,
 		Logger: cfg.Logger, Delivered: func() {
@@ -217,12 +217,12 @@ func (a *Alerter) hand(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	if _, err := handTopic.Gather(ctx, a.asker, s); err != nil {
-		a.cfg.Logger.Warn("the state of alerts was not handed to the members", "err", err, trouble.Repeats)
+		a.cfg.Logger.Warn("the state of alerts was not handed to the members", "err", err, condition.Repeats)
 	}
 }
 
 // take takes the state that a judge hands out. A node that has judged keeps its own until that judge has heard it.
-func (a *Alerter) take(_ context.Context, s *state) (ask.None, error) {
+func (a *Alerter) take(_ context.Context, s *state) (fanout.None, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.silences = a.silences.with(a.now(), s.Silences)
@@ -231,7 +231,7 @@ func (a *Alerter) take(_ context.Context, s *state) (ask.None, error) {
 		a.resignLocked()
 		a.state, a.own, a.quiet = s, false, 0
 	}
-	return ask.None{}, nil
+	return fanout.None{}, nil
 }
 
 // Listeners returns the receivers of events that are no alerts.

@@ -1,7 +1,7 @@
 package alert
 
 import (
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -28,7 +28,7 @@ func dialProblems(views []*weirv1.DiagnoseResponse) []*weirv1.ClusterProblem {
 			return nil
 		}
 		for _, t := range TroublesOf(view) {
-			if t.GetMessage() == trouble.CannotDial {
+			if t.GetMessage() == condition.CannotDial {
 				links = append(links, link{from: t.GetNodeId(), to: t.GetPeer()})
 			}
 		}

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/internal/watch/notify"
 )
 
@@ -109,7 +109,7 @@ func (a *Alerter) learn(read func([]byte) error, s *state) {
 		return
 	}
 	if err := read(s.Told); err != nil {
-		a.cfg.Logger.Warn("notifications that another node has sent may be repeated", "judge", s.Judge, "err", err, trouble.Event)
+		a.cfg.Logger.Warn("notifications that another node has sent may be repeated", "judge", s.Judge, "err", err, condition.Event)
 	}
 }
 

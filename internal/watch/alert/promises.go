@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -104,12 +104,12 @@ func markPromises(all []*weirv1.ClusterPromise, state string, found []*weirv1.Cl
 
 // Notes are what a node adds to its readings for a diagnosis. They are texts that no label of a metric may hold.
 type Notes struct {
-	NotReady       string            `json:"not_ready,omitempty"` // what the node lacks
-	Leader         string            `json:"leader,omitempty"`    // the one that it knows
-	Troubles       []trouble.Trouble `json:"troubles,omitempty"`
-	UnknownDomains []string          `json:"unknown_domains,omitempty"` // some that checks have named lately
+	NotReady       string              `json:"not_ready,omitempty"` // what the node lacks
+	Leader         string              `json:"leader,omitempty"`    // the one that it knows
+	Troubles       []condition.Trouble `json:"troubles,omitempty"`
+	UnknownDomains []string            `json:"unknown_domains,omitempty"` // some that checks have named lately
 	// Harmless has the troubles that are notes. A node of v0.7.0 would take them for problems if they were in Troubles.
-	Harmless []trouble.Trouble `json:"harmless,omitempty"`
+	Harmless []condition.Trouble `json:"harmless,omitempty"`
 	// Settings has the settings in which the nodes must agree. A value that may be secret is "set", and one that is not
 	// set is "".
 	Settings map[string]string `json:"settings,omitempty"`

@@ -6,7 +6,7 @@ import (
 	"encoding/json"
 	"maps"
 
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
 )
 
 // saveSoon asks keepSaved to look at the state.
@@ -50,7 +50,7 @@ func (a *Alerter) save() {
 	}
 	content, err := pack(&s)
 	if err != nil {
-		a.cfg.Logger.Warn("the state of alerts was not saved", "err", err, trouble.Repeats)
+		a.cfg.Logger.Warn("the state of alerts was not saved", "err", err, condition.Repeats)
 	} else if a.file.Save(content) {
 		a.saved = essence
 	}

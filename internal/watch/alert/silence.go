@@ -13,10 +13,10 @@ import (
 	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/weir-io/weir/internal/base/ask"
+	"github.com/weir-io/weir/internal/base/fanout"
+	"github.com/weir-io/weir/internal/limiter"
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/internal/watch"
-	"github.com/weir-io/weir/limiter"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -29,7 +29,7 @@ const (
 )
 
 // silenceTopic gives a changed silence to a member. One that misses it gets it from the judge.
-var silenceTopic = ask.NewTopic[*weirv1.Silence, *emptypb.Empty]("alerts.silence")
+var silenceTopic = fanout.NewTopic[*weirv1.Silence, *emptypb.Empty]("alerts.silence")
 
 // A silence keeps the instances of an alert that have all its labels from receivers.
 type silence struct {

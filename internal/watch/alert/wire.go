@@ -7,14 +7,14 @@ import (
 	"io"
 	"time"
 
-	"github.com/weir-io/weir/internal/base/ask"
+	"github.com/weir-io/weir/internal/base/fanout"
 	"github.com/weir-io/weir/internal/watch/notify"
 )
 
 // The topics name the form of their messages too.
 var (
-	askTopic  = ask.LegacyTopic("alerts.ask.1", packedJSON[question](), packedJSON[answer]())
-	handTopic = ask.LegacyTopic("alerts.hand.1", packedJSON[state](), ask.Empty())
+	askTopic  = fanout.LegacyTopic("alerts.ask.1", packedJSON[question](), packedJSON[answer]())
+	handTopic = fanout.LegacyTopic("alerts.hand.1", packedJSON[state](), fanout.Empty())
 )
 
 // A question asks a member for its readings.
@@ -64,8 +64,8 @@ const (
 )
 
 // packedJSON returns the codec of pack and unpack.
-func packedJSON[T any]() ask.Codec[*T] {
-	return ask.Codec[*T]{
+func packedJSON[T any]() fanout.Codec[*T] {
+	return fanout.Codec[*T]{
 		Encode: func(message *T) ([]byte, error) { return pack(message) },
 		Decode: func(packed []byte) (*T, error) {
 			message := new(T)

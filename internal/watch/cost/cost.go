@@ -14,12 +14,12 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/weir-io/weir/internal/base/ask"
 	"github.com/weir-io/weir/internal/base/await"
+	"github.com/weir-io/weir/internal/base/fanout"
+	"github.com/weir-io/weir/internal/policy"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/internal/watch/stats"
 	"github.com/weir-io/weir/internal/watch/tap"
-	"github.com/weir-io/weir/policy"
 )
 
 // Names that stand for no domain with policies.
@@ -52,7 +52,7 @@ type Config struct {
 // A Meter is safe for concurrent use.
 type Meter struct {
 	cfg     Config
-	asker   *ask.Asker
+	asker   *fanout.Asker
 	most    int // domains with names of their own
 	seconds *prometheus.CounterVec
 
@@ -90,7 +90,7 @@ func New(cfg Config) *Meter {
 	}
 	m.open.Store(unknown, &m.unknown)
 	m.open.Store(other, &m.other)
-	m.asker = ask.NewAsker(cfg.Members, cfg.Logger)
+	m.asker = fanout.NewAsker(cfg.Members, cfg.Logger)
 	topic.Handle(cfg.Members, m.answer)
 	cfg.Metrics.MustRegister(m)
 	return m

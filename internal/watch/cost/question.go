@@ -7,14 +7,14 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/weir-io/weir/internal/base/ask"
+	"github.com/weir-io/weir/internal/base/fanout"
+	"github.com/weir-io/weir/internal/policy"
+	"github.com/weir-io/weir/internal/policy/document"
 	"github.com/weir-io/weir/internal/watch"
-	"github.com/weir-io/weir/policy"
-	"github.com/weir-io/weir/policy/document"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-var topic = ask.LegacyTopic("watch.cost", ask.JSON[question](), ask.JSON[map[string]use]())
+var topic = fanout.LegacyTopic("watch.cost", fanout.JSON[question](), fanout.JSON[map[string]use]())
 
 // Bounds of an answer.
 const (

@@ -6,9 +6,9 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/file/jsonlog"
+	"github.com/weir-io/weir/internal/limiter"
 	"github.com/weir-io/weir/internal/watch/label"
 	"github.com/weir-io/weir/internal/watch/tap"
-	"github.com/weir-io/weir/limiter"
 )
 
 var _ tap.Watcher = (*Log)(nil)

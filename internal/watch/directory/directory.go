@@ -5,9 +5,9 @@ import (
 	"iter"
 	"sync"
 
+	"github.com/weir-io/weir/internal/policy"
+	"github.com/weir-io/weir/internal/policy/records"
 	"github.com/weir-io/weir/internal/watch/label"
-	"github.com/weir-io/weir/policy"
-	"github.com/weir-io/weir/policy/records"
 )
 
 // Tier is the name under which a client's tier is shown among its labels.

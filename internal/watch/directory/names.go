@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/weir-io/weir/policy/records"
+	"github.com/weir-io/weir/internal/policy/records"
 )
 
 // Name returns what people call a client, given its labels and its id as they may be shown. The clients that have one

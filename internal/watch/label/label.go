@@ -11,7 +11,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/weir-io/weir/policy"
+	"github.com/weir-io/weir/internal/policy"
 )
 
 // MaxValue is the most bytes of a value's label. A longer value is cut, and ends in its hash.

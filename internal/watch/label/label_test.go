@@ -7,8 +7,8 @@ import (
 	"testing"
 	"unicode/utf8"
 
+	"github.com/weir-io/weir/internal/policy"
 	"github.com/weir-io/weir/internal/watch/label"
-	"github.com/weir-io/weir/policy"
 )
 
 var hashed = regexp.MustCompile(`^#[0-9a-f]{12}$`)

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weir-io/weir/printable"
+	"github.com/weir-io/weir/internal/base/printable"
 )
 
 // The types of receivers.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
 )
 
 // A Listener is a receiver as the target of events of severity info, which any node sends and which are never resolved.
@@ -78,9 +78,9 @@ func (l *Listener) Tell(ctx context.Context, events []Alert) (done int) {
 	switch log := l.notifier.cfg.Logger.With("receiver", l.sender.Name, "alert", events[0].Name, "err", err); {
 	case l.gone:
 		log.Error("a receiver rejected a notification; correct the file of receivers and send SIGHUP",
-			trouble.While(l.fails), trouble.Alert("NotificationsFail"))
+			condition.While(l.fails), condition.Alert("NotificationsFail"))
 	case l.failures == 0 && ctx.Err() == nil:
-		log.Warn("a notification failed and will be sent again", trouble.While(l.fails), trouble.Alert("NotificationsFail"))
+		log.Warn("a notification failed and will be sent again", condition.While(l.fails), condition.Alert("NotificationsFail"))
 	}
 	l.failures++
 	l.next = time.Now().Add(pauseAfter(l.failures, err))
@@ -113,7 +113,7 @@ func (l *Listener) offer(ctx context.Context, events []Alert) (done int, _ error
 		return half + done, err
 	}
 	n.cfg.Logger.Error("a receiver rejected a notice, which is not sent again", "receiver", l.sender.Name, "notice", events[0].Summary, "err", err,
-		trouble.Event)
+		condition.Event)
 	l.setStatus(func(s *Status) { s.Failure, l.rejectedAt = "it rejected a notice of a quota: "+err.Error(), n.now() })
 	return 1, nil
 }

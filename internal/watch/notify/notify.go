@@ -20,9 +20,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/base/clock"
+	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/internal/base/netstack"
-	"github.com/weir-io/weir/internal/base/trouble"
 )
 
 // Config is what a Notifier is made of.
@@ -312,10 +312,10 @@ func (n *Notifier) note(s *sender, g group, err error) {
 	case gone, rejected:
 		n.cfg.Logger.Error("a receiver rejected a notification; correct the file of receivers and send SIGHUP",
 			"receiver", s.Name, "alert", g.entries[0].Name, "err", err,
-			trouble.While(func() bool { return n.fails(s.Name) }), trouble.Alert("NotificationsFail"))
+			condition.While(func() bool { return n.fails(s.Name) }), condition.Alert("NotificationsFail"))
 	case err != nil && before == "":
 		n.cfg.Logger.Warn("a notification failed and will be sent again", "receiver", s.Name, "alert", g.entries[0].Name, "err", err,
-			trouble.While(func() bool { return n.fails(s.Name) }), trouble.Alert("NotificationsFail"))
+			condition.While(func() bool { return n.fails(s.Name) }), condition.Alert("NotificationsFail"))
 	case err == nil && before != "":
 		n.cfg.Logger.Info("a receiver takes notifications again", "receiver", s.Name)
 	}

@@ -14,11 +14,11 @@ import (
 
 	"github.com/goccy/go-yaml/ast"
 
-	"github.com/weir-io/weir/bounds"
+	"github.com/weir-io/weir/internal/base/bounds"
 	"github.com/weir-io/weir/internal/file/filetext"
 	"github.com/weir-io/weir/internal/file/smallfile"
 	"github.com/weir-io/weir/internal/file/yamlfile"
-	"github.com/weir-io/weir/policy/strictyaml"
+	"github.com/weir-io/weir/internal/policy/strictyaml"
 )
 
 // A Receiver is one place that is told of alerts.

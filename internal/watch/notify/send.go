@@ -18,8 +18,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/weir-io/weir/internal/base/printable"
 	"github.com/weir-io/weir/internal/base/retryafter"
-	"github.com/weir-io/weir/printable"
 )
 
 const (

@@ -4,9 +4,9 @@ import (
 	"math/bits"
 	"time"
 
+	"github.com/weir-io/weir/internal/limiter"
+	"github.com/weir-io/weir/internal/policy"
 	"github.com/weir-io/weir/internal/watch/tap"
-	"github.com/weir-io/weir/limiter"
-	"github.com/weir-io/weir/policy"
 )
 
 // Places in counts. A check is one of the first three. For a policy, allowed means that it did not deny the check.

@@ -10,9 +10,9 @@ import (
 	"os"
 	"time"
 
-	"github.com/weir-io/weir/collapse"
+	"github.com/weir-io/weir/internal/base/collapse"
+	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/internal/base/format"
-	"github.com/weir-io/weir/internal/base/trouble"
 	"github.com/weir-io/weir/internal/file/atomicfile"
 	"github.com/weir-io/weir/internal/security/seal"
 )
@@ -65,11 +65,11 @@ func (f *file) close() error {
 func (f *file) run() (err error) {
 	switch err := f.load(); {
 	case errors.As(err, new(*format.NewerError)), seal.LacksKey(err):
-		f.log.Warn("the statistics of checks are neither read nor saved", "err", err, trouble.UntilRestart)
+		f.log.Warn("the statistics of checks are neither read nor saved", "err", err, condition.UntilRestart)
 		return nil
 	case err != nil:
 		f.log.Warn("the saved statistics of checks cannot be read: they start again from zero; limits are not affected", "err", err,
-			trouble.Event)
+			condition.Event)
 	}
 	gaps := &f.series.gaps
 	gaps.load(f.series.now())
@@ -86,9 +86,9 @@ func (f *file) run() (err error) {
 			began := f.series.now()
 			if err = f.save(err != nil); err != nil {
 				f.log.Warn("the statistics of checks are not saved; checks are not affected", "err", err,
-					trouble.Until(f), trouble.Alert("DataDirUnusable"))
+					condition.Until(f), condition.Alert("DataDirUnusable"))
 			} else {
-				trouble.End(f.log, f)
+				condition.End(f.log, f)
 				gaps.save(began)
 			}
 		}

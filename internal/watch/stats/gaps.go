@@ -9,7 +9,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/weir-io/weir/internal/base/ask"
+	"github.com/weir-io/weir/internal/base/fanout"
 	"github.com/weir-io/weir/internal/storage/statefile"
 	"github.com/weir-io/weir/internal/watch"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -19,7 +19,7 @@ import (
 const maxGaps = 8
 
 // gapsTopic asks a member for the gaps in its counts. Only that field of the response is set.
-var gapsTopic = ask.NewTopic[*weirv1.GetStatsRequest, *weirv1.GetStatsResponse]("watch.stats.gaps")
+var gapsTopic = fanout.NewTopic[*weirv1.GetStatsRequest, *weirv1.GetStatsResponse]("watch.stats.gaps")
 
 // A gap is a span of which a crash has lost the counts: from the last save to the next start, in seconds since the Unix epoch.
 type gap struct {

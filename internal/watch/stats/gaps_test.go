@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/weir-io/weir/internal/base/ask"
+	"github.com/weir-io/weir/internal/base/fanout"
 	"github.com/weir-io/weir/internal/watch"
 )
 
@@ -41,7 +41,7 @@ func (s gapsOf) Gather(ctx context.Context, _ string, question []byte) (map[stri
 
 func startAfter(t *testing.T, dir string, after time.Duration) *world {
 	w := newWorld(t, options{dir: dir}, shop)
-	w.asker = ask.NewAsker(gapsOf{w.Series}, nil)
+	w.asker = fanout.NewAsker(gapsOf{w.Series}, nil)
 	w.wait(after)
 	w.begin()
 	return w

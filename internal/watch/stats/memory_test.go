@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/weir-io/weir/internal/limiter"
+	"github.com/weir-io/weir/internal/policy"
 	"github.com/weir-io/weir/internal/watch/tap"
-	"github.com/weir-io/weir/limiter"
-	"github.com/weir-io/weir/policy"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

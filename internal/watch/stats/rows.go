@@ -5,8 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/weir-io/weir/limiter"
-	"github.com/weir-io/weir/policy"
+	"github.com/weir-io/weir/internal/limiter"
+	"github.com/weir-io/weir/internal/policy"
 )
 
 // A name names a policy, or without one a domain.

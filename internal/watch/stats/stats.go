@@ -15,7 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/weir-io/weir/internal/base/ask"
+	"github.com/weir-io/weir/internal/base/fanout"
 	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/base/varint"
 	"github.com/weir-io/weir/internal/security/seal"
@@ -32,7 +32,7 @@ const (
 // A Series is safe for concurrent use.
 type Series struct {
 	cfg   watch.Config
-	asker *ask.Asker
+	asker *fanout.Asker
 	file  *file // nil without a data directory
 	gaps  gaps
 
@@ -54,7 +54,7 @@ type Series struct {
 // New returns a Series. It keeps its history in the folder dir, unless that is empty.
 func New(cfg watch.Config, dir string, keys *seal.Keys) *Series {
 	s := &Series{cfg: cfg, rows: newRows(min(cfg.Memory/2, maxNameBytes)), behind: make(chan struct{}, 1)}
-	s.asker = ask.NewAsker(cfg.Members, cfg.Logger)
+	s.asker = fanout.NewAsker(cfg.Members, cfg.Logger)
 	if dir != "" {
 		s.file = newFile(s, filepath.Join(dir, seal.Stats), keys)
 		s.gaps.file = statefile.Dir{Path: dir, Keys: keys, Logger: cfg.Logger}.File("stats-gaps", format.StatsGaps)

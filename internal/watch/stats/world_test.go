@@ -8,14 +8,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weir-io/weir/charge/chargetest"
+	"github.com/weir-io/weir/internal/limiter"
+	"github.com/weir-io/weir/internal/limiter/charge/chargetest"
+	"github.com/weir-io/weir/internal/policy"
+	"github.com/weir-io/weir/internal/policy/document"
 	"github.com/weir-io/weir/internal/security/seal"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/internal/watch/label"
 	"github.com/weir-io/weir/internal/watch/tap"
-	"github.com/weir-io/weir/limiter"
-	"github.com/weir-io/weir/policy"
-	"github.com/weir-io/weir/policy/document"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

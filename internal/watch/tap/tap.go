@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/limiter"
 	"github.com/weir-io/weir/internal/watch/label"
-	"github.com/weir-io/weir/limiter"
 )
 
 // A Watcher is shown every batch, under the rules of a [limiter.Observer].

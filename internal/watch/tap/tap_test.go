@@ -10,12 +10,12 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/charge/chargetest"
+	"github.com/weir-io/weir/internal/limiter"
+	"github.com/weir-io/weir/internal/limiter/charge/chargetest"
+	"github.com/weir-io/weir/internal/policy"
+	"github.com/weir-io/weir/internal/policy/document"
 	"github.com/weir-io/weir/internal/watch/label"
 	"github.com/weir-io/weir/internal/watch/tap"
-	"github.com/weir-io/weir/limiter"
-	"github.com/weir-io/weir/policy"
-	"github.com/weir-io/weir/policy/document"
 )
 
 const shop = `

@@ -10,7 +10,7 @@ import (
 	"go.opentelemetry.io/otel/propagation"
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/weir-io/weir/limiter"
+	"github.com/weir-io/weir/internal/limiter"
 )
 
 // maxState is the most bytes of tracestate that a span keeps, which is what W3C asks for at least.

@@ -11,8 +11,8 @@ import (
 	"go.opentelemetry.io/otel/exporters/otlp/otlptrace"
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 
-	"github.com/weir-io/weir/collapse"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/collapse"
+	"github.com/weir-io/weir/internal/base/condition"
 )
 
 // Bounds of the export.
@@ -87,7 +87,7 @@ func (e exporter) ExportSpans(ctx context.Context, spans []sdk.ReadOnlySpan) err
 	}
 	if q.failing.Store(err != nil); err != nil {
 		q.log.Warn("spans were not exported", "spans", len(spans), "err", fmt.Sprintf("%.400v", err),
-			trouble.While(q.failing.Load))
+			condition.While(q.failing.Load))
 		q.failed.Add(float64(len(spans)))
 	} else {
 		q.sent.Add(float64(len(spans)))

@@ -25,10 +25,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/limiter"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	_ "github.com/weir-io/weir/internal/test/testenv"
-	"github.com/weir-io/weir/limiter"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

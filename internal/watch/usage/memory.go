@@ -6,10 +6,10 @@ import (
 	"strings"
 	"unsafe"
 
+	"github.com/weir-io/weir/internal/policy"
+	"github.com/weir-io/weir/internal/policy/document"
 	"github.com/weir-io/weir/internal/watch/sketch"
 	"github.com/weir-io/weir/internal/watch/tap"
-	"github.com/weir-io/weir/policy"
-	"github.com/weir-io/weir/policy/document"
 )
 
 // The methods of Counter in this file need Counter.mu held.

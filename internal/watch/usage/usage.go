@@ -16,11 +16,11 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/weir-io/weir/internal/attribute/reserved"
-	"github.com/weir-io/weir/internal/base/ask"
+	"github.com/weir-io/weir/internal/base/fanout"
+	"github.com/weir-io/weir/internal/limiter"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/internal/watch/sketch"
 	"github.com/weir-io/weir/internal/watch/tap"
-	"github.com/weir-io/weir/limiter"
 )
 
 // checksPerLock is after how many checks of a batch others get a turn at the lock.
@@ -29,7 +29,7 @@ const checksPerLock = 128
 // A Counter is safe for concurrent use.
 type Counter struct {
 	cfg        watch.Config
-	asker      *ask.Asker
+	asker      *fanout.Asker
 	attributes []string
 	sent       []bool // for each attribute: requests carry it, and it is not derived
 	limit      int    // of held
@@ -58,7 +58,7 @@ func New(cfg watch.Config) *Counter {
 		limit:  int(cfg.Memory - cfg.Memory/8), // the rest is for the work of a question
 		groups: map[groupID]*group{}, strangers: map[string]int{}, stripes: make([]stripe, runtime.GOMAXPROCS(0)),
 	}
-	c.asker = ask.NewAsker(cfg.Members, cfg.Logger)
+	c.asker = fanout.NewAsker(cfg.Members, cfg.Logger)
 	c.recent = make([]*group, len(c.attributes)+1)
 	for _, name := range c.attributes {
 		c.sent = append(c.sent, !reserved.Name(name))

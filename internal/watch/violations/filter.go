@@ -6,14 +6,14 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/internal/attribute/reserved"
+	"github.com/weir-io/weir/internal/base/bounds"
+	"github.com/weir-io/weir/internal/policy"
+	"github.com/weir-io/weir/internal/policy/document"
+	"github.com/weir-io/weir/internal/policy/records"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/internal/watch/directory"
 	"github.com/weir-io/weir/internal/watch/label"
-	"github.com/weir-io/weir/policy"
-	"github.com/weir-io/weir/policy/document"
-	"github.com/weir-io/weir/policy/records"
 )
 
 // A filter selects episodes by their text. Its empty fields match all.

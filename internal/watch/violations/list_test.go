@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/weir-io/weir/limiter"
+	"github.com/weir-io/weir/internal/limiter"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

@@ -6,12 +6,12 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/attribute/httpattr"
 	"github.com/weir-io/weir/internal/attribute/urlpath"
+	"github.com/weir-io/weir/internal/limiter"
+	"github.com/weir-io/weir/internal/policy"
 	"github.com/weir-io/weir/internal/watch/label"
 	"github.com/weir-io/weir/internal/watch/tap"
-	"github.com/weir-io/weir/limiter"
-	"github.com/weir-io/weir/policy"
 )
 
 // exactDenials is how many denials a second are all noted even while checks are sampled.

@@ -13,16 +13,16 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/charge/chargetest"
 	"github.com/weir-io/weir/internal/base/shed"
+	"github.com/weir-io/weir/internal/limiter"
+	"github.com/weir-io/weir/internal/limiter/charge/chargetest"
+	"github.com/weir-io/weir/internal/policy"
+	"github.com/weir-io/weir/internal/policy/document"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/internal/watch/directory"
 	"github.com/weir-io/weir/internal/watch/label"
 	"github.com/weir-io/weir/internal/watch/tap"
 	"github.com/weir-io/weir/internal/watch/violations"
-	"github.com/weir-io/weir/limiter"
-	"github.com/weir-io/weir/policy"
-	"github.com/weir-io/weir/policy/document"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

@@ -9,8 +9,8 @@ import (
 	"weak"
 
 	"github.com/weir-io/weir/internal/base/shed"
+	"github.com/weir-io/weir/internal/limiter"
 	"github.com/weir-io/weir/internal/watch"
-	"github.com/weir-io/weir/limiter"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

@@ -14,8 +14,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/base/ask"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
+	"github.com/weir-io/weir/internal/base/fanout"
 	"github.com/weir-io/weir/internal/watch"
 )
 
@@ -32,7 +32,7 @@ const (
 // A Tracker is safe for concurrent use.
 type Tracker struct {
 	cfg   watch.Config
-	asker *ask.Asker
+	asker *fanout.Asker
 	owner func(bucket.Hash) string
 	store *store
 	feed  *feed
@@ -47,10 +47,10 @@ func New(cfg watch.Config, owner func(bucket.Hash) string) *Tracker {
 		Name: "weir_violations_dropped_total", Help: "Violations and events that were evicted to stay within watch_memory.",
 	}, []string{"where"})
 	if err := cfg.Metrics.Register(dropped); err != nil {
-		cfg.Logger.Warn("dropped violations are missing from the metrics", "err", err, trouble.UntilRestart)
+		cfg.Logger.Warn("dropped violations are missing from the metrics", "err", err, condition.UntilRestart)
 	}
 	t := &Tracker{cfg: cfg, owner: owner}
-	t.asker = ask.NewAsker(cfg.Members, cfg.Logger)
+	t.asker = fanout.NewAsker(cfg.Members, cfg.Logger)
 	t.store = newStore(cfg.Memory/100*storeShare, dropped.WithLabelValues("open"), dropped.WithLabelValues("ended"))
 	t.feed = newFeed(cfg.Memory, dropped.WithLabelValues("stream"), dropped.WithLabelValues("reader"))
 	cfg.Members.Handle(topicNewest, t.answerNewest)

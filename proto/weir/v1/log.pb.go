@@ -1649,14 +1649,14 @@ type StoredDocument struct {
 	ChangeReason string `protobuf:"bytes,6,opt,name=change_reason,json=changeReason,proto3" json:"change_reason,omitempty"`
 	// When, nanoseconds since the Unix epoch, by the leader's clock.
 	TimeNanos int64 `protobuf:"varint,7,opt,name=time_nanos,json=timeNanos,proto3" json:"time_nanos,omitempty"`
-	// Since when the limits have their numbers: written and read by package policy/document.
+	// Since when the limits have their numbers: written and read by package document.
 	LimitHistory []byte `protobuf:"bytes,8,opt,name=limit_history,json=limitHistory,proto3" json:"limit_history,omitempty"`
 	// Of a candidate: the limit_history that the current document gets if the rollout is aborted.
 	AbortHistory []byte `protobuf:"bytes,9,opt,name=abort_history,json=abortHistory,proto3" json:"abort_history,omitempty"`
 	// Of an empty text: release 0215ba2 emptied the domain, and its snapshots kept no trace of such
 	// a domain. Only some nodes know of it, so it counts for neither if_version nor the policy hash.
 	Untracked bool `protobuf:"varint,10,opt,name=untracked,proto3" json:"untracked,omitempty"`
-	// When the counts of the limits began: written and read by package policy/document.
+	// When the counts of the limits began: written and read by package document.
 	LimitBirths []byte `protobuf:"bytes,16,opt,name=limit_births,json=limitBirths,proto3" json:"limit_births,omitempty"`
 	// The earlier months of the domain's metered limits, as JSON.
 	Calendars     string `protobuf:"bytes,20,opt,name=calendars,proto3" json:"calendars,omitempty"`

@@ -9,10 +9,10 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/weir-io/weir/api/codec"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
+	"github.com/weir-io/weir/internal/api/codec"
+	"github.com/weir-io/weir/internal/limiter/request"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
-	"github.com/weir-io/weir/request"
 )
 
 // maxBatch is how many checks a batch has at most.

@@ -21,7 +21,7 @@ import (
 
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 
-	"github.com/weir-io/weir/grpccodec"
+	"github.com/weir-io/weir/internal/api/grpccodec"
 	"github.com/weir-io/weir/internal/base/await"
 )
 

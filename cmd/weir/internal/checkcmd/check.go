@@ -4,11 +4,11 @@ import (
 	"context"
 	"strings"
 
-	"github.com/weir-io/weir/api/body"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/input"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
-	"github.com/weir-io/weir/internal/base/keyusage"
+	"github.com/weir-io/weir/internal/api/body"
+	"github.com/weir-io/weir/internal/limiter/keyusage"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

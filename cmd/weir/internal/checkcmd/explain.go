@@ -8,13 +8,13 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/weir-io/weir/api/codec"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
 	"github.com/weir-io/weir/cmd/weir/internal/settings"
-	"github.com/weir-io/weir/httpattr"
-	"github.com/weir-io/weir/policy"
-	"github.com/weir-io/weir/policy/document"
+	"github.com/weir-io/weir/internal/api/codec"
+	"github.com/weir-io/weir/internal/attribute/httpattr"
+	"github.com/weir-io/weir/internal/policy"
+	"github.com/weir-io/weir/internal/policy/document"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weir-io/weir/api/body"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
-	"github.com/weir-io/weir/internal/frontend/settle"
+	"github.com/weir-io/weir/internal/api/body"
+	"github.com/weir-io/weir/internal/membership/settle"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

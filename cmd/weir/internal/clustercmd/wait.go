@@ -9,7 +9,7 @@ import (
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
 	"github.com/weir-io/weir/internal/base/await"
-	"github.com/weir-io/weir/internal/frontend/settle"
+	"github.com/weir-io/weir/internal/membership/settle"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/weir-io/weir/api/body"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/input"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
+	"github.com/weir-io/weir/internal/api/body"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

@@ -7,9 +7,9 @@ import (
 	"io"
 	"strings"
 
-	"github.com/weir-io/weir/api/body"
-	"github.com/weir-io/weir/policy/document"
-	"github.com/weir-io/weir/printable"
+	"github.com/weir-io/weir/internal/api/body"
+	"github.com/weir-io/weir/internal/base/printable"
+	"github.com/weir-io/weir/internal/policy/document"
 )
 
 // Exit codes, for scripts.

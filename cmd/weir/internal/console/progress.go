@@ -5,7 +5,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/weir-io/weir/printable"
+	"github.com/weir-io/weir/internal/base/printable"
 )
 
 // A Progress is a line on standard error that tells a person that long work goes on. It is

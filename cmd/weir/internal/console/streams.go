@@ -10,7 +10,7 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
-	"github.com/weir-io/weir/printable"
+	"github.com/weir-io/weir/internal/base/printable"
 )
 
 // Streams are where a command reads and writes, and how.

@@ -1,6 +1,6 @@
 // Package demo starts three nodes in this process, asks them for hot and cold keys of every
 // algorithm, and compares what they admitted with what one exact limiter would have. The
-// exact answer comes from chaos/oracle, which shares no code with the limiter.
+// exact answer comes from internal/watch/oracle, which shares no code with the limiter.
 package demo
 
 import (
@@ -13,8 +13,8 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/weir-io/weir/chaos/oracle"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
+	"github.com/weir-io/weir/internal/watch/oracle"
 	"github.com/weir-io/weir/node/local"
 )
 

@@ -11,11 +11,11 @@ import (
 
 	"github.com/goccy/go-yaml"
 
-	"github.com/weir-io/weir/chaos/oracle"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/internal/test/suite"
+	"github.com/weir-io/weir/internal/watch/oracle"
 )
 
 // demoReportOf drives the demo's traffic at fake nodes over one limiter of that many

@@ -11,9 +11,9 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/chaos/oracle"
-	"github.com/weir-io/weir/clock"
+	"github.com/weir-io/weir/internal/base/clock"
 	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/watch/oracle"
 	"github.com/weir-io/weir/node/local"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )

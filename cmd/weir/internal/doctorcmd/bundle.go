@@ -15,8 +15,8 @@ import (
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
+	"github.com/weir-io/weir/internal/api/render"
 	"github.com/weir-io/weir/internal/file/atomicfile"
-	"github.com/weir-io/weir/internal/frontend/render"
 	"github.com/weir-io/weir/internal/watch/alert"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )

@@ -16,10 +16,10 @@ import (
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
-	"github.com/weir-io/weir/internal/frontend/manual"
-	"github.com/weir-io/weir/internal/frontend/render"
+	"github.com/weir-io/weir/internal/api/render"
+	"github.com/weir-io/weir/internal/base/printable"
+	"github.com/weir-io/weir/internal/manual"
 	"github.com/weir-io/weir/internal/watch/alert"
-	"github.com/weir-io/weir/printable"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

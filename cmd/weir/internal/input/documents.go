@@ -2,8 +2,8 @@ package input
 
 import (
 	"github.com/weir-io/weir/cmd/weir/internal/console"
-	"github.com/weir-io/weir/policy/document"
-	"github.com/weir-io/weir/policy/files"
+	"github.com/weir-io/weir/internal/policy/document"
+	"github.com/weir-io/weir/internal/policy/files"
 )
 
 // Documents reads the policy documents at some paths, and names the files that it skips.

@@ -5,12 +5,12 @@ import (
 	"slices"
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
-	"github.com/weir-io/weir/geo"
+	"github.com/weir-io/weir/internal/attribute/geo"
 	"github.com/weir-io/weir/internal/attribute/needs"
 	"github.com/weir-io/weir/internal/attribute/reserved"
-	"github.com/weir-io/weir/policy"
-	"github.com/weir-io/weir/policy/document"
-	"github.com/weir-io/weir/policy/records"
+	"github.com/weir-io/weir/internal/policy"
+	"github.com/weir-io/weir/internal/policy/document"
+	"github.com/weir-io/weir/internal/policy/records"
 )
 
 // Geo is the flag that names geographic databases, for commands that need no node.

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
-	"github.com/weir-io/weir/policy/document"
-	"github.com/weir-io/weir/policy/files"
-	"github.com/weir-io/weir/policy/records"
+	"github.com/weir-io/weir/internal/policy/document"
+	"github.com/weir-io/weir/internal/policy/files"
+	"github.com/weir-io/weir/internal/policy/records"
 )
 
 // Records are the flags that name records of clients and lists, for commands that need no node.

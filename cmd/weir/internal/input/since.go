@@ -3,8 +3,8 @@ package input
 import (
 	"time"
 
-	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
+	"github.com/weir-io/weir/internal/base/clock"
 	"github.com/weir-io/weir/internal/file/since"
 )
 

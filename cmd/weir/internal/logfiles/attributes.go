@@ -1,11 +1,11 @@
 package logfiles
 
 import (
-	"github.com/weir-io/weir/accesslog"
-	"github.com/weir-io/weir/bounds"
-	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/attribute/httpattr"
 	"github.com/weir-io/weir/internal/attribute/urlpath"
-	"github.com/weir-io/weir/policy"
+	"github.com/weir-io/weir/internal/base/bounds"
+	"github.com/weir-io/weir/internal/policy"
+	"github.com/weir-io/weir/internal/simulate/accesslog"
 )
 
 // AppendAttributes appends the attributes of a record's check. The ends of long values, which globs need, are added as far

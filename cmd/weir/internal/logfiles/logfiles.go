@@ -15,9 +15,9 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/weir-io/weir/accesslog"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
-	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/attribute/httpattr"
+	"github.com/weir-io/weir/internal/simulate/accesslog"
 )
 
 // Flags say which logs to read, and how.

@@ -3,8 +3,8 @@ package logfiles
 import (
 	"fmt"
 
-	"github.com/weir-io/weir/accesslog"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
+	"github.com/weir-io/weir/internal/simulate/accesslog"
 )
 
 // A Summary is what was read of the logs.

@@ -19,12 +19,12 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
+	"github.com/weir-io/weir/internal/base/bounds"
+	"github.com/weir-io/weir/internal/base/listen"
 	"github.com/weir-io/weir/internal/base/netstack"
-	"github.com/weir-io/weir/listen"
-	"github.com/weir-io/weir/policy/document"
+	"github.com/weir-io/weir/internal/policy/document"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

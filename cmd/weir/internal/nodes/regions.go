@@ -15,10 +15,10 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
+	"github.com/weir-io/weir/internal/base/bounds"
 	"github.com/weir-io/weir/internal/file/yamlfile"
-	"github.com/weir-io/weir/policy/strictyaml"
+	"github.com/weir-io/weir/internal/policy/strictyaml"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

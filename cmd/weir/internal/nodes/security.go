@@ -15,12 +15,12 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 
-	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
+	"github.com/weir-io/weir/internal/base/bounds"
+	"github.com/weir-io/weir/internal/base/listen"
 	"github.com/weir-io/weir/internal/base/loopback"
 	"github.com/weir-io/weir/internal/base/netstack"
-	"github.com/weir-io/weir/listen"
 )
 
 // Security has the flags by which a command trusts nodes and says who calls. The zero value is plaintext, with

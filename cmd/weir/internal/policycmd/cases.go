@@ -5,11 +5,11 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/input"
-	"github.com/weir-io/weir/policy/cases"
-	"github.com/weir-io/weir/policy/files"
+	"github.com/weir-io/weir/internal/base/clock"
+	"github.com/weir-io/weir/internal/policy/cases"
+	"github.com/weir-io/weir/internal/policy/files"
 )
 
 type testCmd struct {

@@ -8,9 +8,9 @@ import (
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/input"
-	"github.com/weir-io/weir/internal/base/finding"
-	"github.com/weir-io/weir/policy"
-	"github.com/weir-io/weir/policy/document"
+	"github.com/weir-io/weir/internal/policy"
+	"github.com/weir-io/weir/internal/policy/document"
+	"github.com/weir-io/weir/internal/policy/finding"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

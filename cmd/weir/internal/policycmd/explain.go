@@ -8,17 +8,17 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/weir-io/weir/api/body"
-	"github.com/weir-io/weir/api/codec"
-	"github.com/weir-io/weir/clock"
 	"github.com/weir-io/weir/cmd/weir/internal/checkcmd"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/input"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
+	"github.com/weir-io/weir/internal/api/body"
+	"github.com/weir-io/weir/internal/api/codec"
+	"github.com/weir-io/weir/internal/base/clock"
 	"github.com/weir-io/weir/internal/file/filetext"
-	"github.com/weir-io/weir/policy"
-	"github.com/weir-io/weir/policy/document"
-	"github.com/weir-io/weir/policy/pattern"
+	"github.com/weir-io/weir/internal/policy"
+	"github.com/weir-io/weir/internal/policy/document"
+	"github.com/weir-io/weir/internal/policy/pattern"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

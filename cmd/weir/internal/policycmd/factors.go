@@ -4,10 +4,10 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/weir-io/weir/adapt/loop"
-	"github.com/weir-io/weir/api/body"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
+	"github.com/weir-io/weir/internal/adapt/loop"
+	"github.com/weir-io/weir/internal/api/body"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

@@ -6,9 +6,9 @@ import (
 	"regexp"
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
-	"github.com/weir-io/weir/policy/document"
-	"github.com/weir-io/weir/policy/files"
-	"github.com/weir-io/weir/policy/fromenvoy"
+	"github.com/weir-io/weir/internal/policy/document"
+	"github.com/weir-io/weir/internal/policy/files"
+	"github.com/weir-io/weir/internal/policy/fromenvoy"
 )
 
 type importCmd struct {

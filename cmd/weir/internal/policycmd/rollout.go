@@ -7,12 +7,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weir-io/weir/api/body"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/input"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
+	"github.com/weir-io/weir/internal/api/body"
+	"github.com/weir-io/weir/internal/rollout"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
-	"github.com/weir-io/weir/rollout"
 )
 
 type rolloutCmd struct {

@@ -16,9 +16,9 @@ import (
 	"github.com/weir-io/weir/cmd/weir/internal/input"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
 	"github.com/weir-io/weir/internal/file/strictjson"
-	fieldpatch "github.com/weir-io/weir/internal/source/patch"
-	"github.com/weir-io/weir/policy/files"
-	"github.com/weir-io/weir/policy/records"
+	"github.com/weir-io/weir/internal/policy/files"
+	fieldpatch "github.com/weir-io/weir/internal/policy/patch"
+	"github.com/weir-io/weir/internal/policy/records"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

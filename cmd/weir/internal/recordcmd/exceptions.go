@@ -3,8 +3,8 @@ package recordcmd
 import (
 	"time"
 
+	"github.com/weir-io/weir/internal/policy/records"
 	"github.com/weir-io/weir/internal/source/listedit"
-	"github.com/weir-io/weir/policy/records"
 )
 
 // exceptions are those of a list that are in force, by what their values mean.

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/weir-io/weir/internal/policy/records"
 	_ "github.com/weir-io/weir/internal/test/testenv"
-	"github.com/weir-io/weir/policy/records"
 )
 
 func TestAnExceptionThatHasEndedKeepsNoValueOut(t *testing.T) {

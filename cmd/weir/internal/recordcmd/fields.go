@@ -10,7 +10,7 @@ import (
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
 	"github.com/weir-io/weir/internal/file/filetext"
-	"github.com/weir-io/weir/policy/records"
+	"github.com/weir-io/weir/internal/policy/records"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

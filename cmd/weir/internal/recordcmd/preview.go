@@ -10,8 +10,8 @@ import (
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
-	fieldpatch "github.com/weir-io/weir/internal/source/patch"
-	"github.com/weir-io/weir/policy/records"
+	fieldpatch "github.com/weir-io/weir/internal/policy/patch"
+	"github.com/weir-io/weir/internal/policy/records"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

@@ -12,11 +12,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/cmd/weir/internal/sheet"
+	"github.com/weir-io/weir/internal/base/bounds"
 	"github.com/weir-io/weir/internal/file/filetext"
-	fieldpatch "github.com/weir-io/weir/internal/source/patch"
-	"github.com/weir-io/weir/policy/records"
+	fieldpatch "github.com/weir-io/weir/internal/policy/patch"
+	"github.com/weir-io/weir/internal/policy/records"
 )
 
 // plainColumns are the columns of a spreadsheet besides label.NAME and used.ATTRIBUTE.

@@ -11,12 +11,12 @@ import (
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/input"
-	"github.com/weir-io/weir/httpattr"
+	"github.com/weir-io/weir/internal/attribute/httpattr"
 	"github.com/weir-io/weir/internal/attribute/reserved"
+	"github.com/weir-io/weir/internal/policy/document"
+	"github.com/weir-io/weir/internal/policy/files"
+	"github.com/weir-io/weir/internal/policy/records"
 	"github.com/weir-io/weir/internal/source/listedit"
-	"github.com/weir-io/weir/policy/document"
-	"github.com/weir-io/weir/policy/files"
-	"github.com/weir-io/weir/policy/records"
 )
 
 // valueFiles is the flag that names files of a list's values.

@@ -17,13 +17,13 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/weir-io/weir/accesslog"
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/logfiles"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
 	"github.com/weir-io/weir/internal/base/await"
-	"github.com/weir-io/weir/policy/document"
+	"github.com/weir-io/weir/internal/policy/document"
+	"github.com/weir-io/weir/internal/simulate/accesslog"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

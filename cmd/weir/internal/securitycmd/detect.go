@@ -7,13 +7,13 @@ import (
 	"errors"
 	"time"
 
-	"github.com/weir-io/weir/accesslog"
-	"github.com/weir-io/weir/bounds"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/input"
 	"github.com/weir-io/weir/cmd/weir/internal/logfiles"
-	"github.com/weir-io/weir/internal/frontend/render"
-	"github.com/weir-io/weir/policy/records"
+	"github.com/weir-io/weir/internal/api/render"
+	"github.com/weir-io/weir/internal/base/bounds"
+	"github.com/weir-io/weir/internal/policy/records"
+	"github.com/weir-io/weir/internal/simulate/accesslog"
 )
 
 // Detect is the command weir detect.

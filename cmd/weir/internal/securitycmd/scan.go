@@ -6,12 +6,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weir-io/weir/accesslog"
-	"github.com/weir-io/weir/httpattr"
 	"github.com/weir-io/weir/internal/attack/detect"
 	"github.com/weir-io/weir/internal/attack/respond"
-	"github.com/weir-io/weir/policy"
-	"github.com/weir-io/weir/policy/records"
+	"github.com/weir-io/weir/internal/attribute/httpattr"
+	"github.com/weir-io/weir/internal/policy"
+	"github.com/weir-io/weir/internal/policy/records"
+	"github.com/weir-io/weir/internal/simulate/accesslog"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/input"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
-	"github.com/weir-io/weir/internal/frontend/render"
+	"github.com/weir-io/weir/internal/api/render"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
-	"github.com/weir-io/weir/printable"
+	"github.com/weir-io/weir/internal/base/printable"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

@@ -15,8 +15,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/weir-io/weir/internal/base/systemd"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/cmd/weir/internal/systemd"
+	"github.com/weir-io/weir/internal/base/condition"
 )
 
 // listedFor is for how long dropped lines stay a trouble once the log is written again.
@@ -45,10 +45,10 @@ func Open(stdout, stderr io.Writer, level, format string) (*Log, error) {
 	l.Out = newStream(stdout, dropCounter{l}, func(int64) []byte { return nil })
 	l.Err = newStream(stderr, dropCounter{l}, func(lines int64) []byte {
 		var line bytes.Buffer
-		slog.New(handler(&line)).Error("lines of this log were dropped", "lines", lines, trouble.Event)
+		slog.New(handler(&line)).Error("lines of this log were dropped", "lines", lines, condition.Event)
 		return line.Bytes()
 	})
-	l.Logger, _ = trouble.Attach(slog.New(handler(l.Err)))
+	l.Logger, _ = condition.Attach(slog.New(handler(l.Err)))
 	if stderr == io.Writer(os.Stderr) {
 		log.SetOutput(l.Err) // libraries use the standard logger
 	}
@@ -70,8 +70,8 @@ func (c dropCounter) Add(lines float64) {
 	l.Dropped.Add(lines)
 	l.lastDrop.Store(&now)
 	r := slog.NewRecord(now, slog.LevelWarn, "lines of the log are dropped: check the program that reads this node's output", 0)
-	r.AddAttrs(slog.Int64("lines", l.lines.Add(int64(lines))), trouble.While(l.dropping))
-	trouble.Withheld(l.Handler(), r)
+	r.AddAttrs(slog.Int64("lines", l.lines.Add(int64(lines))), condition.While(l.dropping))
+	condition.Withheld(l.Handler(), r)
 }
 
 func (l *Log) dropping() bool {

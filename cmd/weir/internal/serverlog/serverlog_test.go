@@ -12,18 +12,18 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"github.com/weir-io/weir/cmd/weir/internal/serverlog"
-	"github.com/weir-io/weir/internal/base/trouble"
+	"github.com/weir-io/weir/internal/base/condition"
 	_ "github.com/weir-io/weir/internal/test/testenv"
 )
 
-func open(t *testing.T, stderr io.Writer) (*serverlog.Log, *trouble.List) {
+func open(t *testing.T, stderr io.Writer) (*serverlog.Log, *condition.List) {
 	t.Helper()
 	log, err := serverlog.Open(io.Discard, stderr, "info", "text")
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { log.Close() })
-	_, troubles := trouble.Attach(log.Logger)
+	_, troubles := condition.Attach(log.Logger)
 	return log, troubles
 }
 

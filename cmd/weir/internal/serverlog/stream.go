@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/weir-io/weir/broadcast"
+	"github.com/weir-io/weir/internal/base/broadcast"
 	"github.com/weir-io/weir/internal/file/jsonlog"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/weir-io/weir/internal/file/filetext"
-	"github.com/weir-io/weir/policy/document"
+	"github.com/weir-io/weir/internal/policy/document"
 )
 
 // DecodeDuration reads a duration as policies have it (250ms, 1h30m, 7d) or as Go has it

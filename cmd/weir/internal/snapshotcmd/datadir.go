@@ -10,14 +10,14 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
+	"github.com/weir-io/weir/internal/policy/document"
 	"github.com/weir-io/weir/internal/storage/localcopy"
-	"github.com/weir-io/weir/internal/storage/recall"
-	"github.com/weir-io/weir/policy/document"
+	"github.com/weir-io/weir/internal/storage/recovery"
+	"github.com/weir-io/weir/internal/storage/snapshot"
+	"github.com/weir-io/weir/internal/storage/snapshot/chunk"
 	"github.com/weir-io/weir/policystore"
 	"github.com/weir-io/weir/policystore/datadir"
 	"github.com/weir-io/weir/policystore/state"
-	"github.com/weir-io/weir/snapshot"
-	"github.com/weir-io/weir/snapshot/chunk"
 )
 
 // begin makes the data directory of a cluster's first node.
@@ -116,7 +116,7 @@ func (st *savedState) metered() bool {
 }
 
 // readCopies returns the usable partitions of a snapshot. With metered, their ledgers say that later hits are missing.
-func readCopies(ctx context.Context, store snapshot.Store, cluster string, metered bool) (copies []recall.Copy, sum snapshot.Summary, err error) {
+func readCopies(ctx context.Context, store snapshot.Store, cluster string, metered bool) (copies []recovery.Copy, sum snapshot.Summary, err error) {
 	var mu sync.Mutex // guards copies
 	sum, err = snapshot.Chunks(ctx, store, cluster, func(chunks []*chunk.Chunk) error {
 		mu.Lock()
@@ -131,7 +131,7 @@ func readCopies(ctx context.Context, store snapshot.Store, cluster string, meter
 }
 
 // writeCopies adds copies to the local copy of the data directory, which must belong to their cluster.
-func (c *restoreCmd) writeCopies(cluster string, copies []recall.Copy) (err error) {
+func (c *restoreCmd) writeCopies(cluster string, copies []recovery.Copy) (err error) {
 	dir, err := datadir.OpenExistingSealed(c.DataDir, c.keys)
 	if err != nil {
 		return err

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/weir-io/weir/snapshot"
+	"github.com/weir-io/weir/internal/storage/snapshot"
 )
 
 // A nodeEncrypted is a store that writes each value as the node has encrypted it, so the machine that makes a backup

@@ -13,8 +13,8 @@ import (
 	"github.com/weir-io/weir/cmd/weir/internal/input"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
 	"github.com/weir-io/weir/cmd/weir/internal/policycmd"
+	"github.com/weir-io/weir/internal/storage/snapshot"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
-	"github.com/weir-io/weir/snapshot"
 )
 
 type restoreCmd struct {

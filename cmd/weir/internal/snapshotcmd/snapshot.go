@@ -14,9 +14,9 @@ import (
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/policycmd"
 	"github.com/weir-io/weir/internal/security/seal"
+	"github.com/weir-io/weir/internal/storage/snapshot"
+	"github.com/weir-io/weir/internal/storage/snapshot/location"
 	"github.com/weir-io/weir/policystore/state"
-	"github.com/weir-io/weir/snapshot"
-	"github.com/weir-io/weir/snapshot/location"
 )
 
 // Snapshot is the command weir snapshot.

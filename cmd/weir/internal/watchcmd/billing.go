@@ -11,9 +11,9 @@ import (
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
+	"github.com/weir-io/weir/internal/api/render"
 	"github.com/weir-io/weir/internal/billing/ledger"
 	"github.com/weir-io/weir/internal/billing/terms"
-	"github.com/weir-io/weir/internal/frontend/render"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

@@ -15,8 +15,8 @@ import (
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
-	"github.com/weir-io/weir/internal/frontend/render"
-	"github.com/weir-io/weir/printable"
+	"github.com/weir-io/weir/internal/api/render"
+	"github.com/weir-io/weir/internal/base/printable"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 

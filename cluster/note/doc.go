@@ -1,5 +1,0 @@
-// Package note converts the messages of package core to the notes of the protocol, and back.
-// Production and the simulator both send messages through it.
-//
-// Its functions keep no state and are safe for concurrent use. They do no I/O and read no clock.
-package note

@@ -1,0 +1,46 @@
+package admin
+
+import (
+	"context"
+	"time"
+
+	"github.com/weir-io/weir/internal/base/await"
+	"github.com/weir-io/weir/internal/limiter"
+)
+
+const (
+	// startWait is how long a change waits for a node that is starting. It is refused within 2 s, as it is without a leader.
+	startWait = 1500 * time.Millisecond
+	// startCheckEvery is the pause between two checks during that wait.
+	startCheckEvery = 20 * time.Millisecond
+)
+
+// A starter tells how far the start of a node has come. The [Members] of a real node are one.
+type starter interface {
+	// Ready returns nil once the node is a member, and otherwise what is missing.
+	Ready() error
+	// Protocol returns the oldest peer protocol while the release of any member is unknown.
+	Protocol() uint32
+	// GreetedProtocol returns the newest peer protocol that the members of known releases speak.
+	GreetedProtocol() uint32
+}
+
+// awaitStart waits briefly for a node that is not a member yet and does not know the members' releases, and returns an
+// error if that lasts. Such a node has to assume the oldest release, so it would wrongly ask for an upgrade.
+func (a *Admin) awaitStart(ctx context.Context) *limiter.Error {
+	node, ok := a.cfg.Members.(starter)
+	if !ok {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, startWait)
+	defer cancel()
+	for {
+		missing := node.Ready()
+		if missing == nil || node.Protocol() >= node.GreetedProtocol() {
+			return nil
+		}
+		if await.Sleep(ctx, startCheckEvery) != nil {
+			return &limiter.Error{Code: limiter.Shed, Message: "the node is starting: " + missing.Error()}
+		}
+	}
+}

@@ -1,0 +1,270 @@
+package dashboard
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/watch"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+const changeClientCall = "PATCH /v1/clients/{domain}/{name}"
+
+// postChange changes some fields of one client's record, and shows the customer with what has changed or why nothing has.
+func postChange(ctx context.Context, q *request) (any, error) {
+	form, err := q.smallForm()
+	domain, id := q.Query.Get("domain"), q.Query.Get("value")
+	_, refused := watch.Domains(ctx, domain)
+	if err := cmp.Or(err, refused, validSearch(id)); err != nil {
+		return nil, err
+	}
+	if domain == "" || id == "" {
+		return nil, watch.Invalid("", "the address names no client: send the form again from the customer's page")
+	}
+	a := accountOf(q, domain, id)
+	patch, failure := a.patch(func(field string) string { return strings.TrimSpace(form.Get(field)) }, q.Now())
+	var answer *weirv1.ChangeRecordsResponse
+	var unconfirmed *confirmation
+	switch {
+	case failure != nil:
+	case form.Has("ask"):
+		unconfirmed = a.confirmationOf(form)
+	default:
+		answer, failure = a.apply(ctx, q, form, patch)
+	}
+	v, err := viewCustomers(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	v.Changed, v.Unconfirmed = answer, unconfirmed
+	if failure != nil {
+		v.Problem = a.problem(q, failure)
+	}
+	for _, warning := range answer.GetWarnings() {
+		q.notice(sentence(warning))
+	}
+	return v, nil
+}
+
+// problem says why a change of the client has failed, without its id if that is a secret.
+func (a *account) problem(q *request, failure error) string {
+	return sentence(strings.NewReplacer("Apply policies: record 1: ", "", a.record.ID, a.ID).Replace(q.refusal(failure)))
+}
+
+// A confirmation asks whether a form is to be sent again, and then takes effect.
+type confirmation struct {
+	Question, Action, Back string
+	Form                   url.Values
+}
+
+// confirmationOf shows the amount of a valid grant or withdrawal as weir has read it.
+func (a *account) confirmationOf(form url.Values) *confirmation {
+	c := &confirmation{Question: "Make this change?", Action: a.Address("/change"), Back: a.Address(""), Form: maps.Clone(form)}
+	c.Form.Del("ask")
+	if l, err := a.limitNamed(strings.TrimSpace(form.Get("limit"))); err == nil {
+		n, _ := parseAmount(strings.TrimSpace(form.Get("amount")), l.Cost.Attribute)
+		words := "Give %s of %s/%s to %s?"
+		if form.Get("what") == "withdraw" {
+			words = "Withdraw %s of %s/%s from %s?"
+		}
+		c.Question = fmt.Sprintf(words, amount(n, l.Cost.Attribute), l.Policy, l.Name, a.Name)
+	}
+	return c
+}
+
+// limitNamed returns the limit POLICY/LIMIT of the client's plan.
+func (a *account) limitNamed(name string) (*planLimit, error) {
+	at := slices.IndexFunc(a.Limits, func(l planLimit) bool { return l.Policy+"/"+l.Name == name })
+	if at < 0 {
+		return nil, watch.Invalid("limit", "it is not in the customer's plan any more: choose another one")
+	}
+	return &a.Limits[at], nil
+}
+
+// monthOf returns the month that the fields day and zone of a form give.
+func monthOf(get func(field string) string) (fields, error) {
+	month := fields{"day": nil, "zone": orNull(get("zone"))}
+	if text := get("day"); text != "" {
+		day, err := strconv.Atoi(text)
+		if err != nil || day < 1 || day > 31 {
+			return nil, watch.Invalid("", "%.32q is not a day of the month: write a number from 1 to 31", text)
+		}
+		month["day"] = day
+	}
+	return month, nil
+}
+
+// apply patches the client's record, if the form has a reason and the confirmation that a first record needs.
+func (a *account) apply(ctx context.Context, q *request, form url.Values, patch fields) (*weirv1.ChangeRecordsResponse, error) {
+	reason := strings.TrimSpace(form.Get("why"))
+	switch {
+	case a.First && !form.Has("first"):
+		return nil, watch.Invalid("", "this is the first record of the domain: confirm that tiers are to come from records")
+	case reason == "":
+		return nil, errNoReason
+	}
+	patch["domain"], patch["id"] = a.Domain, a.ID
+	text, err := json.Marshal(patch)
+	if err != nil {
+		return nil, fmt.Errorf("encode a change: %w", err)
+	}
+	return q.cfg.Admin.ChangeRecords(ctx, &weirv1.ChangeRecordsRequest{
+		Changes: []*weirv1.RecordChange{{What: &weirv1.RecordChange_ClientFields{ClientFields: text}}},
+		Actor:   blockActor, ChangeReason: reason,
+	})
+}
+
+// fields is an object of a JSON merge patch.
+type fields map[string]any
+
+// orNull returns a text, or for an empty one the value that removes a field.
+func orNull(text string) any {
+	if text == "" {
+		return nil
+	}
+	return text
+}
+
+// patch returns the change that one of the forms asks for.
+func (a *account) patch(get func(field string) string, now time.Time) (fields, error) {
+	switch what := get("what"); what {
+	case "tier":
+		return fields{"tier": orNull(get("tier"))}, nil
+	case "label":
+		return fields{"labels": fields{get("name"): orNull(get("text"))}}, nil
+	case "end":
+		kind, path, _ := strings.Cut(get("term"), "/")
+		name, limit, _ := strings.Cut(path, "/")
+		if kind == "limits" || kind == "overrides" {
+			return fields{kind: fields{name: fields{limit: nil}}}, nil
+		}
+	case "month":
+		month, err := monthOf(get)
+		return fields{"month": month}, err
+	case "cancel":
+		patch := fields{"tier_until": "period", "next_tier": nil, "next_access": nil}
+		if get("then") == "block" {
+			patch["next_access"] = "block"
+		}
+		return patch, nil
+	case "ungrant":
+		return fields{"grants": fields{get("id"): nil}}, nil
+	case "resume":
+		return fields{"tier_until": nil}, nil
+	case "block":
+		return fields{"access": "block"}, nil
+	case "unblock":
+		return fields{"access": nil}, nil
+	case "override", "grant", "withdraw":
+		l, err := a.limitNamed(get("limit"))
+		if err != nil {
+			return nil, err
+		}
+		until, err := a.endOf(get("until"), now)
+		if err != nil {
+			return nil, err
+		}
+		if what == "override" {
+			return l.override(get("amount"), until)
+		}
+		amount, err := parseAmount(get("amount"), l.Cost.Attribute)
+		if what == "withdraw" {
+			amount = -amount
+		}
+		grant := fields{"limit": get("limit"), "amount": amount, "until": orNull(until)}
+		return fields{"grants": fields{get("id"): grant}}, err
+	}
+	return nil, watch.Invalid("", "the form asks for no change: send it again from the customer's page")
+}
+
+// endOf returns when a day ends for the client, or "" for no day.
+func (a *account) endOf(day string, now time.Time) (string, error) {
+	if day == "" {
+		return "", nil
+	}
+	start, err := time.ParseInLocation(time.DateOnly, day, a.Zone)
+	end := start.AddDate(0, 0, 1)
+	if err != nil || !end.After(now) {
+		return "", watch.Invalid("", "%.32q is not today or a later day: write the last day as 2027-01-31", day)
+	}
+	return end.UTC().Format(time.RFC3339), nil
+}
+
+// override returns the change that gives a limit a multiple of the client's contract, another amount, or a whole rate.
+// Without an end, it changes the contract.
+func (l *planLimit) override(text, until string) (fields, error) {
+	contract := l.Numbers
+	_, period, _ := strings.Cut(l.Rate, "/")
+	text, written, whole := strings.Cut(text, "/")
+	if whole {
+		period = written
+	}
+	kind, numbers := "limits", fields{}
+	if until != "" {
+		kind, numbers = "overrides", fields{"until": until, "burst": nil}
+	}
+	amount, err := parseAmount(text, l.Cost.Attribute)
+	if multiple, ok := strings.CutSuffix(strings.ToLower(text), "x"); ok {
+		factor, _ := strconv.ParseFloat(multiple, 64)
+		if usable := factor > 0 && factor <= 1000; !usable || until == "" || whole {
+			return nil, watch.Invalid("", "a multiple is written like 2x, is at most 1000x, and needs a last day")
+		}
+		scaled := func(n int64) int64 { return int64(math.Ceil(factor * float64(n))) }
+		amount, err = scaled(contract.Count), nil
+		if contract.Burst != 0 && contract.Burst != contract.Count {
+			numbers["burst"] = fmt.Sprint(scaled(contract.Burst))
+		}
+	}
+	if l.Numbers.Algorithm == bucket.Concurrency {
+		numbers["permits"] = fmt.Sprint(amount)
+	} else {
+		numbers["rate"] = fmt.Sprintf("%d/%s", amount, period)
+	}
+	return fields{kind: fields{l.Policy: fields{l.Name: numbers}}}, err
+}
+
+// accountForms are the forms of one client.
+type accountForms struct {
+	*account
+	May  bool
+	What string     // the form that is being drawn
+	sent url.Values // with a form of this client that has failed
+}
+
+// FormsOf returns the forms of a client.
+func (v view) FormsOf(a *account) accountForms {
+	a.Tiers = tiersOf(v.request, a.Domain)
+	forms := accountForms{account: a, May: v.MayIn(changeClientCall, a.Domain)}
+	if v.Query.Get("domain") == a.Domain && v.Query.Get("value") == a.ID && v.Status != http.StatusOK {
+		forms.sent = v.r.PostForm
+	}
+	return forms
+}
+
+// For chooses the form to draw.
+func (f accountForms) For(what string) accountForms {
+	f.What = what
+	return f
+}
+
+// Failed reports whether a form was sent and refused.
+func (f accountForms) Failed(what string) bool { return f.sent.Get("what") == what }
+
+// Sent returns a field of a form that has failed, and "" for other forms.
+func (f accountForms) Sent(what, field string) string {
+	if !f.Failed(what) {
+		return ""
+	}
+	return f.sent.Get(field)
+}

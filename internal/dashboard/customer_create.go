@@ -1,0 +1,62 @@
+package dashboard
+
+import (
+	"cmp"
+	"context"
+	"net/url"
+	"strings"
+
+	"github.com/weir-io/weir/internal/watch"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+// postCustomer creates a client's record, and leads to its page. If there are warnings, it shows them with the list.
+func postCustomer(ctx context.Context, q *request) (any, error) {
+	form, err := q.smallForm()
+	domain, id := q.Query.Get("domain"), strings.TrimSpace(form.Get("id"))
+	_, refused := watch.Domains(ctx, domain)
+	if err := cmp.Or(err, refused, validSearch(id)); err != nil {
+		return nil, err
+	}
+	if domain == "" || id == "" {
+		return nil, watch.Invalid("id", "a customer needs a domain and an id: send the form again from the list of customers")
+	}
+	a := accountOf(q, domain, id)
+	answer, failure := a.create(ctx, q, form)
+	if failure == nil && len(answer.GetWarnings()) == 0 {
+		q.redirect(a.Address(""))
+		return nil, nil
+	}
+	v, err := viewCustomerList(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	if failure != nil {
+		v.Problem, v.New.sent = a.problem(q, failure), form
+		return v, nil
+	}
+	v.Created = accountOf(q, domain, id)
+	for _, warning := range answer.GetWarnings() {
+		q.notice(sentence(warning))
+	}
+	return v, nil
+}
+
+// create sends only the fields that the form has, as weir clients set does.
+func (a *account) create(ctx context.Context, q *request, form url.Values) (*weirv1.ChangeRecordsResponse, error) {
+	get := func(field string) string { return strings.TrimSpace(form.Get(field)) }
+	if a.Stored {
+		return nil, watch.Invalid("", "this client has a record already: search for it, and change that")
+	}
+	month, err := monthOf(get)
+	if err != nil {
+		return nil, err
+	}
+	patch := fields{"tier": orNull(get("tier")), "labels": fields{"name": orNull(get("name"))}, "month": month}
+	if form.Has("start") {
+		patch["start"] = "now"
+	}
+	whole := *a
+	whole.ID = a.record.ID // a record that has only the hash of a secret id does not lead to the client's counts
+	return whole.apply(ctx, q, form, patch)
+}

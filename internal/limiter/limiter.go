@@ -1,0 +1,460 @@
+package limiter
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/attribute/urlpath"
+	"github.com/weir-io/weir/internal/base/clock"
+	"github.com/weir-io/weir/internal/base/format"
+	"github.com/weir-io/weir/internal/base/shed"
+	"github.com/weir-io/weir/internal/limiter/charge"
+	"github.com/weir-io/weir/internal/policy"
+	"github.com/weir-io/weir/internal/policy/document"
+	"github.com/weir-io/weir/internal/rollout/compare"
+	"github.com/weir-io/weir/internal/security/auth"
+)
+
+// A Decider decides charges, wherever their buckets lie. It must not use ctx or b
+// after it has returned.
+type Decider interface {
+	Decide(ctx context.Context, b *charge.Batch)
+}
+
+// Keys reaches buckets at their owners for others than checks.
+type Keys interface {
+	Reset(ctx context.Context, charges []bucket.Charge) error
+	Refund(ctx context.Context, charges []bucket.Charge, receipts []bucket.Receipt) error
+	Release(ctx context.Context, permits []charge.Permit) (int, error)
+}
+
+// Config is what a Limiter is made of.
+type Config struct {
+	Policies func() *policy.Snapshot // those in force; never nil
+	// EditedSince reports whether the policies that apply in a domain have changed since a time; nil = they never do.
+	EditedSince func(domain string, since int64) bool
+	// Records returns what is known of clients and lists; nil = nothing.
+	Records func() policy.Records
+	// Geography says where clients are; nil = requests say so themselves.
+	Geography policy.Geography
+	Decider   Decider
+	Keys      Keys
+	Signals   Signals // nil = no limit adapts
+	Regions   Regions // nil = there are none
+	// CheckTimeout is the deadline of a check whose caller set none. Too low, and
+	// checks fail that a slow owner would have answered; too high, and they hang on one
+	// that died. 0 = none.
+	CheckTimeout time.Duration
+	// Distance returns what is added to CheckTimeout because other nodes are far away; nil = nothing.
+	Distance func() time.Duration
+	Clock    clock.Clock
+	// InlineLimits allows requests that bring their limit along. Clients then choose what
+	// they are held to, and how many buckets there are.
+	InlineLimits bool
+	// InlineMode is the partition mode of inline limits. The zero value means balanced.
+	InlineMode bucket.PartitionMode
+	// Metrics is where the metrics are registered; nil = nowhere.
+	Metrics prometheus.Registerer
+	// Logger is warned of checks in domains without policies, and of attributes that are ignored; nil discards.
+	Logger *slog.Logger
+	// Protocol returns the newest peer protocol that all members speak; nil = that of this release.
+	Protocol func() uint32
+	// GreetedProtocol is Protocol for the members that can be sent charges; nil = that of this release.
+	GreetedProtocol func() uint32
+	// Namer names the buckets of metered policies; nil = they have no names.
+	Namer Namer
+	// Recorder puts resets into the audit log; nil = nothing does.
+	Recorder Recorder
+	// Observer is shown every batch that was decided; nil = nothing is.
+	Observer Observer
+	// Reported is shown the hits that were counted outside of batches, as by a settlement; nil = nothing is.
+	Reported func([]bucket.Charge)
+	// Tracer adds verdicts to the spans of calls; nil = there are none.
+	Tracer Tracer
+	// Shed counts the checks that find the queue to their owner full; nil = nothing does.
+	Shed *shed.Counts
+}
+
+// A Limiter decides requests. It is safe for concurrent use and starts no goroutine.
+type Limiter struct {
+	policies func() *policy.Snapshot
+	records  func() policy.Records
+	geo      policy.Geography
+	decider  Decider
+	keys     Keys
+	recorder Recorder
+	observer Observer
+	reported func([]bucket.Charge)
+	tracer   Tracer
+	signals  Signals
+	regions  Regions
+	timeout  time.Duration
+	distance func() time.Duration
+	clock    clock.Clock
+	metrics  *metrics
+	meter    compare.Meter
+	now      func() int64 // clock.Now, bound once
+
+	members members
+	// greetedMembers knows what the members that can be sent charges can read.
+	greetedMembers members
+	greeted        func() uint32
+	namer          Namer
+	editedSince    func(domain string, since int64) bool
+	limitNames     atomic.Pointer[limitNames]
+
+	inlineAllowed bool
+	inline        inlineLimits
+	unknownLog    domainLog
+	overriddenLog domainLog
+}
+
+// New returns a Limiter.
+func New(cfg Config) *Limiter {
+	l := &Limiter{
+		policies: cfg.Policies, records: cfg.Records, geo: cfg.Geography, decider: cfg.Decider, keys: cfg.Keys, timeout: cfg.CheckTimeout,
+		distance: cfg.Distance, recorder: cfg.Recorder, observer: cfg.Observer, reported: cfg.Reported, tracer: cfg.Tracer,
+		clock: cfg.Clock, metrics: newMetrics(cfg.Metrics, cfg.Policies), inlineAllowed: cfg.InlineLimits, signals: cfg.Signals,
+		regions: cfg.Regions,
+	}
+	if l.clock == nil {
+		l.clock = clock.NewSystem()
+	}
+	l.metrics.shed, l.greeted, l.namer = cfg.Shed, cfg.GreetedProtocol, cfg.Namer
+	l.editedSince, l.inline.mode = cfg.EditedSince, cfg.InlineMode
+	l.now, l.members.protocol, l.greetedMembers.protocol = l.clock.Now, cfg.Protocol, cfg.GreetedProtocol
+	l.unknownLog.log, l.overriddenLog.log = cfg.Logger, cfg.Logger
+	return l
+}
+
+// Meter returns the counts of the requests that this limiter compared in rollouts.
+func (l *Limiter) Meter() *compare.Meter { return &l.meter }
+
+// Facts returns what decides now besides policies, for explanations.
+func (l *Limiter) Facts() policy.Facts { return l.facts(l.clock.Now()) }
+
+// facts returns what a choice at some time depends on besides policies.
+func (l *Limiter) facts(now int64) policy.Facts {
+	f := policy.Facts{Now: now, Geography: l.geo}
+	if l.records != nil {
+		f.Records = l.records()
+	}
+	return f
+}
+
+// Check decides the requests of b, each for itself: the error of one stands in its
+// verdict and leaves its neighbours alone. It returns by ctx's deadline, or by
+// CheckTimeout if ctx has none. Once b is warm it allocates nothing, unless owners
+// elsewhere are to be asked.
+func (l *Limiter) Check(ctx context.Context, b *Batch) {
+	began := l.clock.Now()
+	snapshot := l.policies()
+	limited := auth.CallerOf(ctx).Limited()
+	if limited {
+		b.confine(auth.CallerOf(ctx))
+	}
+	b.begin(snapshot.Version, began)
+	b.facts, b.choice.Stopwatch = l.facts(began), l.now
+	b.choice.SetFacts(b.facts)
+	if b.chooseAll(l, snapshot); b.load.counting || len(b.limits) > smallAnswer {
+		b.admit(l, snapshot)
+	}
+	if b.Shed != nil && !b.Partial {
+		return // not counted, like a message without memory: it may be decided yet
+	}
+	bounded := b.bound(ctx, l.checkTimeout()) // all steps that ask owners share one deadline
+	if b.namedCalls {
+		b.finishNamedCalls(bounded, l, snapshot)
+	}
+	if len(b.decision.Items) > 0 {
+		b.decideBounded(bounded, l)
+	}
+	if b.scheduled {
+		for i := range b.Verdicts {
+			v := &b.Verdicts[i]
+			b.heedSchedules(snapshot, &b.Requests[i], b.limits[v.first:v.end])
+		}
+	}
+	if b.facts.Records != nil {
+		b.heedAllRecords(snapshot)
+	}
+	forwarded := b.compose()
+	if b.unnamed && l.namer != nil {
+		b.sendNames(ctx, bounded, l, snapshot)
+	}
+	if b.permits {
+		b.signPermits(snapshot, limited || l.members.speak(format.SignedPermits, b.At))
+	}
+	if b.split {
+		b.compare(bounded, l, snapshot)
+	}
+	b.unbound()
+	l.metrics.add(snapshot, b)
+	took := time.Duration(l.clock.Now() - began)
+	l.metrics.observe(took, forwarded)
+	if l.tracer != nil {
+		l.tracer.Decided(ctx, b)
+	}
+	if l.observer != nil {
+		call := Call{Policies: snapshot, Facts: b.facts, Took: took, Forwarded: forwarded}
+		l.observer.Observe(b, call)
+		if b.elsewhere {
+			l.showElsewhere(b, call)
+		}
+	}
+}
+
+// chooseAll is choose for all requests, or for as many as a partial batch has room for.
+func (b *Batch) chooseAll(l *Limiter, snapshot *policy.Snapshot) {
+	if b.Together {
+		b.chooseTogether(l, snapshot)
+		return
+	}
+	for i := range b.Requests {
+		if b.load.full && b.Partial {
+			b.Verdicts = b.Verdicts[:i]
+			return
+		}
+		if i == sample {
+			b.reserve()
+		}
+		b.choose(l, snapshot, i, false)
+	}
+}
+
+// sample is the number of requests by which the charges of a whole batch are estimated.
+const sample = 64
+
+// reserve makes room for the charges of all requests, if the others are like the sample. Growing step by step
+// would touch twice the memory.
+func (b *Batch) reserve() {
+	all := min(len(b.limits)*len(b.Requests)/sample, b.most())
+	if more := all - len(b.limits); more > 0 && !b.looksLarge(sample) && b.widen(all) {
+		b.limits, b.decision.Charges = slices.Grow(b.limits, more), slices.Grow(b.decision.Charges, more)
+	}
+}
+
+// choose sets the verdict of the i-th request as far as it is known before any bucket was
+// asked, and appends its charges: to the last item if join is set, else as a new one.
+func (b *Batch) choose(l *Limiter, snapshot *policy.Snapshot, i int, join bool) {
+	r, v := &b.Requests[i], &b.Verdicts[i]
+	*v = Verdict{} // set in place, as in charge
+	if b.load.full {
+		return
+	}
+	op, bad := b.prepare(l, r)
+	v.Err, v.Deciding, v.first = bad, -1, int32(len(b.limits))
+	if v.Err == nil && r.Inline != nil {
+		v.Err = b.inline(l, snapshot, r)
+	} else if v.Err == nil && snapshot.Lacking != nil && lacks(snapshot, r.Domain) != nil {
+		v.Err = lacks(snapshot, r.Domain)
+	} else if v.Err == nil {
+		if r.Intent == bucket.Report || r.Intent == bucket.Return || r.Imported {
+			b.chooseServed(snapshot, r)
+		} else {
+			snapshot.ChooseNext(r.Domain, r.Attributes, &b.choice)
+		}
+		if !b.choice.Known || b.choice.OnlyGlobal {
+			l.unknownLog.unknown(r.Domain, b.choice.OnlyGlobal, b.At)
+		}
+		if b.choice.Overridden != "" {
+			l.overriddenLog.overridden(r.Domain, b.choice.Overridden, b.At)
+		}
+		if b.choice.Failed > 0 && !b.load.repeated {
+			l.metrics.unevaluated(snapshot, r.Domain, b.choice.Failed)
+		}
+		if b.choice.Missed != nil && !b.load.repeated {
+			l.metrics.missed(&b.choice)
+		}
+		if len(b.choice.Trials) > 0 {
+			b.noteTrials(i)
+		}
+		if r.Describe && r.Intent == bucket.Ask {
+			v.Description = snapshot.Describe(r.Domain, r.Attributes, &b.choice)
+		}
+		if b.choice.PathReadings {
+			v.PathReadings, v.Err = true, b.ambiguousBill(r)
+		}
+	}
+	if v.Err == nil && r.adjusts() {
+		v.issuer = issuer{snapshot: snapshot, request: r}
+		v.Err = b.adjustable(&v.issuer)
+	}
+	b.elsewhere = b.elsewhere || r.Elsewhere != Elsewhere{}
+	if v.Err == nil {
+		v.Allowed, v.Reason = true, NoPolicy
+		v.By = b.choice.By
+		switch {
+		case b.choice.Access == policy.Block:
+			v.Allowed, v.Reason = false, Blocked
+			if op == opReserveNothing && r.Inline == nil {
+				b.chooseUnblocked(snapshot, r)
+			}
+		case b.choice.Exempt || b.choice.Access == policy.Allow:
+			v.Reason = Exempt
+		}
+		v.Err = b.charge(r, b.extra(l, op, &v.issuer), b.identify(l, snapshot, r), r.Peek, join)
+	}
+	if v.Err == nil && r.MaxWait > 0 {
+		b.allowWait(issuer{snapshot: snapshot, request: r, issued: b.At}, v)
+	}
+	v.end, v.item = int32(len(b.limits)), int32(len(b.decision.Items)-1)
+	if b.held() > b.load.room {
+		b.weigh(i)
+	}
+}
+
+// ambiguousBill returns the refusal of a check whose readings of the path in b.choice would bill different buckets, or nil.
+func (b *Batch) ambiguousBill(r *Request) *Error {
+	if !b.choice.AmbiguousBill || r.Intent != bucket.Ask {
+		return nil
+	}
+	return &Error{Code: InvalidArgument, Field: urlpath.RawAttribute, Message: string(urlpath.OtherBill), BadCost: true}
+}
+
+// charge appends the charges of the winners of b.choice. Fields are set in place, and
+// those that the decision sets are left as they are: copying would cost as much as
+// hashing the key. It is an error if the request does not say what it costs a limit.
+func (b *Batch) charge(r *Request, extra *bucket.Extra, check checkID, peek, join bool) *Error {
+	first, asked, allEventual := len(b.limits), r.hits(), true
+	for i := range b.choice.Winners {
+		w := &b.choice.Winners[i]
+		if w.Policy.Scheduled() {
+			b.scheduled = true
+		}
+		if w.Policy.Borrows() {
+			b.borrows = true
+		}
+		eventual := w.Policy.Eventual()
+		for j := range w.Limits {
+			if countsPermits(&w.Limits[j]) {
+				if r.Intent != bucket.Ask {
+					continue // a report or refund leaves permits alone
+				}
+				b.permits = true
+			}
+			hits := asked
+			if l := &w.Limits[j]; l.Cost != (document.Cost{}) {
+				var err error
+				if hits, err = r.cost(l); err != nil && !mayLackCost(err, peek, w.Shadow) {
+					b.limits, b.decision.Charges = b.limits[:first], b.decision.Charges[:first]
+					return &Error{Code: InvalidArgument, Field: "attributes", Message: err.Error(), BadCost: true}
+				}
+			}
+			b.limits, b.decision.Charges = extended(b.limits), extended(b.decision.Charges)
+			s, c := &b.limits[len(b.limits)-1], &b.decision.Charges[len(b.decision.Charges)-1]
+			s.Policy, s.Limit, s.Hash, s.Hits, s.Shadow = w.Policy, &w.Limits[j], w.Hash, hits, w.Shadow
+			c.Hash, c.Rule, c.Hits, c.Shadow, c.Intent = w.Hash, s.Limit.Rule, hits, w.Shadow, r.Intent
+			s.day, s.borrowed = 0, false
+			if c.Rule.Meter.Days != 0 {
+				s.day, b.unnamed = b.dayOf(r, s.Limit.Zone), b.unnamed || r.Reserve
+			}
+			c.Day, c.Extra, c.Leave = s.day, extra, w.Leave
+			c.CheckID, c.CheckAge, c.CheckDigest = check.id, check.age, check.digest
+			c.Eventual, allEventual = eventual, allEventual && eventual
+			if extra != nil && r.Reserve && !settles(s.Limit) {
+				c.Extra = nil
+			}
+		}
+	}
+	if len(b.limits) == first {
+		return nil
+	}
+	mayEstimate := allEventual && r.operation() == opTake
+	if join && len(b.decision.Items) > 0 {
+		joined := &b.decision.Items[len(b.decision.Items)-1]
+		joined.End, joined.MayEstimate = int32(len(b.limits)), joined.MayEstimate && mayEstimate
+		return nil
+	}
+	b.decision.Items = extended(b.decision.Items)
+	item := &b.decision.Items[len(b.decision.Items)-1]
+	*item = charge.Item{}
+	item.First, item.End, item.Peek, item.MayEstimate = int32(first), int32(len(b.limits)), peek, mayEstimate
+	return nil
+}
+
+// mayLackCost reports whether an error is only that of a required cost, in a charge that enforces nothing.
+func mayLackCost(err error, peek, shadow bool) bool {
+	return (peek || shadow) && errors.Is(err, policy.ErrNoCost)
+}
+
+// extended returns s with one element more, which holds whatever was there before.
+func extended[T any](s []T) []T {
+	if n := len(s); n < cap(s) {
+		return s[:n+1]
+	}
+	return append(make([]T, 0, 2*len(s)+1), s...)[:len(s)+1] // append would grow a large batch by quarters, and leave five times the garbage
+}
+
+// decide has the charges of b decided.
+func (b *Batch) decide(ctx context.Context, l *Limiter) {
+	b.decideBounded(b.bound(ctx, l.checkTimeout()), l)
+	b.unbound()
+}
+
+// decideBounded is decide for a context that has its deadline.
+func (b *Batch) decideBounded(ctx context.Context, l *Limiter) {
+	n := len(b.decision.Charges)
+	if cap(b.decision.Statuses) < n {
+		b.decision.Statuses = make([]bucket.Status, n, cap(b.decision.Charges))
+	}
+	b.decision.Statuses = b.decision.Statuses[:n]
+	if b.borrows {
+		b.decideBorrowing(ctx, l.decider)
+	} else {
+		l.decider.Decide(ctx, &b.decision)
+	}
+	behind := l.behind()
+	for i := range b.limits {
+		s := &b.limits[i]
+		if s.Status = b.decision.Statuses[i]; s.Cold && s.Degraded == 0 {
+			s.Degraded = bucket.Cold
+		}
+		b.unnamed = b.unnamed || s.Unnamed
+		if behind && s.Degraded == 0 && s.Limit.Rule.Global {
+			s.Degraded = bucket.Region
+		}
+	}
+}
+
+// compose finishes the verdicts by what the buckets said and reports whether any item was
+// forwarded.
+func (b *Batch) compose() (forwarded bool) {
+	for i := range b.Verdicts {
+		v := &b.Verdicts[i]
+		if v.end == v.first {
+			continue
+		}
+		v.Limits = b.limits[v.first:v.end:v.end]
+		item := &b.decision.Items[v.item]
+		v.compose(item, b.Together)
+		if v.Description != nil {
+			v.placeLimits()
+		}
+		forwarded = forwarded || item.Forwarded
+	}
+	return forwarded
+}
+
+// checkTimeout returns the deadline of a check whose caller set none, 0 if there is none.
+func (l *Limiter) checkTimeout() time.Duration {
+	if l.distance == nil || l.timeout <= 0 {
+		return l.timeout
+	}
+	return l.timeout + l.distance()
+}
+
+// withTimeout gives other calls the default deadline of checks.
+func (l *Limiter) withTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	if _, ok := ctx.Deadline(); ok || l.timeout <= 0 {
+		return ctx, func() {}
+	}
+	return context.WithTimeout(ctx, l.checkTimeout())
+}

@@ -1,0 +1,91 @@
+package document
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/goccy/go-yaml/ast"
+
+	"github.com/weir-io/weir/internal/attribute/httpattr"
+	"github.com/weir-io/weir/internal/attribute/route"
+	"github.com/weir-io/weir/internal/policy/pattern"
+	"github.com/weir-io/weir/internal/policy/strictyaml"
+)
+
+// maxRoutes bounds the routes of one policy.
+const maxRoutes = 256
+
+// routes reads the field routes of a policy whose match was read. The field may be absent.
+func (r *reader) routes(p *Policy, f *strictyaml.Field) {
+	if f == nil || strictyaml.Blank(f.Value) {
+		return
+	}
+	list, ok := f.Value.(*ast.SequenceNode)
+	if !ok || len(list.Values) == 0 || len(list.Values) > maxRoutes {
+		r.Report(strictyaml.TokenOf(f.Value), f.Path, `want a list of 1 to %d routes, as ["POST /login", "/v1/**"]`, maxRoutes)
+		return
+	}
+	seen := map[string]bool{}
+	for i, n := range list.Values {
+		path := fmt.Sprintf("%s[%d]", f.Path, i)
+		one, ok := r.route(n, path)
+		if !ok {
+			continue
+		}
+		if seen[one.String()] {
+			r.Report(n.GetToken(), path, "repeated: %s is in the list already; keep one", strictyaml.Clip(one.String()))
+		}
+		seen[one.String()], p.Routes = true, append(p.Routes, one)
+	}
+	for _, c := range p.Match {
+		if p.RoutesName(c.Attribute) {
+			r.Report(f.Key, f.Path, "routes and match both name %s: remove it from match", c.Attribute)
+		}
+	}
+}
+
+// route reads one route.
+func (r *reader) route(n ast.Node, path string) (route.Route, bool) {
+	if strictyaml.Blank(n) {
+		r.Report(strictyaml.TokenOf(n), path, "blank: write a route or remove it")
+		return route.Route{}, false
+	}
+	text, ok := r.Text(n, path)
+	if !ok {
+		return route.Route{}, false
+	}
+	method, glob, err := route.Split(text)
+	if err != nil {
+		r.Report(n.GetToken(), path, "%s %v", strictyaml.Clip(text), err)
+		return route.Route{}, false
+	}
+	one, err := route.New(method, glob)
+	if err != nil {
+		r.Report(n.GetToken(), path, "%v", err)
+		return route.Route{}, false
+	}
+	if why := route.AdviseMethod(method, glob); why != "" {
+		r.warn(n.GetToken(), path, "%s", why)
+	}
+	r.adviseGlob(httpattr.NamePath, n, path, pattern.Pattern{Text: glob})
+	return one, true
+}
+
+// RoutesName reports whether one of the policy's routes is a condition on an attribute.
+func (p *Policy) RoutesName(attribute string) bool {
+	return slices.ContainsFunc(p.Routes, func(r route.Route) bool {
+		return attribute == httpattr.NamePath || (attribute == httpattr.NameMethod && r.Method != "")
+	})
+}
+
+// routesText returns routes as documents write them.
+func routesText(routes []route.Route) string {
+	if len(routes) == 0 {
+		return none
+	}
+	texts := make([]string, len(routes))
+	for i := range routes {
+		texts[i] = routes[i].String()
+	}
+	return list(texts)
+}

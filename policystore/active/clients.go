@@ -1,0 +1,252 @@
+package active
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/weir-io/weir/internal/billing/terms"
+	"github.com/weir-io/weir/internal/policy"
+	"github.com/weir-io/weir/internal/policy/patch"
+	"github.com/weir-io/weir/internal/policy/records"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+// movesKept is for how long a record remembers that its day was moved: longer than two billing periods can last.
+const movesKept = 130 * 24 * time.Hour
+
+// errOldMember refuses a record that nodes of earlier releases cannot read, or would not apply.
+var errOldMember = errors.New("a member is of release v0.4.0 or earlier, or has not responded since the leader started, " +
+	"and such a node does not know overrides, months, grants or ids that are hashes: finish the upgrade first")
+
+// A clientWriter turns the changes of clients that were asked for into whole records, which are all that the log holds.
+// The leader does it, so that two changes of one client never undo each other.
+type clientWriter struct {
+	policies *policy.Snapshot
+	known    *records.Table
+	// now is the time of the change, and nanos is the same since the Unix epoch.
+	now   time.Time
+	nanos int64
+	// upgraded reports whether all members know the terms of records.
+	upgraded bool
+	// largeBalances reports whether all members can count a balance above bucket.MaxCount.
+	largeBalances bool
+	// history reports whether they also keep the past of clients.
+	history bool
+	// subscriptions reports whether they speak the peer protocol format.Subscriptions.
+	subscriptions bool
+	// knownStart is set if the present change has a later start that begins no period.
+	knownStart bool
+	// knownStarts has the positions of such changes among those for the log.
+	knownStarts []uint32
+	// written has the records of the changes so far. One that was removed has expired, or is nil.
+	written map[records.Position]*records.Client
+}
+
+// resolve returns the changes for the log. It leaves out a patch that changes nothing.
+func (w *clientWriter) resolve(asked []*weirv1.RecordChange) (changes []*weirv1.RecordChange, err error) {
+	w.written = map[records.Position]*records.Client{}
+	for i, change := range asked {
+		text, needed := change.GetClient(), true
+		w.knownStart = false
+		switch what := change.GetWhat().(type) {
+		case *weirv1.RecordChange_Client:
+			text, err = w.put(text)
+		case *weirv1.RecordChange_ClientFields:
+			text, err = w.patch(what.ClientFields)
+			needed = text != nil
+		case *weirv1.RecordChange_RemoveClient:
+			at, _ := targetOf(change)
+			w.remove(at)
+		case *weirv1.RecordChange_ForgetLabels:
+			at, _ := targetOf(change)
+			c := w.last(at)
+			needed = w.history && c != nil && c.WithoutPastLabels(w.nanos) != nil
+		}
+		switch {
+		case err != nil:
+			return nil, fmt.Errorf("record %d: %w", i+1, err)
+		case text != nil:
+			if w.knownStart {
+				w.knownStarts = append(w.knownStarts, uint32(len(changes)))
+			}
+			changes = append(changes, &weirv1.RecordChange{What: &weirv1.RecordChange_Client{Client: text}})
+		case needed:
+			changes = append(changes, &weirv1.RecordChange{What: change.GetWhat()})
+		}
+	}
+	return changes, nil
+}
+
+// last returns the record that a client has or had last, or nil.
+func (w *clientWriter) last(at records.Position) *records.Client {
+	if c, changed := w.written[at]; changed {
+		return c
+	}
+	return w.known.KnownClient(at.Domain, at.Name)
+}
+
+// present returns a client's last record, which may be nil, if it is in force.
+func (w *clientWriter) present(last *records.Client) *records.Client {
+	if last == nil || last.Expired(w.nanos) {
+		return nil
+	}
+	return last
+}
+
+func (w *clientWriter) remove(at records.Position) {
+	was := w.last(at)
+	w.written[at] = nil
+	if was != nil && w.history {
+		w.written[at] = was.Removed(w.now)
+	}
+}
+
+func (w *clientWriter) put(text []byte) ([]byte, error) {
+	c, err := records.ParseClient(text)
+	if err != nil {
+		return nil, err
+	}
+	at := records.Position{Domain: c.Domain, Name: c.ID}
+	was := w.last(at)
+	if err := w.checkLimits(c, new(records.Client)); err != nil {
+		return nil, err
+	}
+	if !hasTerms(c) && !hasTerms(was) {
+		w.written[at] = c
+		return text, nil
+	}
+	keepGrants(c, was)
+	if was != nil {
+		c.Imported = cmp.Or(c.Imported, was.Imported)
+	}
+	if err := w.completeStart(c, was, nil); err != nil {
+		return nil, err
+	}
+	return w.complete(c, was)
+}
+
+// patch returns nil if the record stays as it is.
+func (w *clientWriter) patch(text []byte) ([]byte, error) {
+	p, at, err := patch.Parse(text)
+	if err != nil {
+		return nil, err
+	}
+	was := w.last(at)
+	base, repeated := was, p.RepeatsStart(was) || w.repeatsNow(p, was)
+	if repeated {
+		p = p.WithoutSubscription()
+	}
+	// A payment, or a sign-up that is repeated, does not bring back a record that has expired or was removed.
+	switch gone := was != nil && was.Expired(w.nanos); {
+	case gone && w.history && (repeated || p.OnlyGrants() || p.OnlyImported()):
+		maps.DeleteFunc(p, func(name string, _ any) bool { return name != "grants" && name != "imported" })
+	case gone:
+		base = &records.Client{Domain: was.Domain, ID: was.ID, Grants: was.Grants, Start: was.Start, Imported: was.Imported}
+	}
+	c, err := p.Apply(base, w.now)
+	if err != nil {
+		return nil, err
+	}
+	if err := w.checkLimits(c, cmp.Or(base, new(records.Client))); err != nil {
+		return nil, err
+	}
+	if err := cmp.Or(w.withdrawRemoved(c, was, p), w.completeStart(c, was, p)); err != nil {
+		return nil, err
+	}
+	if p.EndsWithPeriod() && c.TierUntil.Equal(patch.EndOfPeriod) {
+		if err := w.endWithPeriod(c, was); err != nil {
+			return nil, err
+		}
+	}
+	text, err = w.complete(c, was)
+	getsHistory := w.history && w.present(was) != nil && was.PredatesHistory()
+	if err != nil || base == nil || base != was || getsHistory {
+		return text, err
+	}
+	c.Version, c.Updated = base.Version, base.Updated
+	if bytes.Equal(patch.Encode(base), patch.Encode(c)) {
+		w.written[at] = was
+		return nil, nil
+	}
+	return text, nil
+}
+
+// checkLimits refuses the limits and overrides of a record that fit no policy, unless it had them before: those must not
+// hold up a payment.
+func (w *clientWriter) checkLimits(c, was *records.Client) error {
+	for name, limits := range c.Limits {
+		if !reflect.DeepEqual(limits, was.Limits[name]) {
+			if err := w.policies.CheckLimits(c.Domain, policy.ClientLimits{name: limits}); err != nil {
+				return err
+			}
+		}
+	}
+	var changed policy.ClientLimits
+	for name, limits := range c.OverridesAt(w.now) {
+		for limit, fields := range limits {
+			if numbers, _, _ := fields.CutUntil(); !maps.Equal(fields, was.Overrides[name][limit]) {
+				changed.Put(name, limit, numbers)
+			}
+		}
+	}
+	if err := w.policies.CheckLimits(c.Domain, changed); err != nil {
+		return fmt.Errorf("overrides: %w", err)
+	}
+	return w.policies.CheckPeriods(c.Domain, changed, c.Limits)
+}
+
+// hasTerms reports whether a record, which may be nil, has something that release v0.4.0 does not know.
+func hasTerms(c *records.Client) bool {
+	if c == nil {
+		return false
+	}
+	return len(c.Overrides)+len(c.Moves) > 0 || c.Grants != nil || c.Month != terms.Month{} || records.IsHash(c.ID) || needsHistory(c)
+}
+
+// complete fills in the fields of a record that the leader sets, and returns its text. was is the client's last record,
+// and nil for a new client.
+func (w *clientWriter) complete(c, was *records.Client) ([]byte, error) {
+	c.Overrides = c.OverridesAt(w.now)
+	if w.present(was) != nil {
+		c.Moves = w.moves(c, was)
+	}
+	if err := w.completeGrants(c, was); err != nil {
+		return nil, err
+	}
+	switch {
+	case hasTerms(c) && !hasTerms(was) && !w.upgraded && !w.history:
+		return nil, errOldMember
+	case c.Imported != nil && !w.subscriptions && (was == nil || was.Imported == nil):
+		return nil, errNoImports
+	case needsHistory(c) && !w.history:
+		return nil, errNoHistory
+	}
+	next, err := w.succeeding(c, was)
+	if err == nil {
+		w.written[records.Position{Domain: c.Domain, Name: c.ID}] = next
+	}
+	return patch.Encode(c), err
+}
+
+// moves returns the recent moves of a client's day, with the one that its new record makes. Release v0.5.0 divides
+// periods by them.
+func (w *clientWriter) moves(c, was *records.Client) terms.Moves {
+	all := terms.Moves{}
+	if c.Month.Day != was.Month.Day {
+		zone := time.UTC
+		isMetered := func(p *policy.CompiledPolicy) bool { return p.Domain == c.Domain && p.Spec().Meter != nil }
+		if at := slices.IndexFunc(w.policies.Policies, isMetered); at >= 0 {
+			zone = w.policies.Policies[at].Spec().Meter.Zone
+		}
+		all[w.now.In(was.Month.In(zone)).Format(time.DateOnly)] = was.Month.Day
+	}
+	maps.Copy(all, was.Moves) // an earlier move of today has the day that was in force at midnight
+	maps.DeleteFunc(all, func(date string, _ int) bool { return date < w.now.Add(-movesKept).Format(time.DateOnly) })
+	return all
+}
