@@ -94,8 +94,8 @@ func (f *founder) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		news := f.cfg.Changed()
 		e := f.step(m)
-		if log, ok := f.cfg.Founder.(awaiter); ok && e.Tell.Awaits != "" {
-			log.Await(e.Tell.Awaits)
+		if e.Tell.Awaits != "" {
+			f.cfg.Founder.Await(e.Tell.Awaits)
 		}
 		f.cfg.Update(func(self *nodeinfo.Info) {
 			self.Expect, self.Awaits = f.cfg.Expect, e.Tell.Awaits

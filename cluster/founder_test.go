@@ -22,6 +22,8 @@ type freshLog struct {
 	bootstrap func(l *freshLog) error
 }
 
+func (*freshLog) Await(string)                    {}
+func (*freshLog) Awaited() string                 { return "" }
 func (*freshLog) Fresh() bool                     { return true }
 func (l *freshLog) ClusterID() string             { return l.cluster }
 func (l *freshLog) Bootstrap([]ring.Server) error { return l.bootstrap(l) }

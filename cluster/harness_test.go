@@ -59,6 +59,9 @@ func (quietLog) NoLeader(context.Context) error                       { return e
 func (quietLog) AddServer(context.Context, ring.Server) error         { return errNoLog }
 func (quietLog) DemoteServer(context.Context, string) error           { return errNoLog }
 func (quietLog) RemoveServer(context.Context, string) error           { return errNoLog }
+func (quietLog) Abstain(bool)                                         {}
+func (quietLog) Await(string)                                         {}
+func (quietLog) Awaited() string                                      { return "" }
 func (quietLog) Fresh() bool                                          { return false }
 func (quietLog) Bootstrap([]ring.Server) error                        { return errNoLog }
 func (l quietLog) ClusterID() string                                  { return l.cluster }

@@ -43,13 +43,6 @@ type Roster interface {
 	Forget(id string)
 }
 
-// An awaiter is a Founder that stores the name of the cluster that the node waits for. Founder is released, so it cannot gain
-// the methods.
-type awaiter interface {
-	Awaited() string
-	Await(cluster string)
-}
-
 // A Founder starts a log if there is none.
 type Founder interface {
 	// Fresh reports whether this node held no state of any log when it started.
@@ -59,14 +52,16 @@ type Founder interface {
 	// ClusterID returns the id of the log's cluster, empty before its first entry. For a cluster that was
 	// recovered it is the name of package lineage, which former members do not have.
 	ClusterID() string
+	// Await stores the name of the cluster that the node waits for.
+	Await(cluster string)
+	// Awaited returns the name that an earlier process has stored with Await, or "".
+	Awaited() string
 }
-
-// An abstainer is a Proposer that can give up the lead without the network. Proposer is released, so it cannot gain the
-// method.
-type abstainer interface{ Abstain(on bool) }
 
 // A Proposer is the part of the replicated log that serves requests from other nodes.
 type Proposer interface {
+	// Abstain makes this node give up the lead without the network, or lets it stand for election again.
+	Abstain(on bool)
 	// ProposeLocal appends an encoded command if this node leads, and returns
 	// its encoded result; an error if it does not lead or loses the lead.
 	ProposeLocal(ctx context.Context, command []byte) (result []byte, err error)

@@ -168,8 +168,8 @@ func New(cfg Config) (*Node, error) {
 func (n *Node) Start() error {
 	self := nodeinfo.Info{Member: n.cfg.Self, Durable: n.cfg.Durable, Fresh: n.cfg.Founder.Fresh(), Expect: n.cfg.Expect, ClusterID: n.cfg.Founder.ClusterID()}
 	self.Stateless = n.cfg.Stateless != nil
-	if log, ok := n.cfg.Founder.(awaiter); ok && self.ClusterID == "" {
-		self.Awaits = log.Awaited()
+	if self.ClusterID == "" {
+		self.Awaits = n.cfg.Founder.Awaited()
 	}
 	g, err := gossip.Start(gossip.Config{
 		Self: self, Bind: n.cfg.GossipAddr, Advertise: n.cfg.Advertise, Join: n.seeds(), Changed: n.changed, Ends: n.cfg.Ends,
@@ -295,11 +295,7 @@ func (n *Node) CanAnswer() error {
 // sinceBegan returns a time as the exchange with peers counts it.
 func (n *Node) sinceBegan(t time.Time) time.Duration { return t.Sub(n.began) }
 
-func (n *Node) abstain(on bool) {
-	if log, ok := n.cfg.Proposer.(abstainer); ok {
-		log.Abstain(on)
-	}
-}
+func (n *Node) abstain(on bool) { n.cfg.Proposer.Abstain(on) }
 
 func (n *Node) leader() string {
 	id, _ := n.cfg.Proposer.Leader()

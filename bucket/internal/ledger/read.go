@@ -10,7 +10,7 @@ import (
 )
 
 // A LedgerQuery selects entries of the ledger.
-type LedgerQuery struct { //nolint:revive // package bucket has released the type under this name
+type LedgerQuery struct { //nolint:revive // package bucket has an alias of this name
 	Domain  uint64
 	Monthly bool
 	// From and To are the first and the last day or month.
@@ -22,7 +22,7 @@ type LedgerQuery struct { //nolint:revive // package bucket has released the typ
 }
 
 // A LedgerEntry is what one bucket used in one day or month, under one name.
-type LedgerEntry struct { //nolint:revive // package bucket has released the type under this name
+type LedgerEntry struct { //nolint:revive // package bucket has an alias of this name
 	Bucket rules.Hash
 	// Name is empty if it never reached the owner.
 	Name         string

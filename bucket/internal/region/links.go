@@ -20,7 +20,7 @@ import (
 )
 
 // A RegionID stands for another cluster, whose hits count in the buckets of global rules.
-type RegionID uint64 //nolint:revive // package bucket has released the type under this name
+type RegionID uint64 //nolint:revive // package bucket has an alias of this name
 
 // Of returns the id of a region's name.
 func Of(name string) RegionID { return RegionID(xxh3.HashString(name)) }

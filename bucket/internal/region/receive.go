@@ -189,7 +189,7 @@ func (p *Links) takeState(l *link, foreign *record.Foreign, e slots.Entry, cells
 }
 
 // A RegionState says how well the serving partitions of a store know the hits of a region.
-type RegionState struct { //nolint:revive // package bucket has released the type under this name
+type RegionState struct { //nolint:revive // package bucket has an alias of this name
 	// Age is how old the oldest knowledge is. Up to a second is usual.
 	Age time.Duration
 	// Partial is set if a partition has not received all buckets yet.

@@ -33,11 +33,6 @@ type awaited struct {
 	partition int
 }
 
-// A logStore is a Store that delays the changes of long logs. Store is released, so it cannot gain the method.
-type logStore interface {
-	ExpediteLogs(partition, receiver int)
-}
-
 // Await sends the changes that some rows have had so far ahead of the next pass, and returns what is to be sent now.
 // It calls done at most once, from this or a later call of the Machine. copied is false if a replica is missing, late or
 // out of sync. If a receiver stops answering, done comes late, so the caller needs a timeout.
@@ -101,9 +96,7 @@ func (m *Machine) readAwaited(now event.Time, l *link) (frames []Frame, read []a
 		case left <= r.to[i].room() || (r.to[i].phase == waiting && r.to[i].at > now.Mono):
 			more = true
 		default:
-			if logs, ok := m.store.(logStore); ok {
-				logs.ExpediteLogs(a.partition, i)
-			}
+			m.store.ExpediteLogs(a.partition, i)
 			var f Frame
 			f, more = m.frame(now, a.partition, i, left)
 			if !f.empty() {

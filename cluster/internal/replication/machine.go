@@ -27,10 +27,7 @@ type Store interface {
 	Offset(now int64, partition int) time.Duration
 	SetOffset(now int64, partition int, offset time.Duration)
 	Digest(partition int, rowTime int64) (buckets int, sum uint64)
-}
-
-// A ledgerStore is a Store that keeps a ledger. Store is released, so it cannot gain the method.
-type ledgerStore interface {
+	ExpediteLogs(partition, receiver int)
 	TakeOverLedger(partition int, copiedUntil int64)
 }
 
@@ -203,9 +200,7 @@ func (m *Machine) own(now event.Time, p int, first bool) {
 		}
 		m.store.SetHeader(p, h)
 	}
-	if ledger, ok := m.store.(ledgerStore); ok {
-		ledger.TakeOverLedger(p, copiedUntil)
-	}
+	m.store.TakeOverLedger(p, copiedUntil)
 	m.leave(p)
 	*r = row{role: owner, owner: m.table.Rows[p].Since}
 }

@@ -352,7 +352,3 @@ func (m *Machine) failing(yield func(event.Process, int64) bool) {
 }
 
 var _ Store = (*bucket.Store)(nil)
-
-var _ ledgerStore = (*bucket.Store)(nil)
-
-var _ logStore = (*bucket.Store)(nil)
