@@ -40,7 +40,7 @@ func TestGoNames(t *testing.T) {
 	released := cached(t, filepath.Base(tree)+"-"+runtime.Version()+"-apidiff-"+version, func(path string) {
 		run(t, tree, apidiff, "-m", "-w", path, module)
 	})
-	reportBreaks(t, differences(run(t, root, apidiff, "-m", "-incompatible", released, present)))
+	compareBreaks(t, "go", differences(run(t, root, apidiff, "-m", "-incompatible", released, present)))
 }
 
 // differences returns those entries of a report of apidiff that may break a program, with short import paths.
@@ -82,20 +82,23 @@ func TestReleasedProgramsCompile(t *testing.T) {
 		}
 		return found
 	}
-	compile := func(moduleDir string, files ...string) {
+	var broken []string
+	compile := func(name, moduleDir string, files ...string) {
 		if _, err := command(t, moduleDir, "go", append([]string{"list", "-export", "-test"}, files...)...); err != nil {
-			t.Error(err)
+			t.Log(err)
+			broken = append(broken, name)
 		}
 	}
 	for _, pattern := range []string{"examples/*/main.go", "client/example_test.go", "node/embedded/example_test.go"} {
 		for _, file := range sources(pattern) {
-			compile(root, file)
+			compile(filepath.ToSlash(strings.TrimPrefix(file, tree+string(filepath.Separator))), root, file)
 		}
 	}
 	adapters := slices.DeleteFunc(sources("examples/frameworks/*.go"), func(file string) bool {
 		return strings.HasSuffix(file, "_test.go")
 	})
-	compile(filepath.Join(root, "examples/frameworks"), adapters...)
+	compile("examples/frameworks", filepath.Join(root, "examples/frameworks"), adapters...)
+	compareBreaks(t, "example", broken)
 }
 
 // Every message, field and call of the last release's protocol buffers is still there, under its name and number.

@@ -11,8 +11,8 @@ import (
 
 const breaksFile = "testdata/breaks.txt"
 
-// deliberateBreaks returns the entries of breaksFile, without their reasons.
-func deliberateBreaks(t *testing.T) (entries []string) {
+// deliberateBreaks returns what breaksFile lists for one check.
+func deliberateBreaks(t *testing.T, check string) (entries []string) {
 	t.Helper()
 	text, err := os.ReadFile(breaksFile)
 	must(t, err)
@@ -20,22 +20,35 @@ func deliberateBreaks(t *testing.T) (entries []string) {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 			continue
 		}
-		entry, _, hasReason := strings.Cut(line, " | ")
-		if !hasReason {
-			t.Fatalf("%s: %q has no reason", breaksFile, line)
+		fields := strings.Split(line, " | ")
+		if len(fields) != 3 {
+			t.Fatalf("%s: write %q as CHECK | DIFFERENCE | REASON", breaksFile, line)
 		}
-		entries = append(entries, entry)
+		if fields[0] == check {
+			entries = append(entries, fields[1])
+		}
 	}
 	return entries
 }
 
-// reportBreaks fails the test for each difference from the last release that breaksFile does not list.
-func reportBreaks(t *testing.T, found []string) {
+// compareBreaks fails the test unless the differences from the last release are those that breaksFile lists for a check.
+func compareBreaks(t *testing.T, check string, found []string) {
 	t.Helper()
-	deliberate := deliberateBreaks(t)
+	compareTriedBreaks(t, check, found, func(string) bool { return true })
+}
+
+// compareTriedBreaks is compareBreaks for a check that has tried only some of the listed entries.
+func compareTriedBreaks(t *testing.T, check string, found []string, tried func(entry string) bool) {
+	t.Helper()
+	listed := deliberateBreaks(t, check)
 	for _, entry := range found {
-		if !slices.Contains(deliberate, entry) {
-			t.Errorf("a program of %s may fail; undo the change, or list it in %s:\n%s", lastRelease(t), breaksFile, entry)
+		if !slices.Contains(listed, entry) {
+			t.Errorf("a program of %s may fail; undo the change, or add this to %s:\n%s | %s | REASON", lastRelease(t), breaksFile, check, entry)
+		}
+	}
+	for _, entry := range listed {
+		if tried(entry) && !slices.Contains(found, entry) {
+			t.Errorf("%s lists a difference that is gone; remove its line: %s", breaksFile, entry)
 		}
 	}
 }

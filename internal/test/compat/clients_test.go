@@ -80,7 +80,7 @@ func breaks(released, later []string) (found []string) {
 func TestClientPackages(t *testing.T) {
 	for _, c := range clientPackages {
 		t.Run(c.name, func(t *testing.T) {
-			reportBreaks(t, breaks(lastRelease(t).lines(t, c.name+".txt"), c.facts(t, c.dir(t, thisTree))))
+			compareBreaks(t, c.name, breaks(lastRelease(t).lines(t, c.name+".txt"), c.facts(t, c.dir(t, thisTree))))
 		})
 	}
 }

@@ -64,13 +64,11 @@ func runReleasedTests(t *testing.T, cmd *exec.Cmd) {
 			failed = append(failed, match[1])
 		}
 	}
-	reportBreaks(t, failed)
-	deliberate := deliberateBreaks(t)
+	var passed []string
 	for _, match := range passedTest.FindAllStringSubmatch(string(output), -1) {
-		if slices.Contains(deliberate, match[1]) {
-			t.Errorf("%s passes: remove it from %s", match[1], breaksFile)
-		}
+		passed = append(passed, match[1])
 	}
+	compareTriedBreaks(t, "sdk-test", failed, func(test string) bool { return slices.Contains(passed, test) })
 	if err != nil && len(failed) == 0 {
 		t.Errorf("the tests have not run: %v", err)
 	}

@@ -31,7 +31,7 @@ func TestSurface(t *testing.T) {
 	t.Parallel()
 	released := lastRelease(t).lines(t, "surface.txt")
 	present := surfaceOf(t, thisTree, released)
-	reportBreaks(t, slices.DeleteFunc(released, func(line string) bool { return slices.Contains(present, line) }))
+	compareBreaks(t, "surface", slices.DeleteFunc(released, func(line string) bool { return slices.Contains(present, line) }))
 }
 
 // lines returns the lines of a recorded file.
