@@ -228,6 +228,7 @@ type Config struct {
 	// Logger is where the node logs; nil discards.
 	Logger *slog.Logger `yaml:"-"`
 	// Clock is where it gets the time; nil is the system's. Its method Now returns nanoseconds since the Unix epoch, as an int64.
+	// It must be safe for concurrent use, and its time must never go back.
 	Clock clock.Clock `yaml:"-"`
 	// Registry collects its metrics; nil makes one. It may be Prometheus's default registry. The node adds the
 	// collectors of the Go runtime and of the process if they are missing, and removes all that it has added when it
