@@ -12,7 +12,7 @@ import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
-RECORDED = Path(__file__).resolve().parents[2] / "attribute/modelapi/testdata"
+RECORDED = Path(__file__).resolve().parents[2] / "proxy/modelapi/testdata"
 
 
 def recording(path: str, stream: bool) -> Path:
