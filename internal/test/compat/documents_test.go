@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -72,6 +73,17 @@ var afterDocuments = []step{
 	statisticsGaps(1),
 	{name: "checks of a user whom the conditions exclude", do: func(s *seller) string {
 		return s.check(formRequest("folded", "eve", 1)).GetPolicy() + s.check(formRequest("literal", "eve", 1)).GetPolicy()
+	}},
+	// A single node decides an eventual policy exactly, so only a plan shows that the field was read.
+	{name: "the plan of removing consistency", want: "eventual", do: func(s *seller) (changed string) {
+		exact := &weirv1.Document{Text: strings.Replace(shortPolicies, " consistency: eventual,", "", 1)}
+		request := &weirv1.ApplyPoliciesRequest{Documents: []*weirv1.Document{exact}, DryRun: true}
+		planned, err := s.admin().ApplyPolicies(s.t.Context(), request)
+		must(s.t, err)
+		for _, entry := range planned.GetPlan() {
+			changed += entry.GetPolicy()
+		}
+		return changed
 	}},
 }
 
