@@ -52,7 +52,7 @@ const LogKey = "WeirFormat"
 // The peer protocols that this release speaks. Two nodes use the newest one that both speak.
 const (
 	OldestProtocol = 3
-	NewestProtocol = 12
+	NewestProtocol = 13
 )
 
 // The first peer protocols whose nodes know something.
