@@ -14,7 +14,7 @@ import (
 func limits() *rapid.Generator[bucket.Limit] {
 	return rapid.Custom(func(t *rapid.T) bucket.Limit {
 		l := bucket.Limit{Algorithm: bucket.Algorithm(rapid.IntRange(1, 6).Draw(t, "algorithm"))}
-		l.Count = rapid.OneOf(rapid.Int64Range(0, 12), rapid.Int64Range(1, bucket.MaxCount)).Draw(t, "count")
+		l.Count = rapid.OneOf(rapid.Int64Range(0, 12), rapid.Int64Range(60, 199), rapid.Int64Range(1, bucket.MaxCount)).Draw(t, "count")
 		l.Period = time.Duration(rapid.OneOf(rapid.Int64Range(1000, 20_000), rapid.Int64Range(1000, int64(bucket.MaxPeriod)/1000)).Draw(t, "period")) * time.Microsecond
 		l.MaxWait = -1
 		switch l.Algorithm {
@@ -45,7 +45,13 @@ type pair struct {
 	status [1]bucket.Status
 }
 
-func newPair(l bucket.Limit) *pair { return &pair{store: newStore(), model: model{limit: l}} }
+// newPair returns a pair that must agree exactly. The log of a sliding window does that below a count of 200, and
+// sliding_test.go has its promises for more. A larger one is compared in the form that it has beside release v0.10.0.
+func newPair(l bucket.Limit) *pair {
+	p := &pair{store: newStore(), model: model{limit: l, twoWindows: l.Count >= 200}}
+	p.store.SetTwoWindows(p.model.twoWindows)
+	return p
+}
 
 // step asks both for n hits at now and compares their answers field by field.
 func (p *pair) step(t fataler, now, n int64) bucket.Status {

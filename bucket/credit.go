@@ -46,8 +46,8 @@ func (p *partition) giveBackHeld(now int64, name Hash, n, taken int64) (back int
 		back = min(n, held)
 		rest := back
 		// A log gives up the entry of these hits first, since other reservations need theirs to be settled.
-		mayBeLog := l.Algorithm == SlidingLog || l.Algorithm == SlidingWindow // a small window is a log
-		if mayBeLog && back > 0 {
+		isLog := l.Algorithm == SlidingLog || l.Algorithm == SlidingWindow
+		if isLog && back > 0 {
 			l.Refund(nil, &sl.State, &p.Heap().Arena, at, sl.Last, back, Receipt(taken))
 			rest -= held - p.Hits(sl, at)
 		}

@@ -24,15 +24,15 @@ func (s *Store) SetFactors(factors map[Signal]Factor) { s.factors.Store(&factors
 
 // adapted returns the rule to decide by in place of r.
 func (s *Store) adapted(r *Rule) *Rule {
-	if r.Signal == 0 {
+	if r.Signal == 0 && r.Limit.Algorithm != SlidingWindow {
 		return r
 	}
-	return s.scale(r)
+	return s.adapt(r)
 }
 
-func (s *Store) scale(r *Rule) *Rule {
-	if factors := s.factors.Load(); factors != nil {
-		return rules.Scaled(r, (*factors)[r.Signal])
+func (s *Store) adapt(r *Rule) *Rule {
+	if factors := s.factors.Load(); r.Signal != 0 && factors != nil {
+		r = rules.Scaled(r, (*factors)[r.Signal])
 	}
-	return r
+	return rules.InForm(r, s.TwoWindows())
 }

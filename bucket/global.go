@@ -16,6 +16,7 @@ func (s *Store) askAll(status *Status, p *partition, name Hash, now int64, rule 
 		return s.askTotal(status, p, name, now, rule, n, take)
 	}
 	var all Status
+	rule = s.adapted(rule)
 	if !p.askSum(&all, name, now, rule, n, take) {
 		return s.ask(status, p, name, now, rule, n, take)
 	}

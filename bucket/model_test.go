@@ -11,10 +11,12 @@ import (
 // A model is the slow twin of one bucket: it remembers every admitted charge and works
 // in fractions of any size.
 type model struct {
-	limit   bucket.Limit
-	admits  []admit
-	backlog *big.Rat // token and leaky bucket, in nanoseconds
-	last    int64    // the latest admission; time does not go back behind it
+	limit bucket.Limit
+	// twoWindows is set if a large sliding window is estimated as in release v0.10.0.
+	twoWindows bool
+	admits     []admit
+	backlog    *big.Rat // token and leaky bucket, in nanoseconds
+	last       int64    // the latest admission; time does not go back behind it
 }
 
 type admit struct{ at, hits int64 }
@@ -88,15 +90,15 @@ func (m *model) used(now int64) *big.Rat {
 	return sum
 }
 
-// algorithm returns how the limit counts: a sliding window of up to 64 hits is exact.
+// algorithm returns how the limit counts.
 func (m *model) algorithm() bucket.Algorithm {
-	if m.limit.Algorithm == bucket.SlidingWindow && m.limit.Count <= 64 {
+	if m.limit.Algorithm == bucket.SlidingWindow && (!m.twoWindows || m.limit.Count <= 64) {
 		return bucket.SlidingLog
 	}
 	return m.limit.Algorithm
 }
 
-// counting returns the admissions to look at: a sliding window forgets those before a
+// counting returns the admissions to look at: two windows forget those before a
 // period without any.
 func (m *model) counting(now int64) []admit {
 	if m.algorithm() != bucket.SlidingWindow {

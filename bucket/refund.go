@@ -82,7 +82,13 @@ func (p *partition) refund(now int64, name Hash, c *Charge, by *Limit, receipt R
 		if movedSince(c, l, sl.State.A) {
 			receipt = Receipt(sl.State.A)
 		}
-		back = valid && l.Refund(by, &sl.State, &p.Heap().Arena, at, sl.Last, c.Hits, receipt)
+		if valid && c.Extra != nil && l.NamesWindow(receipt, c.Extra.Issued) {
+			n := min(stillCounted(l, c.Hits, c.Extra.Issued, at), p.Hits(sl, at))
+			l.GiveBackFrom(&sl.State, &limit.Place{Heap: p.Heap()}, at, c.Extra.Issued, n)
+			back = n > 0
+		} else {
+			back = valid && l.Refund(by, &sl.State, &p.Heap().Arena, at, sl.Last, c.Hits, receipt)
+		}
 		if back && c.once() && l.Block > 0 {
 			sl.Until = min(sl.Until, at)
 		}
@@ -190,7 +196,7 @@ func (s *Store) Reset(now int64, c *Charge) PartitionState {
 	p.turns.Reset(c.Bucket(), now)
 	startsUsed := p.Cold().Affects(c.Rule, now) || p.LostSpending(c.Bucket(), c.Rule) > 0
 	if !p.Has(c.Bucket()) && startsUsed && p.Room(now) {
-		p.Add(c.Bucket(), c.Rule) // or it would start cold
+		p.Add(c.Bucket(), s.adapted(c.Rule)) // or it would start cold
 	}
 	p.Change(c.Bucket(), func(sl *slots.Slot, rule *Rule) bool {
 		rule.Limit.Clear(&sl.State, &p.Heap().Arena)

@@ -149,7 +149,7 @@ func TestReleaseOncePerPermit(t *testing.T) {
 }
 
 func TestNeutralBucketsAreForgotten(t *testing.T) {
-	s := newStore()
+	s := bucket.NewStore(bucket.Config{Memory: 8 << 20, Seed: 7})
 	r := rule(1, bucket.Limit{Algorithm: bucket.SlidingLog, Count: 5, Period: time.Second}, 1, bucket.FailLocal)
 	for i := range uint64(200_000) {
 		if got := take(s, at+int64(i)*int64(100*time.Microsecond), key(i), r, 1); got.Degraded != 0 {

@@ -94,15 +94,18 @@ var vectors = []struct {
 		{10, 1, false, true, 9, 10, 0},
 		{12, 10, false, false, 9, 8, 8},
 	}},
-	{"sliding window of many", bucket.Limit{Algorithm: bucket.SlidingWindow, Count: 100, Period: 10 * time.Second}, []vector{
-		{5, 100, false, true, 0, 10, 0},
-		{12, 20, false, true, 0, 10, 0}, // 80 of the window before still count
-		{12, 1, false, false, 0, 10, 0.1},
-		{15, 30, true, true, 30, 7, 0}, // 50 of it
-		{15, 100, false, false, 30, 7, 7},
-		{22, 100, false, true, 0, 10, 0}, // nothing came for ten seconds
-		{29, 1, false, false, 0, 3, 1.1},
-		{25, 100, false, false, 0, 7, 7}, // a clock that went back
+	{"sliding window of many", bucket.Limit{Algorithm: bucket.SlidingWindow, Count: 1000, Period: 30 * time.Second}, []vector{
+		{1, 4, false, true, 996, 30, 0},
+		{2, 6, false, true, 990, 30, 0}, // shares the cell
+		{3, 1, false, true, 989, 30, 0}, // that cell has a hundredth
+		{11, 1, false, true, 988, 30, 0},
+		{29, 988, false, true, 0, 30, 0},
+		{31, 1, false, false, 0, 28, 1}, // the first four count as long as the six
+		{32, 11, false, false, 10, 27, 1},
+		{33, 11, true, true, 11, 26, 0},
+		{58, 13, false, false, 12, 1, 1},
+		{59, 1000, false, true, 0, 30, 0},
+		{55, 1, false, false, 0, 34, 34}, // a clock that went back
 	}},
 	{"sliding log", bucket.Limit{Algorithm: bucket.SlidingLog, Count: 3, Period: 10 * time.Second}, []vector{
 		{0, 1, false, true, 2, 10, 0},

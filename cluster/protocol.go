@@ -18,9 +18,13 @@ func (n *Node) Protocol() uint32 {
 
 // GreetedProtocol is Protocol without the members that have not greeted this process, and so get no checks from it.
 func (n *Node) GreetedProtocol() uint32 {
-	common := n.cfg.Identity.Speaks().Newest
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	return n.greetedProtocolLocked()
+}
+
+func (n *Node) greetedProtocolLocked() uint32 {
+	common := n.cfg.Identity.Speaks().Newest
 	for _, p := range n.peers {
 		if agreed := p.Protocol(); agreed != 0 {
 			common = min(common, agreed)

@@ -1,7 +1,5 @@
 package limit
 
-import "math"
-
 // maxDebt bounds the hits that a window or a log counts, far beyond any limit. The debt of
 // a token or leaky bucket ends after MaxFull at the latest.
 const maxDebt = 1 << 50
@@ -30,18 +28,15 @@ func (l *Limit) Report(st *State, m *Place, now, n int64) bool {
 			st.B = 0
 		}
 		st.B = min(st.B+min(n, maxDebt), maxDebt)
-	case SlidingWindow:
-		l.roll(st, now)
-		st.A, st.B = now, min(st.B+min(n, maxDebt), maxDebt)
+	case twoWindows:
+		l.reportTwoWindows(st, now, n)
 	case SlidingLog:
 		h := readHeld(st)
 		l.expire(&h, &m.Arena, now)
 		if h.sum >= maxDebt { // an entry without hits could not be copied
 			return true
 		}
-		if _, ok := l.hold(&h, m, now, min(n, maxDebt-h.sum)); !ok {
-			return false
-		}
+		l.hold(&h, m, now, min(n, maxDebt-h.sum))
 		h.write(st)
 	}
 	return true
@@ -53,16 +48,15 @@ func (l *Limit) GiveBackFrom(st *State, m *Place, now, taken, n int64) {
 	case l.countsNothing():
 	case l.IsBalance(), l.Drains(), counter == FixedWindow && st.A <= taken:
 		l.GiveBack(st, m, now, n)
-	case counter == SlidingWindow:
-		start, _ := gridWindow(l.Period, taken)
-		l.refundSliding(st, now, n, Receipt(start))
+	case counter == twoWindows:
+		l.refundTwoWindows(st, now, n, taken)
 	case counter == SlidingLog: // the time is too coarse to name an entry, and the oldest ones free the least
-		for _, c := range l.AppendCells(nil, st, &m.Arena, now) {
-			if back := min(n, int64(c.Val)); back > 0 {
-				refundLog(st, &m.Arena, back, c.At)
-				n -= back
-			}
+		h := readHeld(st)
+		l.expire(&h, &m.Arena, now)
+		for n > 0 && h.size > 0 {
+			n -= h.takeOut(&m.Arena, 0, n)
 		}
+		h.write(st)
 	}
 }
 
@@ -87,24 +81,13 @@ func (l *Limit) GiveBack(st *State, m *Place, now, n int64) {
 		if now < st.C {
 			st.B = max(st.B-n, 0)
 		}
-	case SlidingWindow:
-		_, end := gridWindow(l.Period, st.A)
-		more := max(n-st.B, 0) // than the window of the latest hit has
-		if st.B = max(st.B-n, 0); now < end {
-			st.C = max(st.C-more, 0)
-		}
+	case twoWindows:
+		l.giveBackTwoWindows(st, now, n)
 	case SlidingLog:
 		h := readHeld(st)
 		l.expire(&h, &m.Arena, now)
 		for n > 0 && h.size > 0 {
-			c := h.at(&m.Arena, h.size-1)
-			back := min(n, int64(min(c.Val, math.MaxInt64)))
-			n -= back
-			if c.Val -= uint64(back); c.Val == 0 {
-				h.remove(&m.Arena, h.size-1, back)
-			} else {
-				h.sum -= back
-			}
+			n -= h.takeOut(&m.Arena, h.size-1, n)
 		}
 		h.write(st)
 	}

@@ -1,6 +1,9 @@
 package limit
 
-import "sync/atomic"
+import (
+	"math/bits"
+	"sync/atomic"
+)
 
 // A Cell is one entry of a log or a list of permits: when it counts from or until, and
 // what it counts.
@@ -17,6 +20,9 @@ const (
 	minClass = 2  // 4 cells
 	maxClass = 14 // 16,384 cells hold MaxHeld entries
 )
+
+// classFor returns the class of the smallest chunk for n cells.
+func classFor(n int) int { return max(bits.Len(uint(max(n, 1)-1)), minClass) }
 
 // An Arena holds the entries of many states in one slice without pointers, in chunks.
 // Chunks are found by the place of their first cell plus one, so that 0 is none. Freed

@@ -44,7 +44,7 @@ func (l *Limit) scale(st *State, m *Place, from, to *big.Rat) {
 	switch l.counter() {
 	case FixedWindow:
 		st.B = times(st.B)
-	case SlidingWindow:
+	case twoWindows:
 		st.B, st.C = times(st.B), times(st.C)
 	case SlidingLog:
 		h := readHeld(st)

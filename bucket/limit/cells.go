@@ -1,5 +1,7 @@
 package limit
 
+import "slices"
+
 // Cells returns how many entries a state holds beside itself, 0 unless l is a log or counts
 // permits.
 func (l *Limit) Cells(st *State) int {
@@ -19,13 +21,17 @@ func (l *Limit) AppendCells(cells []Cell, st *State, a *Arena, now int64) []Cell
 	return cells
 }
 
-// Hold makes st a state that holds entries, in order of time, and reports whether memory has
+// Hold makes st a state that holds exactly these entries, in order of time, and reports whether memory has
 // room for them.
 func (l *Limit) Hold(st *State, cells []Cell, heap *Heap) bool {
-	h := held{class: minClass, size: len(cells)}
-	for 1<<h.class < len(cells) {
-		h.class++
+	if len(cells) == 0 || (l.Algorithm != Concurrency && len(cells) <= 1<<inlineClass) {
+		small := inlineState(cells)
+		if h := readHeld(&small); slices.Equal(h.inline[:h.size], cells) {
+			*st = small
+			return true
+		}
 	}
+	h := held{class: classFor(len(cells)), size: len(cells)}
 	if h.place = heap.Arena.alloc(h.class, heap.Budget); h.place == 0 {
 		return false
 	}

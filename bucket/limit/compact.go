@@ -15,21 +15,29 @@ func (b *Budget) Spare(n, least int, size int64) int {
 	return int(min(int64(max(n/2, least)), max(int64(n/32), 1, b.Free()/spareShare/size)))
 }
 
-// ChunkBytes returns the bytes of the arena that a state of l needs. An empty log or list of permits needs those
-// of the smallest chunk, which its next hit takes.
+// ChunkBytes returns the bytes of the arena that a state of l needs. An empty list of permits needs those
+// of the smallest chunk, which its next permit takes.
 func (l *Limit) ChunkBytes(st *State) int64 {
-	if !l.Holds() {
-		return 0
+	switch {
+	case l.Holds() && st.A > 0:
+		return cellBytes << (st.B >> classShift)
+	case l.Algorithm == Concurrency:
+		return cellBytes << minClass
 	}
-	return cellBytes << max(readHeld(st).class, minClass)
+	return 0
 }
 
 // Growth returns the bytes of the larger chunk that a state of l needs for one more entry, 0 if it needs none.
 func (l *Limit) Growth(st *State) int64 {
-	if h := readHeld(st); l.Holds() && h.size == 1<<h.class && h.place != 0 {
-		return 2 * cellBytes << h.class
+	if !l.Holds() || st.A == 0 {
+		return 0
 	}
-	return 0
+	var h held
+	h.read(st)
+	if h.place != 0 && h.size < 1<<h.class {
+		return 0
+	}
+	return cellBytes << classFor(h.size+1)
 }
 
 // Compact moves the chunks to a smaller arena if this one has much more than they need, and gives the rest back
@@ -48,7 +56,7 @@ func (h *Heap) Compact(states iter.Seq2[*Limit, *State]) {
 	}
 	packed := Arena{cells: make([]Cell, 0, need)}
 	for l, st := range states {
-		if l.Holds() && st.A != 0 {
+		if l.Holds() && st.A > 0 {
 			chunk := readHeld(st)
 			st.A = int64(len(packed.cells)) + 1
 			packed.cells = append(packed.cells, chunk.cells(old)...)

@@ -18,6 +18,9 @@ func (l *Limit) Convert(old *Limit, how Carry, st *State, m *Place, now int64, p
 	}
 	old.Settle(st, &m.Arena, now) // a longer period must not count what was over
 	same := old.Algorithm == l.Algorithm
+	if same && old.TwoWindows != l.TwoWindows && old.Count > 0 {
+		old = old.ChangeForm(st, m, now)
+	}
 	if same && l.Algorithm == Concurrency {
 		how = Additive
 	}
@@ -78,7 +81,7 @@ func sameShape(a, b *Limit) bool {
 	case FixedWindow:
 		return a.Period == b.Period && a.Calendar == b.Calendar && a.Anchor == b.Anchor && a.ZoneName() == b.ZoneName() &&
 			a.FirstHit == b.FirstHit && a.Span == b.Span
-	case SlidingWindow:
+	case twoWindows:
 		return a.Period == b.Period
 	case TokenBucket, LeakyBucket:
 		return a.Period == b.Period && a.Count == b.Count
@@ -102,10 +105,8 @@ func (l *Limit) used(st *State, a *Arena, now int64) usage {
 		return u
 	case l.Algorithm == FixedWindow:
 		u.until, n = st.C, st.B
-	case l.counter() == SlidingWindow:
-		w := *st
-		_, before := l.share(&w, l.roll(&w, now), now)
-		u.until, n = w.A+int64(l.Period), w.B+before
+	case l.TwoWindows:
+		n, u.until = l.usedTwoWindows(*st, now)
 	default:
 		h := readHeld(st)
 		u.until, n = l.ends(h.at(a, h.size-1)), h.sum
@@ -131,11 +132,13 @@ func (l *Limit) adopt(old *Limit, st *State, m *Place, now int64, u usage, permi
 	case l.Algorithm == FixedWindow:
 		st.A, st.C = l.window(now)
 		st.B = n
-	case l.counter() == SlidingWindow:
-		st.A, st.B = now, n
+	case l.TwoWindows:
+		l.reportTwoWindows(st, now, n)
 	default:
-		n = min(n, MaxHeld)
-		var h held
+		if l.Algorithm != SlidingWindow {
+			n = min(n, MaxHeld)
+		}
+		h := readHeld(st)
 		if l.Algorithm == Concurrency {
 			m.Permit = permit(n)
 		}

@@ -8,11 +8,10 @@ import "time"
 //	algorithm         A               B                      C
 //	token, leaky      arrival time    its part below 1 ns    -
 //	fixed window      window's start  hits                   window's end
-//	sliding window    latest hit      hits of its window     hits of the window before
 //	log, concurrency  chunk           its class, first, size sum of hits
 //	rate of nothing   end of the use  hits used before it    of how many
 //
-// A sliding window of few hits is a log: see [Limit.counter].
+// A sliding window is a log. inline.go describes a log without a chunk, and twowindows.go an earlier form of sliding windows.
 //
 // Times are nanoseconds since the Unix epoch.
 type State struct{ A, B, C int64 }

@@ -2,39 +2,64 @@ package limit
 
 import "time"
 
-// held reads the state of a log or a concurrency limit: a ring of cells in a chunk,
-// sorted by time, and the sum of their hits.
+// held reads the state of a log or a concurrency limit: a ring of cells, sorted by time, and the sum of their hits.
+// The ring lies in a chunk:
 //
-//	a  place of the chunk, 0 for none
-//	b  class of the chunk (8 bits), first cell (20 bits), number of cells (20 bits)
-//	c  sum of hits
+//	A  place of the chunk, 0 for none
+//	B  class of the chunk (8 bits), first cell (20 bits), number of cells (20 bits)
+//	C  sum of hits
+//
+// A log without a chunk keeps its cells in the state itself, and its A is negative: see inline.go.
 type held struct {
 	place       int64
 	class       int
 	first, size int
 	sum         int64
+	// inline is the ring while place is 0.
+	inline [1 << inlineClass]Cell
 }
 
-func readHeld(st *State) held {
+// classShift is where the class of a chunk lies in B.
+const classShift = 40
+
+func readHeld(st *State) (h held) {
+	h.read(st)
+	return h
+}
+
+// read fills in a zero held.
+func (h *held) read(st *State) {
+	if st.A <= 0 {
+		h.readInline(st)
+		return
+	}
 	b := uint64(st.B)
-	return held{place: st.A, class: int(b >> 40), first: int(b >> 20 & 0xfffff), size: int(b & 0xfffff), sum: st.C}
+	h.place, h.class, h.first, h.size, h.sum = st.A, int(b>>classShift), int(b>>20&0xfffff), int(b&0xfffff), st.C
 }
 
 func (h *held) write(st *State) {
-	st.A, st.B, st.C = h.place, int64(h.class)<<40|int64(h.first)<<20|int64(h.size), h.sum
+	if h.place == 0 {
+		h.writeInline(st)
+		return
+	}
+	st.A, st.B, st.C = h.place, int64(h.class)<<classShift|int64(h.first)<<20|int64(h.size), h.sum
 }
 
-// cells returns the cells of the chunk.
+// cells returns the cells of the ring.
 func (h *held) cells(a *Arena) []Cell {
 	if h.place == 0 {
-		return nil
+		return h.inline[:]
 	}
 	return a.cells[h.place-1 : h.place-1+1<<h.class]
 }
 
 // at returns the i-th cell in order of time.
 func (h *held) at(a *Arena, i int) *Cell {
-	return &h.cells(a)[(h.first+i)&(1<<h.class-1)]
+	i = (h.first + i) & (1<<h.class - 1)
+	if h.place == 0 {
+		return &h.inline[i]
+	}
+	return &a.cells[int(h.place)-1+i]
 }
 
 // Hits returns what a cell counts.
@@ -60,10 +85,15 @@ func (l *Limit) expire(h *held, a *Arena, now int64) {
 		if l.ends(c) > now {
 			return
 		}
-		h.sum -= l.Hits(c)
-		h.first = (h.first + 1) & (1<<h.class - 1)
-		h.size--
+		h.dropOldest(l.Hits(c))
 	}
+}
+
+// dropOldest drops the first cell, which has so many hits, and does not change the chunk.
+func (h *held) dropOldest(hits int64) {
+	h.sum -= hits
+	h.first = (h.first + 1) & (1<<h.class - 1)
+	h.size--
 }
 
 // drop frees the chunk.
@@ -71,19 +101,16 @@ func (h *held) drop(a *Arena) {
 	if h.place != 0 {
 		a.release(h.place, h.class)
 	}
-	*h = held{}
+	h.place, h.class, h.first, h.size, h.sum = 0, inlineClass, 0, 0, 0
 }
 
-// room makes place for one more cell; it reports false where memory has none.
+// room makes place for one more cell in a chunk; it reports false where memory has none.
 func (h *held) room(m *Place) bool {
-	a, class := &m.Arena, minClass
-	if h.place != 0 {
-		if h.size < 1<<h.class {
-			return true
-		}
-		class = h.class + 1
+	if h.place != 0 && h.size < 1<<h.class {
+		return true
 	}
-	if class > maxClass || class > minClass && m.Stunted {
+	a, class := &m.Arena, classFor(h.size+1)
+	if class > maxClass || (h.size > 0 && m.Stunted) {
 		return false
 	}
 	place := a.alloc(class, m.Budget)
@@ -93,9 +120,10 @@ func (h *held) room(m *Place) bool {
 	for i := range h.size {
 		a.cells[place-1+int64(i)] = *h.at(a, i)
 	}
-	size, sum := h.size, h.sum
-	h.drop(a)
-	*h = held{place: place, class: class, size: size, sum: sum}
+	if h.place != 0 {
+		a.release(h.place, h.class)
+	}
+	h.place, h.class, h.first = place, class, 0
 	return true
 }
 
@@ -130,10 +158,11 @@ func (h *held) remove(a *Arena, i int, hits int64) {
 	}
 }
 
-// stepHeld takes n hits of a sliding log, or n permits. ok is false if they fit but
+// stepHeld takes n hits of a log, or n permits. ok is false if permits fit but
 // memory has no room to remember them. Durations are not rounded yet.
 func (l *Limit) stepHeld(s *Status, st *State, m *Place, now, n int64, take bool) bool {
-	h := readHeld(st)
+	var h held
+	h.read(st)
 	l.expire(&h, &m.Arena, now)
 	room := l.Count - h.sum // negative in debt
 	*s = Status{Limit: l.Count, Allowed: n <= room}
@@ -159,31 +188,20 @@ func (l *Limit) stepHeld(s *Status, st *State, m *Place, now, n int64, take bool
 	return true
 }
 
-// hold remembers n hits and returns their receipt. A log that has Count entries, or no
-// memory to grow, adds them to its newest, whose time becomes theirs: those are counted
-// too long, but never forgotten.
+// hold remembers n hits or permits and returns their receipt. ok is false if memory has no room for permits.
 func (l *Limit) hold(h *held, m *Place, now, n int64) (receipt Receipt, ok bool) {
-	c := Cell{now, uint64(n)}
-	if l.Algorithm == Concurrency {
-		c = Cell{now + int64(l.TTL), uint64(m.Permit)}
-	} else if h.size > 0 {
-		last := h.at(&m.Arena, h.size-1)
-		full := last.At != now && int64(h.size) >= l.Count // of reports beyond the limit
-		if m.Short = last.At != now && !full && !h.room(m); m.Short || full || last.At == now {
-			last.At = now
-			last.Val += uint64(n)
-			h.sum += n
-			return Receipt(now), true
+	if l.Algorithm != Concurrency {
+		if h.size == 0 {
+			h.drop(&m.Arena) // one cell needs no chunk
 		}
+		l.record(h, m, now, n)
+		return Receipt(now), true
 	}
 	if !h.room(m) {
 		return 0, false
 	}
-	h.insert(&m.Arena, c, n)
-	if l.Algorithm == Concurrency {
-		return m.Permit, true
-	}
-	return Receipt(now), true
+	h.insert(&m.Arena, Cell{now + int64(l.TTL), uint64(m.Permit)}, n)
+	return m.Permit, true
 }
 
 // retryHeld returns when enough of the cells have ended for n hits to fit.
@@ -199,28 +217,6 @@ func (l *Limit) retryHeld(h *held, a *Arena, now, n int64) time.Duration {
 		}
 	}
 	return 0
-}
-
-// refundLog gives back hits taken at a time. A refund without a receipt may have removed them in place of
-// earlier hits, so those make up for what their entry lacks.
-func refundLog(st *State, a *Arena, n, taken int64) bool {
-	h, left := readHeld(st), n
-	for i := h.size - 1; i >= 0 && left > 0; i-- {
-		c := h.at(a, i)
-		if c.At > taken {
-			continue
-		}
-		back := min(left, int64(c.Val))
-		left -= back
-		c.Val -= uint64(back)
-		if c.Val == 0 {
-			h.remove(a, i, back)
-		} else {
-			h.sum -= back
-		}
-	}
-	h.write(st)
-	return left < n
 }
 
 // HoldsPermits reports whether the permits of a receipt are still held at now.

@@ -10,7 +10,7 @@ func (l *Limit) Refund(by *Limit, st *State, a *Arena, now, last, n int64, recei
 		l.addSpent(st, now, -n)
 		return spent > 0
 	}
-	if l.shut() || l.IsBalance() || (by != nil && by.counter() != l.counter()) {
+	if l.shut() || l.IsBalance() || (by != nil && by.Algorithm != l.Algorithm && by.counter() != l.counter()) {
 		return false
 	}
 	switch l.counter() {
@@ -20,11 +20,11 @@ func (l *Limit) Refund(by *Limit, st *State, a *Arena, now, last, n int64, recei
 		return (by == nil || sameShape(by, l) || l.arrival(st) == tat) && l.refundGCRA(st, now, last, n, tat)
 	case FixedWindow:
 		return l.refundFixed(st, now, n, receipt)
-	case SlidingWindow:
-		return l.refundSliding(st, now, n, receipt)
+	case twoWindows:
+		return l.refundTwoWindows(st, now, n, timeNear(now, receipt))
 	case SlidingLog:
 		taken := timeNear(now, receipt)
-		return taken <= max(now, last) && refundLog(st, a, n, taken)
+		return taken <= max(now, last) && l.refundLog(st, a, now, n, taken)
 	default:
 		return ReleasePermits(st, a, now, receipt) > 0
 	}

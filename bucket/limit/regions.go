@@ -1,7 +1,6 @@
 package limit
 
 import (
-	"cmp"
 	"slices"
 	"time"
 )
@@ -10,21 +9,29 @@ import (
 type Sum struct {
 	limit *Limit
 	now   int64
-	state State
-	cells []Cell
+	state State     // of a limit without cells
+	logs  []sumPart // of a log
+}
+
+// A sumPart is the cells of one region that count. Its chunk is only read.
+type sumPart struct {
+	held
+	arena *Arena
 }
 
 // Begin empties s, which then counts as l does at now.
-func (s *Sum) Begin(l *Limit, now int64) { *s = Sum{limit: l, now: now, cells: s.cells[:0]} }
+func (s *Sum) Begin(l *Limit, now int64) { *s = Sum{limit: l, now: now, logs: s.logs[:0]} }
 
 // Add adds a state that the limit of has kept, and last charged at a time. If that limit has other windows, all its hits
-// count for as long as the last one would.
+// count for as long as the last one would. The state must not change until Step has returned.
 func (s *Sum) Add(of *Limit, st *State, a *Arena, last int64) {
 	l := s.limit
 	switch {
 	case l.Count == 0 || of.Neutral(st, a, s.now):
 	case of.Holds() && l.Holds():
-		s.cells = of.AppendCells(s.cells, st, a, s.now)
+		s.addLog(of, st, a)
+	case of.TwoWindows && l.Holds():
+		s.addLog(of, new(inlineState(of.spread(*st, s.now))), nil)
 	case !sameShape(of, l) && l.Forgets(last) <= s.now:
 	case of.Holds():
 		h := readHeld(st)
@@ -32,18 +39,24 @@ func (s *Sum) Add(of *Limit, st *State, a *Arena, last int64) {
 		s.addNow(h.sum)
 	case !sameShape(of, l):
 		s.addNow(roundUp(least(of.used(st, a, s.now).hits, maxDebt)).Int64())
-	case l.Algorithm == SlidingWindow:
-		start, _ := gridWindow(l.Period, st.A)
-		windows := []Cell{{start - 1, uint64(min(st.C, maxDebt))}, {st.A, uint64(min(st.B, maxDebt))}}
-		l.addSliding(&s.state, s.now, windows)
+	case l.TwoWindows:
+		l.addTwoWindows(&s.state, s.now, l.windowCells(st))
 	case st.A <= s.now: // a region whose clock is ahead may be in the next window
 		s.state = State{A: st.A, B: s.state.B + min(st.B, maxDebt), C: st.C}
 	}
 }
 
+func (s *Sum) addLog(of *Limit, st *State, a *Arena) {
+	s.logs = append(s.logs, sumPart{arena: a})
+	h := &s.logs[len(s.logs)-1].held
+	h.read(st)
+	of.expire(h, a, s.now)
+	s.limit.expire(h, a, s.now)
+}
+
 func (s *Sum) addNow(hits int64) {
 	if s.limit.Holds() {
-		s.cells = append(s.cells, Cell{s.now, uint64(hits)})
+		s.addLog(s.limit, new(inlineState([]Cell{{s.now, uint64(hits)}})), nil)
 	} else {
 		s.limit.Report(&s.state, nil, s.now, hits)
 	}
@@ -56,36 +69,44 @@ func (s *Sum) Step(status *Status, n int64, take bool) {
 		l.Step(status, &s.state, nil, s.now, n, take)
 		return
 	}
-	s.cells = slices.DeleteFunc(s.cells, func(c Cell) bool { return l.ends(&c) <= s.now })
-	*status = Status{Limit: l.Count, Remaining: l.Count}
-	for i := range s.cells {
-		status.Remaining = max(status.Remaining-l.Hits(&s.cells[i]), -1)
-		status.Reset = max(status.Reset, time.Duration(l.ends(&s.cells[i])-s.now))
-		if status.Remaining < 0 {
-			break
+	room := l.Count - s.hits()
+	*status = Status{Limit: l.Count, Allowed: n <= room, Remaining: max(room, 0)}
+	for i := range s.logs {
+		if p := &s.logs[i]; p.size > 0 {
+			status.Reset = max(status.Reset, time.Duration(l.ends(p.at(p.arena, p.size-1))-s.now))
 		}
 	}
-	status.Allowed = n <= status.Remaining
 	switch {
+	case n > l.Count:
+		status.RetryAfter = Never
 	case !status.Allowed:
-		s.refuse(status, n)
+		for n > l.Count-s.hits() {
+			status.RetryAfter = time.Duration(s.dropOldest() - s.now)
+		}
 	case take:
 		status.Remaining -= n
 	}
 }
 
-// refuse completes the status of a log that has no room for n hits.
-func (s *Sum) refuse(status *Status, n int64) {
-	l := s.limit
-	slices.SortFunc(s.cells, func(a, b Cell) int { return cmp.Compare(b.At, a.At) })
-	status.Remaining, status.RetryAfter = max(status.Remaining, 0), Never
-	for i, room := 0, l.Count-n; room >= 0; i++ { // the newest entry that leaves no room must end
-		room -= l.Hits(&s.cells[i])
-		status.RetryAfter = time.Duration(l.ends(&s.cells[i]) - s.now)
+// hits returns the hits of all logs.
+func (s *Sum) hits() (sum int64) {
+	for i := range s.logs {
+		sum += min(s.logs[i].sum, maxDebt)
 	}
-	if len(s.cells) > 0 {
-		status.Reset = time.Duration(l.ends(&s.cells[0]) - s.now)
+	return sum
+}
+
+// dropOldest leaves out the oldest cell of all logs, and returns when it ends.
+func (s *Sum) dropOldest() (ends int64) {
+	var oldest *sumPart
+	for i := range s.logs {
+		if p := &s.logs[i]; p.size > 0 && (oldest == nil || p.at(p.arena, 0).At < oldest.at(oldest.arena, 0).At) {
+			oldest = p
+		}
 	}
+	c := oldest.at(oldest.arena, 0)
+	oldest.dropOldest(s.limit.Hits(c))
+	return s.limit.ends(c)
 }
 
 // Narrow makes s say no more than another status of the same charge allows.

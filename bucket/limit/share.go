@@ -10,7 +10,7 @@ import (
 const NoRightRetry = time.Second
 
 // A Share is what one node has admitted of one key on rights, while no owner decided for the key.
-// The zero Share has admitted nothing.
+// The zero Share has admitted nothing. Its limit does not have [Limit.TwoWindows].
 //
 // A Share counts every hit twice. One count is held against the rights, until the algorithm
 // forgets the hit. The other is for the owner, and [Limit.Close] empties it. With a single count,
@@ -57,15 +57,13 @@ func (l *Limit) StepShare(s *Status, sh *Share, m *Place, now, n, right int64, b
 	}
 	now, take = max(now, sh.last), take && base.Allowed && n > 0
 	part, spent := l.allowance(sh, now, right, base)
-	switch counter := l.counter(); { // not that of part: the state's shape must not depend on the rights
+	switch {
 	case part.Count == 0:
 		*s = Status{Allowed: n == 0, RetryAfter: Never}
 	case l.drains():
 		part.stepGCRA(s, &spent, now, n, take)
-	case counter == FixedWindow:
+	case l.Algorithm == FixedWindow:
 		part.stepFixed(s, &spent, now, n, take)
-	case counter == SlidingWindow:
-		part.stepSliding(s, &spent, now, n, take)
 	case !part.stepHeld(s, &spent, m, now, n, take):
 		return false
 	}
@@ -196,12 +194,8 @@ func (l *Limit) Close(sh *Share, a *Arena, now int64) (t Tally) {
 	case l.Neutral(st, a, now):
 	case l.FirstHit:
 		add(st.A, st.B)
-	case l.Algorithm == FixedWindow:
-		add(sh.last, st.B)
 	default:
-		start, _ := gridWindow(l.Period, st.A)
-		add(start-1, st.C)
-		add(st.A, st.B)
+		add(sh.last, st.B)
 	}
 	l.Clear(&sh.unsent, a)
 	return t

@@ -24,7 +24,7 @@ type Place struct {
 // Step asks one bucket's state for n hits at now, by its limit's algorithm, and takes
 // them if they fit and take is set; s is what it says. A refusal leaves the state as it
 // was. 0 hits fit exactly if no more counts than the limit allows; a Count of 0 denies
-// them too. ok is false if the hits fit but memory has no room to remember them.
+// them too. ok is false if permits fit but memory has no room to remember them.
 // Durations are not rounded yet.
 func (l *Limit) Step(s *Status, st *State, m *Place, now, n int64, take bool) (ok bool) {
 	if l.Count == 0 {
@@ -36,8 +36,8 @@ func (l *Limit) Step(s *Status, st *State, m *Place, now, n int64, take bool) (o
 		l.stepGCRA(s, st, now, n, take)
 	case l.Algorithm == FixedWindow:
 		l.stepFixed(s, st, now, n, take)
-	case l.Algorithm == SlidingWindow && l.Count > fewHits:
-		l.stepSliding(s, st, now, n, take)
+	case l.TwoWindows:
+		l.stepTwoWindows(s, st, now, n, take)
 	default:
 		return l.stepHeld(s, st, m, now, n, take)
 	}
@@ -71,10 +71,9 @@ func (l *Limit) Neutral(st *State, a *Arena, now int64) bool {
 		return st.A < now || (st.A == now && st.B == 0)
 	case FixedWindow:
 		return st.B == 0 || now >= st.C
-	case SlidingWindow:
-		w := *st
-		l.roll(&w, now)
-		return w.B == 0 && w.C == 0
+	case twoWindows:
+		hits, _ := l.usedTwoWindows(*st, now)
+		return hits == 0
 	default:
 		h := readHeld(st)
 		return h.size == 0 || l.ends(h.at(a, h.size-1)) <= now
@@ -89,10 +88,21 @@ func (l *Limit) shut() bool { return l.Count == 0 && !l.Holds() }
 // drains reports whether the states of l are arrival times, unless it is shut.
 func (l *Limit) drains() bool { return l.Algorithm == TokenBucket || l.Algorithm == LeakyBucket }
 
-// Holds reports whether the states of l are chunks of an arena.
-func (l *Limit) Holds() bool {
-	c := l.counter()
-	return c == SlidingLog || c == Concurrency
+// Holds reports whether the states of l are cells, which may lie in a chunk of an arena.
+func (l *Limit) Holds() bool { return l.Algorithm >= SlidingWindow && !l.TwoWindows }
+
+// twoWindows is the counter of a limit with [Limit.TwoWindows].
+const twoWindows = Concurrency + 1
+
+// counter returns the algorithm whose arithmetic decides l.
+func (l *Limit) counter() Algorithm {
+	switch {
+	case l.TwoWindows:
+		return twoWindows
+	case l.Algorithm == SlidingWindow:
+		return SlidingLog
+	}
+	return l.Algorithm
 }
 
 // Settle drops what a log or a list of permits need not remember at now.
@@ -110,7 +120,7 @@ func (l *Limit) Settle(st *State, a *Arena, now int64) {
 
 // Clear frees what a state holds in the arena and makes it a fresh key's.
 func (l *Limit) Clear(st *State, a *Arena) {
-	if l.Holds() {
+	if l.Holds() && st.A > 0 {
 		h := readHeld(st)
 		h.drop(a)
 	}

@@ -1,5 +1,10 @@
 package limit
 
+import (
+	"cmp"
+	"slices"
+)
+
 // Suppose replaces, in what st counts at now, n hits that were supposed to be taken at a
 // time by what was counts.
 func (l *Limit) Suppose(st, was *State, m *Place, now, taken, n int64) {
@@ -19,15 +24,8 @@ func (l *Limit) Suppose(st, was *State, m *Place, now, taken, n int64) {
 		} else if was.A == st.A {
 			st.B = min(st.B+was.B, maxDebt)
 		}
-	case SlidingWindow:
-		start, _ := gridWindow(l.Period, taken)
-		l.refundSliding(st, now, n, Receipt(start))
-		if was.A > st.A {
-			l.roll(st, was.A)
-			st.A = was.A
-		}
-		l.roll(was, st.A)
-		st.B, st.C = min(st.B+was.B, maxDebt), min(st.C+was.C, maxDebt)
+	case twoWindows:
+		l.supposeTwoWindows(st, was, now, taken, n)
 	default:
 		l.supposeHeld(st, was, m, now, taken, n)
 	}
@@ -60,30 +58,24 @@ func (l *Limit) supposeGCRA(st, was *State, now, taken, n int64) {
 	l.setBacklog(st, now, v)
 }
 
-// supposeHeld is suppose for a log or permits. The cells since the loss, which are few, are
-// put behind those of the copy. If memory has no room for that, st stays as it is.
+// supposeHeld is suppose for a log or permits. If memory has no room for the permits of both, st stays as it is.
 func (l *Limit) supposeHeld(st, was *State, m *Place, now, taken, n int64) {
-	since, all := readHeld(st), readHeld(was)
-	l.expire(&all, &m.Arena, now)
-	for i := range since.size {
-		c := *since.at(&m.Arena, i)
+	all := l.AppendCells(nil, was, &m.Arena, now)
+	l.Clear(was, &m.Arena)
+	for _, c := range l.AppendCells(nil, st, &m.Arena, now) {
 		if l.supposed(&c, taken, n) {
 			if c.Val -= uint64(n); l.Algorithm == Concurrency || c.Val == 0 {
 				continue
 			}
 		}
-		if !all.room(m) {
-			all.write(was)
-			return
-		}
-		all.insert(&m.Arena, c, l.Hits(&c))
+		all = append(all, c)
 	}
-	for l.Algorithm != Concurrency && all.size > 1 && all.sum-l.Hits(all.at(&m.Arena, 0)) >= l.Count {
-		all.remove(&m.Arena, 0, l.Hits(all.at(&m.Arena, 0))) // it ends before there is room
+	slices.SortStableFunc(all, func(a, b Cell) int { return cmp.Compare(a.At, b.At) })
+	first := len(all)
+	for sum := int64(0); first > 0 && (l.Algorithm == Concurrency || sum < max(l.Count, 1)); first-- {
+		sum += l.Hits(&all[first-1]) // older cells end before there is room
 	}
-	since.drop(&m.Arena)
-	all.write(st)
-	*was = State{}
+	l.replaceCells(st, m, all[first:])
 }
 
 // supposed reports whether a cell has the n hits that were supposed to be taken at a time.

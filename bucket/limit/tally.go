@@ -8,7 +8,7 @@ import (
 // A Tally is hits of one key that were admitted away from its owner, for the owner to add.
 type Tally struct {
 	// Cells are in order of time. A log has one for each entry, permits have one for each receipt,
-	// windows one for each window, and a token or leaky bucket has one.
+	// a fixed window has one for each window, and a token or leaky bucket has one.
 	Cells []Cell
 	// Debt is how many hits were reported to a token or leaky bucket beyond its burst.
 	Debt int64
@@ -54,8 +54,8 @@ func (l *Limit) Add(of *Limit, st *State, m *Place, now, shift int64, t Tally) (
 				l.Report(st, m, now, int64(c.Val))
 			}
 		}
-	case SlidingWindow:
-		l.addSliding(st, now, t.Cells)
+	case twoWindows:
+		l.addTwoWindows(st, now, t.Cells)
 	default:
 		return l.addHeld(st, m, now, shift, t.Cells)
 	}
@@ -93,29 +93,6 @@ func (l *Limit) drained(v wide, ns int64) wide {
 	return wide{}
 }
 
-// addSliding adds hits to their windows, if those are the two newest of the state.
-func (l *Limit) addSliding(st *State, now int64, cells []Cell) {
-	period := int64(l.Period)
-	newest := min(cells[len(cells)-1].At, now)
-	if now-newest >= period {
-		return
-	}
-	if now-st.A >= period {
-		*st = State{A: newest}
-	} else if newest > st.A {
-		l.roll(st, newest)
-		st.A = newest
-	}
-	start, _ := gridWindow(l.Period, st.A)
-	for _, c := range cells {
-		if c.At >= start {
-			st.B = min(st.B+int64(c.Val), maxDebt)
-		} else if c.At >= start-period {
-			st.C = min(st.C+int64(c.Val), maxDebt)
-		}
-	}
-}
-
 // addHeld merges entries into a log or a list of permits, and keeps the newest that it can hold.
 func (l *Limit) addHeld(st *State, m *Place, now, shift int64, cells []Cell) (ok bool) {
 	all := l.AppendCells(nil, st, &m.Arena, now)
@@ -133,13 +110,7 @@ func (l *Limit) addHeld(st *State, m *Place, now, shift int64, cells []Cell) (ok
 	for sum := int64(0); first > max(len(all)-most, 0) && sum < maxDebt; first-- {
 		sum += l.Hits(&all[first-1])
 	}
-	var merged State
-	if len(all) > 0 && !l.Hold(&merged, all[first:], m.Heap) {
-		return false
-	}
-	l.Clear(st, &m.Arena)
-	*st = merged
-	return true
+	return l.replaceCells(st, m, all[first:])
 }
 
 // shifted returns at + shift, but no time before 1970 or after most.

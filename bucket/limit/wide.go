@@ -27,6 +27,19 @@ func (a wide) sub(b wide) wide {
 // shl returns a shifted left by less than 64 bits; none of those that are set may get lost.
 func (a wide) shl(n int) wide { return wide{a.hi<<n | a.lo>>(64-n), a.lo << n} }
 
+// push shifts a left by less than 64 bits, and puts v into those.
+func (a *wide) push(v uint64, bits int) {
+	*a = a.shl(bits)
+	a.lo |= v
+}
+
+// pop undoes push, and returns v.
+func (a *wide) pop(bits int) (v uint64) {
+	v = a.lo & (1<<bits - 1)
+	*a = wide{a.hi >> bits, a.lo>>bits | a.hi<<(64-bits)}
+	return v
+}
+
 func (a wide) cmp(b wide) int {
 	switch {
 	case a.hi != b.hi:

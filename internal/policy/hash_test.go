@@ -134,7 +134,7 @@ func TestHash(t *testing.T) {
 	}
 	limit := one.key().limitHash("shop", "p", "a")
 	if got := fmt.Sprintf("%x %x", base, limit); got != "{5b62f463059a3e96 8474d85345b0a615} {429d86907429a8df 39583f3dcc7d47a9}" {
-		t.Errorf("the hashes have changed to %s: raise protocolVersion of cluster/peer and formatVersion of internal/storage/snapshot/chunk with them", got)
+		t.Errorf("the hashes have changed to %s: raise protocolVersion of cluster/peer and format.Chunk with them", got)
 	}
 	for name, got := range map[string]bucket.Hash{
 		"secret": two.key().limitHash("shop", "p", "a"),

@@ -30,8 +30,9 @@ func (a *Applied) Keep(domain uint64, now, needed int64) bool {
 	})
 }
 
-// A Sender has the number of the last chunk that was counted of one process, in B. It is stored as a sliding window of
-// an hour with that many hits, so it reaches the next owner together with the hits that it stands for.
+// A Sender has the number of the last chunk that was counted of one process, in B. It is stored as two windows of
+// an hour with that many hits, so it reaches the next owner together with the hits that it stands for. No charge
+// names it, so it never becomes a log.
 type Sender struct{ record }
 
 var senderHash = rules.Hash{Hi: senderTag, Lo: senderTag}
@@ -59,7 +60,7 @@ func (s *Sender) Time() int64 { return s.read().Last }
 // SetLastChunk records that a chunk is counted, and reports whether memory has room.
 func (s *Sender) SetLastChunk(now, number int64) bool {
 	if !s.Exists() {
-		hour := limit.Limit{Algorithm: limit.SlidingWindow, Count: limit.MaxCount, Period: time.Hour}
+		hour := limit.Limit{Algorithm: limit.SlidingWindow, TwoWindows: true, Count: limit.MaxCount, Period: time.Hour}
 		rule := &rules.Rule{Limit: hour, Hash: senderHash}
 		if !s.makeRoom(rule, now) {
 			return false

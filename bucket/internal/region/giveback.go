@@ -133,9 +133,9 @@ func (w *UpdateWriter) appendOwed(p *Links, name rules.Hash, to RegionID, r *reg
 		return
 	}
 	var e slots.Entry
-	w.cells = p.table.CopyReal(&e, &s, u.Time, w.cells[:0])
+	w.copyOut(&e, p.table, &s, u.Time)
 	if e.Rule != nil {
-		w.begin(sentRule{rule, local.Hash, true}, name)
+		w.begin(sentRule{e.Rule, local.Hash, true}, name)
 		e.Gen, e.Until = 0, 0
 		w.buf = e.Append(w.buf, w.cells, u.Time)
 	}

@@ -10,6 +10,7 @@ package region
 import (
 	"maps"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"github.com/zeebo/xxh3"
@@ -32,6 +33,8 @@ type Exchange struct {
 	links  []*Links
 	others atomic.Pointer[regions]
 	reader updateReader
+	// readsLogs has a key for each RegionID whose last update had [UpdateReadsLogs].
+	readsLogs sync.Map
 }
 
 // regions is what [Exchange.Set] was told. It is immutable.
@@ -48,6 +51,7 @@ type regions struct {
 func NewExchange(registry *rules.Registry) *Exchange {
 	x := &Exchange{rules: registry}
 	x.others.Store(new(regions))
+	x.reader.reader.Stored = true
 	return x
 }
 
@@ -67,6 +71,7 @@ func (x *Exchange) Set(others []RegionID, global map[rules.Hash]*rules.Rule) {
 		if slices.Contains(others, id) {
 			continue
 		}
+		x.readsLogs.Delete(id)
 		for _, p := range x.links {
 			p.table.Lock()
 			if p.table.State() == slots.Serving {
@@ -109,6 +114,8 @@ type link struct {
 	unsent []rules.Hash
 	// sentAll is when unsent was last emptied. It is 0 until the first pass over all buckets has ended.
 	sentAll int64
+	// sentTwoWindows is set if a log was sent as two windows.
+	sentTwoWindows bool
 
 	// series numbers the stream of updates that the partition accepts. It is 0 if a new one must begin.
 	series uint32

@@ -3,6 +3,7 @@ package region
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -49,6 +50,13 @@ func (x *Exchange) TakeUpdates(now int64, from RegionID, limits [][]byte, update
 			return nil, err
 		}
 		m.limits = append(m.limits, foreignLimit{sent, x.keptRule(r.rules[sent.Hash], sent, from)})
+	}
+	if len(updates) > 0 && slices.Contains(r.ids, from) {
+		if updates[0].Flags&UpdateReadsLogs != 0 {
+			x.readsLogs.Store(from, nil)
+		} else {
+			x.readsLogs.Delete(from)
+		}
 	}
 	for i := range updates {
 		if err := m.read(&updates[i]); err != nil {

@@ -73,8 +73,13 @@ const (
 )
 
 // AppendRule appends all that another node needs to decide by r.
-func AppendRule(b []byte, r *Rule) []byte {
-	b = appendNumber(appendCommon(b, r), fieldDomain, r.Domain)
+func AppendRule(b []byte, r *Rule) []byte { return appendRule(b, r, r.Limit.Algorithm) }
+
+// AppendStoredRule is AppendRule for a rule that goes with states. It also says which form they have.
+func AppendStoredRule(b []byte, r *Rule) []byte { return appendRule(b, r, storedAlgorithm(&r.Limit)) }
+
+func appendRule(b []byte, r *Rule, algorithm limit.Algorithm) []byte {
+	b = appendNumber(appendCommon(b, r, algorithm), fieldDomain, r.Domain)
 	if r.ColdStart == ColdFresh {
 		b = appendNumber(b, fieldColdFresh, 1)
 	}
@@ -122,13 +127,13 @@ func appendNumber(b []byte, field protowire.Number, n uint64) []byte {
 
 // appendCommon appends the fields that nodes of every release keep. A digest covers only these: a node
 // that skips the others must come to the same sum.
-func appendCommon(b []byte, r *Rule) []byte {
+func appendCommon(b []byte, r *Rule, algorithm limit.Algorithm) []byte {
 	l := &r.Limit
 	number := func(field protowire.Number, n uint64) { b = appendNumber(b, field, n) }
 	hash := func(field protowire.Number, half uint64) {
 		b = protowire.AppendFixed64(protowire.AppendTag(b, field, protowire.Fixed64Type), half)
 	}
-	number(fieldAlgorithm, uint64(l.Algorithm))
+	number(fieldAlgorithm, uint64(algorithm))
 	number(fieldCount, uint64(l.Count))
 	number(fieldPeriod, uint64(l.Period))
 	number(fieldBurst, uint64(l.Burst))
@@ -154,12 +159,14 @@ func appendCommon(b []byte, r *Rule) []byte {
 }
 
 // Digest returns a hash of the fields of r that nodes of every release keep.
-func Digest(r *Rule) uint64 { return xxh3.Hash(appendCommon(nil, r)) }
+func Digest(r *Rule) uint64 { return xxh3.Hash(appendCommon(nil, r, storedAlgorithm(&r.Limit))) }
 
 // ReadRule reads what AppendRule appended, and nothing behind it. Fields that it does not
 // know are skipped. The error wraps ErrMalformed; it includes numbers that Validate
 // refuses.
-func ReadRule(b []byte) (*Rule, error) {
+func ReadRule(b []byte) (*Rule, error) { return readRule(b, false) }
+
+func readRule(b []byte, stored bool) (*Rule, error) {
 	r := &Rule{Limit: limit.Limit{MaxWait: -1}}
 	zone, fresh := "", false
 	for len(b) > 0 {
@@ -178,6 +185,9 @@ func ReadRule(b []byte) (*Rule, error) {
 	}
 	if fresh {
 		r.ColdStart = ColdFresh
+	}
+	if stored {
+		readForm(&r.Limit)
 	}
 	if zone != "" {
 		location, err := time.LoadLocation(zone)
@@ -222,7 +232,7 @@ func (r *Rule) setField(field protowire.Number, n uint64) bool {
 	most := uint64(math.MaxInt64)
 	switch field {
 	case fieldAlgorithm:
-		l.Algorithm, most = limit.Algorithm(n), uint64(limit.Concurrency)
+		l.Algorithm, most = limit.Algorithm(n), uint64(windowLog)
 	case fieldCount:
 		l.Count = int64(n)
 	case fieldPeriod:
@@ -319,6 +329,8 @@ const maxInlineRules = 1 << 12
 type RuleReader struct {
 	// Intern returns the rule to use for one that was read; nil = itself.
 	Intern func(*Rule) *Rule
+	// Stored is set for rules that AppendStoredRule has written.
+	Stored bool
 
 	known  map[string]*Rule
 	inline int // is how many of the known rules are those of inline limits
@@ -329,7 +341,7 @@ func (r *RuleReader) Read(b []byte) (*Rule, error) {
 	if rule := r.known[string(b)]; rule != nil {
 		return rule, nil
 	}
-	rule, err := ReadRule(b)
+	rule, err := readRule(b, r.Stored)
 	if err != nil {
 		return nil, err
 	}

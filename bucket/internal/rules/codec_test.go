@@ -41,9 +41,27 @@ func TestEveryFieldOfALimitReachesOtherNodes(t *testing.T) {
 			t.Errorf("another node reads %+v, want %+v", got.Limit, l)
 		}
 	}
+	delete(unset, "Limit.TwoWindows") // it goes with states, and not with charges
 	for name, isUnset := range unset {
 		if isUnset {
 			t.Errorf("no limit of this test sets %s: add one that does", name)
+		}
+	}
+}
+
+func TestOnlyAStoredRuleSaysTheFormOfItsWindow(t *testing.T) {
+	for _, twoWindows := range []bool{false, true} {
+		r := &Rule{Limit: limit.Limit{Algorithm: limit.SlidingWindow, Count: 65, Period: time.Minute, TwoWindows: twoWindows}}
+		stored, err := (&RuleReader{Stored: true}).Read(AppendStoredRule(nil, r))
+		if err != nil || stored.Limit != r.Limit {
+			t.Errorf("%+v is stored as %+v, %v", r.Limit, stored, err)
+		}
+		if sent, err := ReadRule(AppendRule(nil, r)); err != nil || sent.Limit.TwoWindows {
+			t.Errorf("%+v is sent as %+v, %v", r.Limit, sent, err)
+		}
+		// This is also how release v0.10.0 reads a stored rule.
+		if _, err := ReadRule(AppendStoredRule(nil, r)); (err == nil) != twoWindows {
+			t.Errorf("a reader that knows no forms reads %+v: %v", r.Limit, err)
 		}
 	}
 }

@@ -73,6 +73,8 @@ type Rule struct {
 	factor limit.Factor         // by which Limit is scaled already; 0 = it is as written
 	scaled atomic.Pointer[Rule] // the rule under the last factor
 
+	otherForm atomic.Pointer[Rule] // see InForm
+
 	known atomic.Pointer[Numbered] // the number a store last knew the rule by
 }
 

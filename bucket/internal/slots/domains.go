@@ -159,11 +159,55 @@ const cellWeight = 16
 // Stunted reports whether a slot, whose limit is l, has no room for one more entry and may not get it.
 func (t *Table) Stunted(s *Slot, l *limit.Limit) bool {
 	more := l.Growth(&s.State)
-	if more == 0 || t.affords(t.rules.Get(s.rule).Account, claimGrowth, more) {
+	if more == 0 {
 		return false
 	}
-	t.Refuse()
-	return true
+	a := t.rules.Get(s.rule).Account
+	if l.Algorithm == limit.SlidingWindow {
+		return !t.within(a, windowsGrow, more)
+	}
+	return !t.affords(a, claimGrowth, more)
+}
+
+// A sliding window can do without a chunk, so it leaves memory to new keys. These are quarters of the ratio up to which a
+// domain gets those: its windows grow below the first, and give up their chunks above the second.
+const (
+	windowsGrow   = 2
+	windowsShrink = 3
+)
+
+// within reports whether a domain with n more bytes stays within so many quarters of its ratio for new keys.
+func (t *Table) within(a *rules.Account, quarters, n int64) bool {
+	weighs, free, ratio := t.standing(a)
+	return (weighs+n)/(ratio*quarters)*4 <= free-n
+}
+
+// shrinkWindows takes the chunks of sliding windows whose domain is short of memory for new keys. No state outside a
+// slot may refer to one.
+func (t *Table) shrinkWindows(now int64) {
+	var checked *rules.Account
+	var short bool
+	for i := range t.slots {
+		s := &t.slots[i]
+		if s.rule == 0 {
+			continue
+		}
+		rule := t.rules.Get(s.rule)
+		l := &rule.Rule.Limit
+		if l.Algorithm != limit.SlidingWindow || l.ChunkBytes(&s.State) == 0 {
+			continue
+		}
+		if rule.Account != checked { // free memory rises only when the table is packed
+			checked, short = rule.Account, !t.within(rule.Account, windowsShrink, 0)
+		}
+		if short {
+			t.Refuse()
+			t.change(i, func(s *Slot, _ *rules.Rule) bool {
+				l.Shrink(&s.State, &t.heap.Arena, max(now, s.Last))
+				return true
+			})
+		}
+	}
 }
 
 // Weight returns the bytes that a slot with a rule counts in its domain's account.

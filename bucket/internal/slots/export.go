@@ -133,6 +133,9 @@ func (x *Exporter) read(t *Table, receiver int, at int64, room int, first bool) 
 			done.add(i)
 			continue
 		}
+		if t.TwoWindows() {
+			t.keepReadable(i, at)
+		}
 		s := &t.slots[i]
 		cells := t.cellsOf(s)
 		if cells > heavyCells && receiver < Receivers && t.state == Serving && at < c.heavy[receiver] {
@@ -198,7 +201,7 @@ func (x *Exporter) append(b []byte, e *Entry, at int64) []byte {
 	} else {
 		x.rules[e.Rule] = ruleKnown + uint64(len(x.rules))
 		var buf [ruleMost]byte
-		rule := rules.AppendRule(buf[:0], e.Rule)
+		rule := rules.AppendStoredRule(buf[:0], e.Rule)
 		b = binary.AppendUvarint(append(b, ruleNew), uint64(len(rule)))
 		b = append(b, rule...)
 		if l := &e.Rule.Limit; l.Count != 0 || l.IsBalance() {

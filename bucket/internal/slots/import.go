@@ -24,7 +24,7 @@ type Importer struct {
 
 // NewImporter returns an importer for the tables of a store.
 func NewImporter(c *Commons) *Importer {
-	return &Importer{reader: rules.RuleReader{Intern: c.Rules.Intern}}
+	return &Importer{reader: rules.RuleReader{Intern: c.Rules.Intern, Stored: true}}
 }
 
 // Import gives a table that is a Shadow the buckets of some sections. It takes the table's lock.

@@ -164,7 +164,7 @@ func (t *Table) change(i int, edit Edit) {
 		t.bill(was, -slotWeight-held)
 		t.bill(is, Weight(s, is.Rule))
 		t.rules.Release(number)
-	} else if held != 0 {
+	} else if is.Rule.Limit.Holds() {
 		t.bill(is, is.Rule.Limit.ChunkBytes(&s.State)-held)
 	}
 	if changed && t.catches {

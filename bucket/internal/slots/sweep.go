@@ -127,6 +127,9 @@ func (t *Table) SweepAll(now int64) (looked int) {
 	t.hand = 0
 	for most := len(t.slots) + int(t.live); t.state == Serving || t.state == Shadow; { // what is freed takes a look
 		if looked == most || t.live == 0 {
+			if t.state == Serving && t.heap.Arena.Bytes() > 0 {
+				t.shrinkWindows(t.Time(now))
+			}
 			t.pack()
 			break
 		}

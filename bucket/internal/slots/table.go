@@ -50,6 +50,8 @@ type Commons struct {
 	Sharing atomic.Pointer[Sharing]
 	// Short is set when memory is refused.
 	Short atomic.Bool
+	// TwoWindows is set while a peer reads large sliding windows only as two windows.
+	TwoWindows atomic.Bool
 	// OldPeers is set if partitions may be handed to nodes of release v0.2.0, which keep all neutral buckets of a cold
 	// partition.
 	OldPeers atomic.Bool

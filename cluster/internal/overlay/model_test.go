@@ -51,10 +51,7 @@ func (m model) used(hits []hit, now int64) *big.Rat {
 	}
 	sum, start := new(big.Rat), now-now%m.period
 	for _, h := range hits {
-		switch {
-		case m.algorithm == bucket.SlidingWindow && h.at < start && h.at >= start-m.period:
-			sum.Add(sum, big.NewRat(h.n*(start+m.period-now), m.period))
-		case h.at >= start || m.algorithm > bucket.SlidingWindow && h.at > now-m.period:
+		if h.at >= start || (m.algorithm != bucket.FixedWindow && h.at > now-m.period) {
 			sum.Add(sum, big.NewRat(h.n, 1))
 		}
 	}
@@ -91,7 +88,11 @@ func TestCutAndHealAgainstTheModel(t *testing.T) {
 	owners, blind := [2]*bucket.Store{newStore(), newStore()}, newStore()
 	for _, a := range algorithms {
 		t.Run(a.String(), rapid.MakeCheck(func(t *rapid.T) {
-			most := rapid.Int64Range(65, 400).Draw(t, "limit")
+			largest := int64(400)
+			if a == bucket.SlidingWindow {
+				largest = 199 // up to which it is exact
+			}
+			most := rapid.Int64Range(65, largest).Draw(t, "limit")
 			period := rapid.Int64Range(1, 100).Draw(t, "seconds") * int64(time.Second)
 			r, sides := ruleOf(a, most, time.Duration(period)), []*side{{model: model{a, most, period}}}
 			for range rapid.IntRange(1, 3).Draw(t, "senders") {
@@ -100,9 +101,6 @@ func TestCutAndHealAgainstTheModel(t *testing.T) {
 			owners[0].Clear(0)
 			owners[1].Clear(0)
 			step := period / 10
-			if a == bucket.SlidingWindow {
-				step = period / 41 // a key that is idle for a period is forgotten, which the model does not know
-			}
 			now := noon + rapid.Int64Range(0, 19).Draw(t, "start")*period/20
 			for range 40 {
 				now += rapid.Int64Range(0, 8).Draw(t, "pause") * step / 8

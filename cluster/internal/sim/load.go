@@ -10,7 +10,7 @@ import (
 
 // The limits of keys. They last for the whole run, so that every hit can be accounted for.
 const (
-	tightLimit = 65     // clients use it up; a sliding window of fewer hits would be a log
+	tightLimit = 65     // clients use it up
 	roomyLimit = 10_000 // no client does
 	wholeRun   = 300 * 24 * time.Hour
 )

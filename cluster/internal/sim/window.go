@@ -46,8 +46,10 @@ func (s *windows) run(w *world) error {
 		s.keys[i] = windowed{charge: bucket.Charge{Hash: bucket.Hash{Hi: w.rand.Uint64(), Lo: w.rand.Uint64()}, Rule: rule, Hits: 1}, admitted: map[int64]int{}}
 	}
 	s.ask(w)
-	s.slide(w, newSliding(w, windowLimit)) // it is kept as a log
-	s.slide(w, newSliding(w, tightLimit))
+	s.slide(w, newSliding(w, windowLimit, steady))
+	s.slide(w, newSliding(w, largeLimit, steady))
+	s.slide(w, newSliding(w, largeLimit, atEdges))
+	s.slide(w, newSliding(w, largeLimit, periodicJob))
 	held := newPermits(w)
 	s.acquire(w, held)
 	if err := w.restart(w.pick()); err != nil {

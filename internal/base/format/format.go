@@ -21,9 +21,9 @@ const (
 	// State is the version of raft's snapshots, the last-good bundle and the policies of a cold snapshot.
 	State = 1
 	// Chunk is the version of a cold snapshot's counts. It is raised with the bucket sections in them too.
-	Chunk = 3
+	Chunk = 4
 	// Counts is the version of the local copy of counts. It is raised with the bucket sections in it too.
-	Counts = 1
+	Counts = 2
 	// Stats is the version of the statistics of checks in a data directory.
 	Stats = 1
 	// Alerts is the version of the state of alerts and silences in a data directory.
@@ -31,7 +31,7 @@ const (
 	// Feeds is the version of the record of feeds' downloads in a data directory.
 	Feeds = 1
 	// Unsent is the version of the hits in a data directory that no owner has counted.
-	Unsent = 1
+	Unsent = 2
 	// Heartbeat is the version of the last sign of life in a data directory.
 	Heartbeat = 1
 	// Starts is the version of the times of the latest starts in a data directory.
@@ -44,6 +44,14 @@ const (
 	Awaited = 1
 	// Envelope is the version of what a data key has encrypted, whatever that holds.
 	Envelope = 1
+)
+
+// The versions in which no sliding window above a count of 64 is a log. This release writes them too while that is so,
+// since the previous one reads no others.
+const (
+	ChunkOfTwoWindows  = 3
+	CountsOfTwoWindows = 1
+	UnsentWithoutHits  = 1
 )
 
 // LogKey is the key under which raft's store keeps the version of the log, as a number with a checksum.
@@ -81,6 +89,9 @@ const (
 	Repeats     = 11 // they know a repeated reservation by its id and its attributes
 	ShortForms  = 12 // they read anchors, aliases and block text in documents, limits without an algorithm, sec, min and hr, and consistency
 )
+
+// WindowLogs is the first peer protocol whose nodes read every sliding window as a log.
+const WindowLogs = 13
 
 // A NewerError is returned for data that a newer release wrote. The data must be left as it is.
 type NewerError struct {

@@ -22,8 +22,8 @@ var (
 )
 
 // firstLine returns what a file begins with. That of any version begins with the same two words and the version.
-func firstLine(cluster string) string {
-	return fmt.Sprintf("weir counts %d %s\n", format.Counts, cluster)
+func firstLine(version uint64, cluster string) string {
+	return fmt.Sprintf("weir counts %d %s\n", version, cluster)
 }
 
 // A kind says what the buckets of a record are.
@@ -113,9 +113,10 @@ func readFirstLine(r *bufio.Reader, cluster string) error {
 		return err
 	}
 	switch {
-	case string(line) == firstLine(cluster):
+	case version < format.CountsOfTwoWindows:
+	case string(line) == firstLine(version, cluster):
 		return nil
-	case version == format.Counts && strings.HasSuffix(string(line), "\n"):
+	case strings.HasSuffix(string(line), "\n"):
 		return errCluster
 	}
 	return errDamaged

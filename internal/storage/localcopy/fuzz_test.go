@@ -34,7 +34,7 @@ func FuzzRead(f *testing.F) {
 			t.Fatal(err)
 		}
 	}
-	seed := bytes.NewBufferString(firstLine("c"))
+	seed := bytes.NewBufferString(firstLine(format.Counts, "c"))
 	for _, k := range []kind{whole, changes, spare, dropped} {
 		write(f, seed, k, recovery.NewCopy(recovery.Stamp{Partition: 7, Since: 2, AsOf: 3}, []byte("buckets")))
 	}
@@ -51,7 +51,7 @@ func FuzzRead(f *testing.F) {
 		if err != nil && !known {
 			t.Fatalf("read = %v, want one of its own errors", err)
 		}
-		written := bytes.NewBufferString(firstLine("c"))
+		written := bytes.NewBufferString(firstLine(format.Counts, "c"))
 		for _, c := range copies {
 			write(t, written, whole, c)
 			if c.Partition >= ring.Partitions || written.Len() > len(file) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/file/atomicfile"
 	"github.com/weir-io/weir/internal/security/seal"
 	"github.com/weir-io/weir/internal/storage/recovery"
@@ -25,6 +26,7 @@ type output struct {
 
 	file      *os.File // nil before the first round and after a failure
 	buffer    *bufio.Writer
+	version   uint64    // that its first line names
 	unnamed   bool      // the file is unfinished
 	unsynced  bool      // records were written since the last commit
 	size      int64     // in bytes, before encryption
@@ -49,7 +51,7 @@ func (o *output) write(last bool) error {
 		return nil // the file of the last process stays until this one has something to say
 	}
 	large := o.size > 2*o.wholeSize+slackBytes
-	if o.file == nil || !last && (large || !o.obsolete.IsZero() && time.Since(o.obsolete) > keepObsolete) {
+	if o.file == nil || o.version != o.versionOfStore() || !last && (large || !o.obsolete.IsZero() && time.Since(o.obsolete) > keepObsolete) {
 		o.abandon()
 		if err := o.begin(); err != nil {
 			return err
@@ -61,6 +63,14 @@ func (o *output) write(last bool) error {
 		}
 	}
 	return o.writeSpares() // after the rows, so that one which the node loses meanwhile is among them
+}
+
+// versionOfStore returns the version of a file that has the buckets in the store's present form.
+func (o *output) versionOfStore() uint64 {
+	if o.cfg.Buckets.TwoWindows() {
+		return format.CountsOfTwoWindows
+	}
+	return format.Counts
 }
 
 // writeSpares writes the spare copies that the file lacks.
@@ -106,7 +116,8 @@ func (o *output) begin() error {
 		return err
 	}
 	o.file, o.buffer, o.unnamed, o.unsynced = file, bufio.NewWriterSize(o.cfg.Keys.Writer(seal.Counts, o), bufferBytes), true, true
-	n, err := o.buffer.WriteString(firstLine(o.cfg.Cluster()))
+	o.version = o.versionOfStore()
+	n, err := o.buffer.WriteString(firstLine(o.version, o.cfg.Cluster()))
 	o.size = int64(n)
 	return err
 }

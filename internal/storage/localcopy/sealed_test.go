@@ -7,6 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/security/keyring"
 	"github.com/weir-io/weir/internal/security/seal"
 )
@@ -24,7 +25,7 @@ func testSealedFile(t *testing.T) {
 		n.round(false)
 	}
 	intact, err := os.ReadFile(path)
-	if err != nil || bytes.Contains(intact, []byte(firstLine("c1"))) {
+	if err != nil || bytes.Contains(intact, []byte(firstLine(format.Counts, "c1"))) {
 		t.Fatalf("the file is %q, %v; want it encrypted", intact, err)
 	}
 	last := len(intact) - 1

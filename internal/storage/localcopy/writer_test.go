@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/storage/recovery"
 	"github.com/weir-io/weir/ring"
 )
@@ -211,7 +212,7 @@ func testDamageLeavesAnOlderCopy(t *testing.T) {
 			if err := os.WriteFile(path, content, 0o600); err != nil {
 				t.Fatal(err)
 			}
-			warned := len(content) == len(intact) || i < len(firstLine("c1"))
+			warned := len(content) == len(intact) || i < len(firstLine(format.Counts, "c1"))
 			if got, log := loaded(t, path); !slices.Equal(got, want) || strings.Contains(log, "WARN") != warned {
 				t.Fatalf("byte %d of %d: %v used, want %v; log: %s", i, len(content), got, want, log)
 			}

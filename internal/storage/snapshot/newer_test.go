@@ -56,7 +56,7 @@ func testChunksOfANewerReleaseStay(t *testing.T) {
 	n.take(1, twenty(bucket.FixedWindow), 1)
 	n.round(t)
 	stay("the rounds of a node")
-	if want := "a newer release of weir wrote it, in format 4"; !strings.Contains(n.log.String(), want) {
+	if want := "a newer release of weir wrote it, in format 5"; !strings.Contains(n.log.String(), want) {
 		t.Errorf("the log lacks %q:\n%s", want, &n.log)
 	}
 	if sum, err := snapshot.Examine(t.Context(), store, "c1"); err != nil || sum.Partitions != rows || sum.Buckets != 1 {

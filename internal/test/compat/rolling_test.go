@@ -208,7 +208,7 @@ const (
 policies:
   - name: users
     key: [user]
-    limits: [{name: quota, algorithm: token_bucket, rate: 10000/366d, burst: 10000}]
+    limits: [{name: quota, algorithm: token_bucket, rate: 10000/366d, burst: 10000}, {name: window, rate: 10000/366d}]
 `
 )
 
@@ -310,8 +310,10 @@ func (l *load) countedBy(p *server) error {
 			if err != nil {
 				return err
 			}
-			if left := got.GetBuckets()[0].GetStatus().GetRemaining(); left != quota-admitted {
-				wrong = append(wrong, fmt.Sprintf("%s has %d left after %d hits", userOf(worker, i), left, admitted))
+			for _, b := range got.GetBuckets() {
+				if left := b.GetStatus().GetRemaining(); left != quota-admitted {
+					wrong = append(wrong, fmt.Sprintf("%s has %d left after %d hits", userOf(worker, i), left, admitted))
+				}
 			}
 		}
 	}
@@ -330,6 +332,9 @@ func (l *load) bookedBy(p *server) error {
 	}
 	used, denied := map[string]uint64{}, map[string]uint64{}
 	for _, row := range rows {
+		if row.GetLimit() != "quota" {
+			continue
+		}
 		if strings.Contains(row.GetMark(), "lost") {
 			return fmt.Errorf("a row tells of a loss: %v", row)
 		}

@@ -27,6 +27,7 @@ var algorithms = []string{
 	"{algorithm: leaky_bucket, rate: 20/s, burst: 40, max_wait: 1s}",
 	"{algorithm: fixed_window, rate: 1200/minute, zone: Asia/Kolkata}",
 	"{algorithm: sliding_window, rate: 200/10s}",
+	"{rate: 300/15s}",
 	"{algorithm: sliding_window, rate: 60/3s}",
 	"{algorithm: sliding_log, rate: 200/10s}",
 	"{algorithm: concurrency, permits: 100, ttl: 5s}",

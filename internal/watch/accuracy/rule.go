@@ -64,13 +64,7 @@ var calendarSpans = map[string]time.Duration{
 	"minute": time.Minute, "hour": 2 * time.Hour, "day": 2 * day, "week": 8 * day, "month": 32 * day, "year": 367 * day,
 }
 
-// exactWindow is the largest count of a sliding window that is decided as a log.
-const exactWindow = 64
-
 // memory returns for how many nanoseconds an admission can matter to a rule that does not drain.
 func (r *rule) memory() int64 {
-	if r.Algorithm == oracle.SlidingWindow && r.Count > exactWindow {
-		return 2 * int64(r.Period)
-	}
 	return int64(max(r.Period, r.TTL, calendarSpans[r.Calendar]))
 }

@@ -31,15 +31,16 @@ type Limit struct {
 	Zone      *time.Location // of Calendar; nil = UTC
 }
 
-// exactWindow is the largest count that a sliding window keeps exactly, as a log does.
-const exactWindow = 64
+// exactWindow is the count from which a sliding window need not be exact.
+const exactWindow = 200
 
-// counter returns the algorithm that the limit counts by.
-func (l *Limit) counter() Algorithm {
-	if l.Algorithm == SlidingWindow && l.Count <= exactWindow {
-		return SlidingLog
+// promised returns up to how many hits the limit denies nothing. A large sliding window promises that only to callers
+// who stay 1 % below its count. No limit may admit more than its count.
+func (l *Limit) promised() int64 {
+	if l.Algorithm == SlidingWindow && l.Count >= exactWindow {
+		return l.Count - l.Count/100
 	}
-	return l.Algorithm
+	return l.Count
 }
 
 // check reports why a limit cannot be judged.

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// held judges limits that remember each admission for a while: sliding logs, where it
+// held judges limits that remember each admission for a while: sliding windows and logs, where it
 // counts for a period, and permits, which count until released or for their ttl.
 type held struct {
 	*history
@@ -57,7 +57,7 @@ func (o *held) decision(i int) (verdict, string) {
 		}
 		return right, ""
 	}
-	if n := o.possible.most(e.Send, e.Recv); n <= o.limit.Count-e.N {
+	if n := o.possible.most(e.Send, e.Recv); n <= o.limit.promised()-e.N {
 		return wrong, fmt.Sprintf("%d hits denied where never more than %d of %d were taken", e.N, n, o.limit.Count)
 	}
 	return right, ""
@@ -106,7 +106,7 @@ func (o *held) logLeast() int64 {
 		for len(open) > 0 && open[0].t <= horizon {
 			heap.Pop(&open)
 		}
-		if int64(len(open)) < o.limit.Count {
+		if int64(len(open)) < o.limit.promised() {
 			heap.Push(&open, call{e.Recv, float64(e.N)})
 			picked++
 		}

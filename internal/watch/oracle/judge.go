@@ -78,10 +78,10 @@ type opinion interface {
 }
 
 func (h *history) opinion() opinion {
-	switch h.limit.counter() {
-	case FixedWindow, SlidingWindow:
+	switch h.limit.Algorithm {
+	case FixedWindow:
 		return newWindows(h)
-	case SlidingLog, Concurrency:
+	case SlidingWindow, SlidingLog, Concurrency:
 		return newHeld(h)
 	default:
 		return newGCRA(h)

@@ -141,7 +141,7 @@ func hits(n int64, events []Event) []Event {
 
 func TestDecisionsByHand(t *testing.T) {
 	fixed := Limit{Algorithm: FixedWindow, Count: 2, Period: time.Second}
-	sliding := Limit{Algorithm: SlidingWindow, Count: 4 * 17, Period: time.Second}
+	sliding := Limit{Algorithm: SlidingWindow, Count: 300, Period: time.Second}
 	log := Limit{Algorithm: SlidingLog, Count: 1, Period: 100 * time.Millisecond}
 	token := Limit{Algorithm: TokenBucket, Count: 10, Period: time.Second, Burst: 2}
 	tests := []struct {
@@ -156,8 +156,10 @@ func TestDecisionsByHand(t *testing.T) {
 		{"one too many", fixed, answers(10, "+", 20, "+", 30, "+", 40, "-"), nil, []int{2}, Interval{2, 2}},
 		{"a new window", fixed, answers(10, "+", 20, "+", 1010, "-", 1020, "+"), []int{2}, nil, Interval{4, 4}},
 		{"at the edge nothing is known", fixed, answers(10, "+", 20, "+", 999, "+"), nil, nil, Interval{2, 3}},
-		{"half of the window before counts", sliding, hits(17, answers(10, "+", 20, "+", 30, "+", 600, "+", 1490, "+", 1500, "-", 1510, "+", 1520, "+")), nil, []int{7}, Interval{69, 111}},
-		{"nothing counts after an idle period", sliding, hits(17, answers(10, "+", 20, "+", 30, "+", 40, "+", 1035, "-", 1060, "-", 1070, "+", 1080, "+", 1090, "+", 1100, "+", 1110, "-")), []int{5}, nil, Interval{51, 136}},
+		{"bursts at the edge of a window", sliding, hits(150, answers(980, "+", 990, "+", 1900, "+")), nil, []int{2}, Interval{300, 450}},
+		{"a job in each period", sliding, hits(270, answers(10, "+", 1020, "-", 2030, "+")), []int{1}, nil, Interval{540, 810}},
+		{"1 % below its count a window denies nobody", sliding, hits(99, answers(10, "+", 20, "+", 30, "-")), []int{2}, nil, Interval{198, 297}},
+		{"nearer to its count it may", sliding, hits(149, answers(10, "+", 20, "-")), nil, nil, Interval{149, 149}},
 		{"a log forgets after its period", log, answers(10, "+", 60, "-", 105, "-", 130, "-", 140, "+"), []int{3}, nil, Interval{2, 2}},
 		{"a log does not forget before", log, answers(10, "+", 80, "+"), nil, []int{1}, Interval{1, 1}},
 		{"a bucket fills again", token, answers(0, "+", 10, "+", 20, "-", 95, "-", 130, "-", 140, "+"), []int{4}, nil, Interval{3, 3}},

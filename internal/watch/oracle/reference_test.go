@@ -26,20 +26,10 @@ func newModel(l Limit) *model { return &model{limit: l, taken: map[string][]taki
 // fits reports whether n hits fit at now.
 func (m *model) fits(now int64, key string, n int64) bool {
 	history := m.taken[key]
-	switch l := m.limit; l.counter() {
+	switch l := m.limit; l.Algorithm {
 	case FixedWindow:
 		return sumOf(history, func(t taking) bool { return m.window(t.at) == m.window(now) })+n <= l.Count
-	case SlidingWindow:
-		p := int64(l.Period)
-		next := now
-		for i, t := range slices.Backward(history) {
-			if next-t.at >= p { // a period without a hit forgets all before it
-				return m.fitsAfter(history[i+1:], now, n)
-			}
-			next = t.at
-		}
-		return m.fitsAfter(history, now, n)
-	case SlidingLog:
+	case SlidingWindow, SlidingLog:
 		return sumOf(history, func(t taking) bool { return t.at > now-int64(l.Period) })+n <= l.Count
 	case Concurrency:
 		return sumOf(history, func(t taking) bool { return t.at > now-int64(l.TTL) && t.ended == 0 })+n <= l.Count
@@ -50,15 +40,6 @@ func (m *model) fits(now int64, key string, n int64) bool {
 		}
 		return level+n*int64(l.Period) <= l.Burst*int64(l.Period)
 	}
-}
-
-// fitsAfter reports whether n hits fit a sliding window that knows a part of the history.
-func (m *model) fitsAfter(history []taking, now, n int64) bool {
-	p := int64(m.limit.Period)
-	current := sumOf(history, func(t taking) bool { return t.at/p == now/p })
-	before := sumOf(history, func(t taking) bool { return t.at/p == now/p-1 })
-	weighed := big.NewRat(before*(p-now%p), p)
-	return weighed.Add(weighed, big.NewRat(current+n, 1)).Cmp(big.NewRat(m.limit.Count, 1)) <= 0
 }
 
 func (m *model) window(t int64) string {

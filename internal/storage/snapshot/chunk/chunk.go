@@ -26,9 +26,6 @@ import (
 // MaxBytes is the size that a chunk has at most, unless a single bucket needs more.
 const MaxBytes = 64 << 10
 
-// formatVersion is the version of the format that Append writes. No release wrote an earlier one.
-const formatVersion = format.Chunk
-
 // magic begins every chunk.
 const magic = "weir chunk"
 
@@ -93,6 +90,8 @@ type Chunk struct {
 	Time      int64  // the partition's own when it was written, nanoseconds since the Unix epoch
 	Lost      int64  // when the partition last lost keys that it did not get back, as Time; 0 = never
 	Buckets   []byte // as Store.Changes appends them; may be empty
+	// TwoWindows is set if Buckets are those of a store that keeps sliding windows as two windows.
+	TwoWindows bool
 }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -105,7 +104,11 @@ const headBytes = 35
 func Append(b []byte, c *Chunk) []byte {
 	start := len(b)
 	b = slices.Grow(b, len(magic)+2+len(c.Cluster)+headBytes+len(c.Buckets)+crc32.Size)
-	b = append(append(b, magic...), formatVersion, byte(len(c.Cluster)))
+	version := byte(format.Chunk)
+	if c.TwoWindows {
+		version = format.ChunkOfTwoWindows
+	}
+	b = append(append(b, magic...), version, byte(len(c.Cluster)))
 	b = append(b, c.Cluster...)
 	b = binary.BigEndian.AppendUint16(b, uint16(c.Partition))
 	b = binary.BigEndian.AppendUint64(b, uint64(c.ID.Since))
@@ -133,10 +136,10 @@ func Read(b []byte) (*Chunk, error) {
 		return nil, ErrDamaged
 	}
 	version, size, rest := body[len(magic)], int(body[len(magic)+1]), body[len(magic)+2:]
-	if err := format.Check(uint64(version), formatVersion); err != nil {
+	if err := format.Check(uint64(version), format.Chunk); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrVersion, err)
 	}
-	if version != formatVersion {
+	if version < format.ChunkOfTwoWindows { // no release wrote one
 		return nil, fmt.Errorf("%w: %d", ErrVersion, version)
 	}
 	if len(rest) < size+headBytes || rest[size+18] > 1 {
@@ -147,6 +150,7 @@ func Read(b []byte) (*Chunk, error) {
 		Cluster: string(cluster), Partition: int(binary.BigEndian.Uint16(head)),
 		ID:    ID{Since: ring.Epoch(binary.BigEndian.Uint64(head[2:])), Copy: binary.BigEndian.Uint32(head[10:]), Number: binary.BigEndian.Uint32(head[14:])},
 		Whole: head[18] == 1, Time: int64(binary.BigEndian.Uint64(head[19:])), Lost: int64(binary.BigEndian.Uint64(head[27:])), Buckets: buckets,
+		TwoWindows: version == format.ChunkOfTwoWindows,
 	}, nil
 }
 

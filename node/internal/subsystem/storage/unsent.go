@@ -13,6 +13,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/base/clock"
+	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/billing/losscause"
 	"github.com/weir-io/weir/internal/storage/statefile"
 	"github.com/weir-io/weir/node/internal/subsystem"
@@ -183,7 +184,11 @@ func (u *unsentFile) write(head unsentHead, hits []byte) bool {
 	if head.Since != 0 {
 		content, _ = binary.Append(nil, binary.BigEndian, head) // its size is fixed
 	}
-	saved := u.file.Save(append(content, hits...))
+	version := uint64(format.Unsent)
+	if len(hits) == 0 {
+		version = format.UnsentWithoutHits
+	}
+	saved := u.file.SaveAs(version, append(content, hits...))
 	if saved {
 		u.written = head
 	}
