@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/watch/oracle"
 )
 
 // clockSlack is more than the clocks of two nodes differ by in a world without drift, in nanoseconds.
@@ -30,15 +31,14 @@ func steady(w *world, limit int64) (hits int64, pause time.Duration) {
 	return 1 + w.rand.Int64N(1+limit/100), w.between(0, 30*time.Millisecond)
 }
 
-// atEdges asks for twice the limit, and only shortly before each multiple of the period.
-func atEdges(w *world, limit int64) (hits int64, pause time.Duration) {
-	phase := time.Duration(w.now) % windowLength
-	return limit / 5, max(windowLength*7/10-phase, windowLength/40)
-}
-
-// periodicJob sends 90 % of the limit at once, with a little more than a period between its runs.
-func periodicJob(_ *world, limit int64) (hits int64, pause time.Duration) {
-	return limit * 9 / 10, windowLength * 11 / 10
+// scheduleOf returns the schedule of one of the oracle's callers.
+func scheduleOf(c *oracle.Caller) schedule {
+	return func(w *world, limit int64) (hits int64, pause time.Duration) {
+		l := oracle.Limit{Count: limit, Period: windowLength}
+		_, hits = c.Next(l, max(w.now-1, 0))
+		pause, _ = c.Next(l, w.now)
+		return hits, pause
+	}
 }
 
 // A hit was admitted at some virtual time between from and to, by any node's clock.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/watch/oracle"
 )
 
 // The limit of keys whose windows end during a run.
@@ -48,8 +49,9 @@ func (s *windows) run(w *world) error {
 	s.ask(w)
 	s.slide(w, newSliding(w, windowLimit, steady))
 	s.slide(w, newSliding(w, largeLimit, steady))
-	s.slide(w, newSliding(w, largeLimit, atEdges))
-	s.slide(w, newSliding(w, largeLimit, periodicJob))
+	for i := range oracle.Callers {
+		s.slide(w, newSliding(w, largeLimit, scheduleOf(&oracle.Callers[i])))
+	}
 	held := newPermits(w)
 	s.acquire(w, held)
 	if err := w.restart(w.pick()); err != nil {

@@ -45,6 +45,12 @@ var (
 	ledgerStream = load.Stream{Name: "ledger", Weight: 2, Keys: 40, Limit: oracle.Limit{Algorithm: oracle.SlidingLog, Count: 10_000, Period: time.Hour}}
 	// eventualStream is ledgerStream with eventual consistency, so its counts show whether the asked nodes have reported all hits.
 	eventualStream = load.Stream{Name: "eventual", Weight: 10, Keys: 40, Limit: ledgerStream.Limit}
+	// windowStream has the default algorithm, at a count from which hits share cells. Its bursts are too large for a share
+	// of the limit, so only scenarios without degraded verdicts have it.
+	windowStream = load.Stream{
+		Name: "window", Weight: 10, Keys: 1, Callers: oracle.Callers,
+		Limit: oracle.Limit{Algorithm: oracle.SlidingWindow, Count: 250, Period: 4 * time.Second},
+	}
 	// idleStream is asked for before and after all that happens only.
 	idleStream = load.Stream{
 		Name: "idle", Keys: idleKeys,
@@ -58,7 +64,7 @@ const wideOnly = "pair-wide"
 // base are the streams of a scenario that says nothing else, and streams are all there are.
 var (
 	base    = []load.Stream{hotStream, pageStream, searchStream, busyStream, balancedStream, strictStream}
-	streams = append([]load.Stream{idleStream, pairStream, ledgerStream, eventualStream}, base...)
+	streams = append([]load.Stream{idleStream, pairStream, ledgerStream, eventualStream, windowStream}, base...)
 )
 
 // sparse returns a load of 10,000 keys by Zipf's law, of which some 45 exceed their limits, and 20 hot
@@ -71,6 +77,13 @@ func sparse() []load.Stream {
 
 // asked returns the streams that are asked for all the time.
 func (s *Scenario) asked() []load.Stream {
+	if most, judged := s.Bounds[Degraded]; judged && most == 0 && !s.HalfSpeed {
+		return append([]load.Stream{windowStream}, s.askedAtRandom()...)
+	}
+	return s.askedAtRandom()
+}
+
+func (s *Scenario) askedAtRandom() []load.Stream {
 	if s.Sparse {
 		return sparse()
 	}

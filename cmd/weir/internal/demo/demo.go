@@ -125,7 +125,7 @@ type stream struct {
 // streams are the policies of demo.yaml and how they are asked.
 var streams = []stream{
 	{policy: "checkout", path: "/checkout", weight: 20, keys: 40, hotShare: 50, limit: oracle.Limit{Algorithm: oracle.FixedWindow, Count: 60, Period: 2 * time.Second}},
-	{policy: "search", path: "/search", weight: 20, keys: 40, hotShare: 50, limit: oracle.Limit{Algorithm: oracle.SlidingWindow, Count: 40, Period: time.Second}},
+	{policy: "search", path: "/search", weight: 20, keys: 40, hotShare: 50, limit: oracle.Limit{Algorithm: oracle.SlidingWindow, Count: 240, Period: 2 * time.Second}},
 	{policy: "login", path: "/login", weight: 15, keys: 40, hotShare: 50, limit: oracle.Limit{Algorithm: oracle.SlidingLog, Count: 25, Period: 3 * time.Second}},
 	{policy: "api", path: "/api/v1/items", weight: 20, keys: 60, hotShare: 50, limit: oracle.Limit{Algorithm: oracle.TokenBucket, Count: 40, Period: time.Second, Burst: 80}},
 	{policy: "mail", path: "/mail", weight: 15, keys: 30, hotShare: 50, limit: oracle.Limit{Algorithm: oracle.LeakyBucket, Count: 30, Period: time.Second, Burst: 20, MaxWait: -1}},

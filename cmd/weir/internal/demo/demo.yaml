@@ -11,7 +11,7 @@ policies:
     match: {path: /search}
     key: [user]
     limits:
-      - {name: window, algorithm: sliding_window, rate: 40/1s}
+      - {name: window, rate: 240/2s}
   - name: login
     match: {path: /login}
     key: [user]

@@ -2,6 +2,7 @@ package demo
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -130,7 +131,7 @@ func TestDemoLimitsAreThoseOfTheDocument(t *testing.T) {
 		if strings.Trim(period, "abcdefghijklmnopqrstuvwxyz") == "" {
 			period = "1" + period
 		}
-		want := oracle.Limit{Algorithm: oracle.Algorithm(y.Algorithm), Burst: y.Burst}
+		want := oracle.Limit{Algorithm: oracle.Algorithm(cmp.Or(y.Algorithm, "sliding_window")), Burst: y.Burst}
 		if y.Permits > 0 {
 			want.Count, want.TTL = y.Permits, mustDuration(t, y.TTL)
 		} else {

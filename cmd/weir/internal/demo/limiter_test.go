@@ -73,7 +73,7 @@ func (d *demoLimiter) check(r *weirv1.CheckRequest) (*weirv1.CheckResponse, erro
 		s := &streams[i]
 		watches := s.shadowing == "api" && path == "/api/v1/items"
 		if s.path == path || watches {
-			charges = append(charges, bucket.Charge{Hash: hashOf("key", user), Rule: rule(s), Hits: 1, Shadow: watches})
+			charges = append(charges, bucket.Charge{Hash: hashOf("key", user), Rule: rule(s), Hits: max(int64(r.GetHits()), 1), Shadow: watches})
 			names = append(names, s.policy)
 		}
 	}

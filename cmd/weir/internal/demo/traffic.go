@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
+	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/watch/oracle"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -47,11 +49,12 @@ func (t *traffic) drive(ctx context.Context, p *console.Progress) {
 	defer cancel()
 	var wg sync.WaitGroup
 	for i := range t.cfg.Clients {
-		c := &client{
-			traffic: t, id: uint64(i), limiter: weirv1.NewLimiterClient(t.conns[i%len(t.conns)]),
-			rng: rand.New(rand.NewPCG(t.cfg.Seed, uint64(i))), latency: map[string]*hdrhistogram.Histogram{}, degraded: map[string]uint64{},
-		}
+		c := t.newClient(i)
 		wg.Go(func() { c.run(run) })
+	}
+	for i := range oracle.Callers {
+		c := t.newClient(t.cfg.Clients + i)
+		wg.Go(func() { c.follow(run, &oracle.Callers[i]) })
 	}
 	tick := time.NewTicker(250 * time.Millisecond)
 	defer tick.Stop()
@@ -65,6 +68,13 @@ func (t *traffic) drive(ctx context.Context, p *console.Progress) {
 	wg.Wait()
 	p.Done()
 	t.seconds = time.Since(began).Seconds()
+}
+
+func (t *traffic) newClient(i int) *client {
+	return &client{
+		traffic: t, id: uint64(i), limiter: weirv1.NewLimiterClient(t.conns[i%len(t.conns)]),
+		rng: rand.New(rand.NewPCG(t.cfg.Seed, uint64(i))), latency: map[string]*hdrhistogram.Histogram{}, degraded: map[string]uint64{},
+	}
 }
 
 // now returns the time as events have it: the wall clock of the origin and the monotonic
@@ -117,7 +127,8 @@ func (c *client) run(ctx context.Context) {
 	tick := time.NewTicker(max(every, 1))
 	defer tick.Stop()
 	for ctx.Err() == nil {
-		c.ask()
+		d, key := c.pick()
+		c.ask(d, key, 1)
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -125,6 +136,19 @@ func (c *client) run(ctx context.Context) {
 	}
 	c.holds.Wait()
 	c.traffic.collect(c)
+}
+
+// follow sends the bursts of a caller to the sliding window.
+func (c *client) follow(ctx context.Context, caller *oracle.Caller) {
+	defer c.traffic.collect(c)
+	d := &streams[slices.IndexFunc(streams, func(d stream) bool { return d.limit.Algorithm == oracle.SlidingWindow })]
+	for {
+		wait, hits := caller.Next(d.limit, c.traffic.now())
+		if await.Sleep(ctx, wait) != nil {
+			return
+		}
+		c.ask(d, caller.Key, hits)
+	}
 }
 
 // A client leaves the edges of fixed windows alone: on which side of one a request is
@@ -165,13 +189,13 @@ func (c *client) pick() (d *stream, key string) {
 }
 
 // ask sends one check. It is not cut short at the end of the run: every answer counts.
-func (c *client) ask() {
-	d, key := c.pick()
+func (c *client) ask(d *stream, key string, hits int64) {
 	c.asked++
-	e := oracle.Event{ID: c.id<<32 | c.asked, Limit: d.policy, Key: key, N: 1}
+	e := oracle.Event{ID: c.id<<32 | c.asked, Limit: d.policy, Key: key, N: hits}
 	ctx, cancel := context.WithTimeout(context.Background(), callTime)
 	defer cancel()
 	req := &weirv1.CheckRequest{Domain: "demo", Attributes: []*weirv1.Attribute{{Key: "user", Value: key}, {Key: "path", Value: d.path}}}
+	req.Hits = uint32(hits)
 	e.Send = c.traffic.now()
 	r, err := c.limiter.Check(ctx, req)
 	e.Recv = c.traffic.now()

@@ -108,6 +108,23 @@ func (l *Load) Start() {
 		r := rand.New(rand.NewPCG(l.cfg.Seed, uint64(i)))
 		l.wg.Go(func() { l.client(ctx, home, r) })
 	}
+	for i := range l.cfg.Streams {
+		s := &l.cfg.Streams[i]
+		for j := range s.Callers {
+			l.wg.Go(func() { l.follow(ctx, l.cfg.Homes[j%len(l.cfg.Homes)], s, &s.Callers[j]) })
+		}
+	}
+}
+
+// follow sends the bursts of a caller.
+func (l *Load) follow(ctx context.Context, home int, s *Stream, c *oracle.Caller) {
+	for {
+		wait, hits := c.Next(s.Limit, l.Now())
+		if await.Sleep(ctx, wait) != nil {
+			return
+		}
+		l.call(home, s, c.Key, hits, time.Now())
+	}
 }
 
 // Stop ends the clients and returns when every call has its answer.
@@ -139,7 +156,7 @@ func (l *Load) client(ctx context.Context, home int, r *rand.Rand) {
 		key := s.pick(r)
 		if l.open.TryAcquire(1) {
 			l.wg.Go(func() {
-				l.call(home, s, key, due)
+				l.call(home, s, key, 1, due)
 				l.open.Release(1)
 			})
 		} else {
@@ -152,16 +169,17 @@ func (l *Load) client(ctx context.Context, home int, r *rand.Rand) {
 func (l *Load) at(t time.Time) int64 { return l.origin.UnixNano() + int64(t.Sub(l.origin)) }
 
 // Ask sends one request now, by a client whose home is a node, and returns its answer.
-func (l *Load) Ask(home int, s *Stream, key string) Call { return l.call(home, s, key, time.Now()) }
+func (l *Load) Ask(home int, s *Stream, key string) Call { return l.call(home, s, key, 1, time.Now()) }
 
 // call asks the home node, then the others while they say that they cannot answer.
-func (l *Load) call(home int, s *Stream, key string, due time.Time) Call {
+func (l *Load) call(home int, s *Stream, key string, hits int64, due time.Time) Call {
 	ctx, cancel := context.WithDeadline(context.Background(), due.Add(Deadline))
 	defer cancel()
 	req := &weirv1.CheckRequest{Domain: l.cfg.Domain, Attributes: []*weirv1.Attribute{{Key: "user", Value: key}, {Key: "path", Value: "/" + s.Name}}}
+	req.Hits = uint32(hits)
 	c := Call{Stream: s.Name, Key: key, Home: home, Due: l.at(due), Sent: l.Now()}
 	for i := range l.conns {
-		e := oracle.Event{Limit: s.Name, Key: key, N: 1, Send: l.Now()}
+		e := oracle.Event{Limit: s.Name, Key: key, N: hits, Send: l.Now()}
 		r, err := weirv1.NewLimiterClient(l.conns[(home+i)%len(l.conns)]).Check(ctx, req)
 		e.Recv = l.Now()
 		c.Done, c.Answered, c.Error = e.Recv, err == nil, ""

@@ -16,6 +16,8 @@ type Stream struct {
 	Weight int     // share of all requests
 	Keys   int     // different ones
 	Skew   float64 // the key of rank r is asked for in proportion to 1/r^Skew; 0 = all alike
+	// Callers ask by their own schedules, beside the random requests.
+	Callers []oracle.Caller
 
 	sums []float64 // of the keys' shares
 }
