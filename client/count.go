@@ -6,8 +6,8 @@ import (
 )
 
 const (
-	// slotsPerWindow is into how many parts a sliding window divides the hits that the client admits.
-	slotsPerWindow = 32
+	// slotShare is the part of a sliding limit that may share a slot. Those hits come back with the latest of them.
+	slotShare = 0.01
 	// tolerance absorbs the rounding of floats, in hits.
 	tolerance = 1e-6
 )
@@ -150,11 +150,14 @@ func (c *count) take(hits, now float64) {
 		end = c.windowEnd + (math.Floor((now-c.windowEnd)/c.window)+1)*c.window
 	}
 	last := len(c.slots) - 1
-	if last >= 0 && (c.algorithm == "fixed_window" || end-c.slots[last].end < c.window/slotsPerWindow) {
+	switch {
+	case last >= 0 && c.algorithm == "fixed_window":
 		c.slots[last].hits += hits
-		return
+	case last >= 0 && c.slots[last].hits+hits <= c.limit*slotShare:
+		c.slots[last] = slot{end, c.slots[last].hits + hits}
+	default:
+		c.slots = append(c.slots, slot{end, hits})
 	}
-	c.slots = append(c.slots, slot{end, hits})
 }
 
 // describe sets the numbers of a status as they are at now.

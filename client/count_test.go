@@ -69,8 +69,8 @@ func (s *countStep) apply(c *count) [4]float64 {
 }
 
 // seededSteps returns the steps of one key. Its verdicts come from the node's own arithmetic.
-func seededSteps(random *rand.Rand, algorithm limit.Algorithm) (steps []countStep) {
-	l := limit.Limit{Algorithm: algorithm, Count: 2 + random.Int64N(9), Period: time.Minute}
+func seededSteps(random *rand.Rand, algorithm limit.Algorithm, least int64) (steps []countStep) {
+	l := limit.Limit{Algorithm: algorithm, Count: least + random.Int64N(9), Period: time.Minute}
 	if l.Drains() {
 		l.Burst = 2 + random.Int64N(9)
 	}
@@ -106,13 +106,15 @@ func seededSteps(random *rand.Rand, algorithm limit.Algorithm) (steps []countSte
 func writeSteps(t *testing.T) {
 	random := rand.New(rand.NewPCG(7, 9))
 	var text bytes.Buffer
+	var steps []countStep
 	for range 4 {
 		for _, algorithm := range []limit.Algorithm{limit.TokenBucket, limit.LeakyBucket, limit.FixedWindow, limit.SlidingWindow} {
-			for _, s := range seededSteps(random, algorithm) {
-				if err := json.NewEncoder(&text).Encode(s); err != nil {
-					t.Fatal(err)
-				}
-			}
+			steps = append(steps, seededSteps(random, algorithm, 2)...)
+		}
+	}
+	for _, s := range append(steps, seededSteps(random, limit.SlidingWindow, 500)...) { // whose hits share slots
+		if err := json.NewEncoder(&text).Encode(s); err != nil {
+			t.Fatal(err)
 		}
 	}
 	if err := os.WriteFile(stepsFile, text.Bytes(), 0o600); err != nil {
@@ -137,6 +139,29 @@ func TestCountReplaysTheSharedSteps(t *testing.T) {
 		for i, got := range s.apply(&c) {
 			if math.Abs(got-s.Want[i]) > 1e-4 {
 				t.Fatalf("number %d is %v after %s", i, got, line)
+			}
+		}
+	}
+}
+
+// Without a node, no period of a sliding window has more than its count, and a caller 1 % below that is not denied.
+func TestCountKeepsThePromiseOfASlidingWindow(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	for _, most := range []int{20, 100, 1000} {
+		var c count
+		c.renumber("sliding_window", float64(most), 60)
+		var admitted []float64 // of the last period
+		for now := 1.0; now < 400; now += random.ExpFloat64() * 3 / float64(most) {
+			for len(admitted) > 0 && admitted[0] <= now-60 {
+				admitted = admitted[1:]
+			}
+			allowed := c.retryAfter(1, now) == 0
+			if allowed {
+				c.take(1, now)
+				admitted = append(admitted, now)
+			}
+			if len(admitted) > most || (!allowed && len(admitted) < most*99/100) {
+				t.Fatalf("%d of %d hits in the period up to %v s; allowed = %t", len(admitted), most, now, allowed)
 			}
 		}
 	}

@@ -53,7 +53,7 @@ func (o *output) write(last bool) error {
 	large := o.size > 2*o.wholeSize+slackBytes
 	if o.file == nil || o.version != o.versionOfStore() || !last && (large || !o.obsolete.IsZero() && time.Since(o.obsolete) > keepObsolete) {
 		o.abandon()
-		if err := o.begin(); err != nil {
+		if err := o.begin(o.versionOfStore()); err != nil {
 			return err
 		}
 	}
@@ -110,13 +110,13 @@ func (o *output) noteObsolete() {
 }
 
 // begin starts a new file beside the present one.
-func (o *output) begin() error {
+func (o *output) begin(version uint64) error {
 	file, err := os.OpenFile(o.cfg.Path+unfinished, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}
 	o.file, o.buffer, o.unnamed, o.unsynced = file, bufio.NewWriterSize(o.cfg.Keys.Writer(seal.Counts, o), bufferBytes), true, true
-	o.version = o.versionOfStore()
+	o.version = version
 	n, err := o.buffer.WriteString(firstLine(o.version, o.cfg.Cluster()))
 	o.size = int64(n)
 	return err

@@ -314,7 +314,8 @@ type RegionUpdate struct {
 	Series uint32 `protobuf:"varint,2,opt,name=series,proto3" json:"series,omitempty"`
 	// The place in the series, from 0.
 	Number uint64 `protobuf:"varint,3,opt,name=number,proto3" json:"number,omitempty"`
-	// 1: it has old changes, 2: further buckets wait, 4: the sender has lost counts.
+	// 1: it has old changes, 2: further buckets wait, 4: the sender has lost counts,
+	// 8: all nodes of its region read sliding windows as logs.
 	Flags uint32 `protobuf:"varint,4,opt,name=flags,proto3" json:"flags,omitempty"`
 	// When the states were read, in nanoseconds since the Unix epoch.
 	TimeNanos int64 `protobuf:"fixed64,5,opt,name=time_nanos,json=timeNanos,proto3" json:"time_nanos,omitempty"`

@@ -2,7 +2,7 @@
 
 import type { LimitStatus } from "./verdict.js";
 
-const SLOTS_PER_WINDOW = 32; // into which a sliding window divides the hits that the client admits
+const SLOT_SHARE = 0.01; // of a sliding limit; so many hits may share a slot, and come back with the latest of them
 export const TOLERANCE = 1e-6; // hits; it absorbs the rounding of floats
 
 export const isBucket = (algorithm: string): boolean => algorithm === "token_bucket" || algorithm === "leaky_bucket";
@@ -91,7 +91,8 @@ export class Count {
     const [fixed, last] = [this.algorithm === "fixed_window", this.slots[this.slots.length - 1]];
     const windows = Math.floor((now - this.windowEnd) / this.window) + 1;
     const end = fixed && this.windowEnd ? this.windowEnd + windows * this.window : now + this.window;
-    if (last && (fixed || end - last.end < this.window / SLOTS_PER_WINDOW)) last.hits += hits;
+    if (last && fixed) last.hits += hits;
+    else if (last && last.hits + hits <= this.limit * SLOT_SHARE) [last.end, last.hits] = [end, last.hits + hits];
     else this.slots.push({ end, hits });
   }
 

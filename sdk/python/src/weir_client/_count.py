@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 from ._verdict import LimitStatus
 
-SLOTS_PER_WINDOW = 32  # into which a sliding window divides the hits that the client admits
+SLOT_SHARE = 0.01  # of a sliding limit; so many hits may share a slot, and come back with the latest of them
 TOLERANCE = 1e-6  # hits; it absorbs the rounding of floats
 BUCKETS = ("token_bucket", "leaky_bucket")
 
@@ -102,9 +102,11 @@ class Count:
         fixed, end = self.algorithm == "fixed_window", now + self.window
         if fixed and self.window_end:
             end = self.window_end + (math.floor((now - self.window_end) / self.window) + 1) * self.window
-        if self.slots and (fixed or end - self.slots[-1][0] < self.window / SLOTS_PER_WINDOW):
+        if self.slots and fixed:
             end, earlier = self.slots.pop()
             hits += earlier
+        elif self.slots and self.slots[-1][1] + hits <= self.limit * SLOT_SHARE:
+            hits += self.slots.pop()[1]
         self.slots.append((end, hits))
 
     def describe(self, status: LimitStatus, now: float) -> None:

@@ -11,8 +11,8 @@ final class Count {
     /** Absorbs the rounding of floats, in hits. */
     static final double TOLERANCE = 1e-6;
 
-    /** A sliding window divides the hits that the client admits into so many slots. */
-    private static final int SLOTS_PER_WINDOW = 32;
+    /** The part of a sliding limit that may share a slot. Those hits come back with the latest of them. */
+    private static final double SLOT_SHARE = 0.01;
 
     /** Places that the client holds in a concurrency limit. */
     static final class Held {
@@ -31,7 +31,7 @@ final class Count {
 
     /** Hits that come back at once. */
     private static final class Slot {
-        final double end;
+        double end;
         double hits;
 
         Slot(double end, double hits) {
@@ -139,7 +139,10 @@ final class Count {
         double windows = Math.floor((now - windowEnd) / window) + 1;
         double end = fixed && windowEnd > 0 ? windowEnd + windows * window : now + window;
         Slot last = slots.isEmpty() ? null : slots.get(slots.size() - 1);
-        if (last != null && (fixed || end - last.end < window / SLOTS_PER_WINDOW)) {
+        if (last != null && fixed) {
+            last.hits += rest;
+        } else if (last != null && last.hits + rest <= limit * SLOT_SHARE) {
+            last.end = end;
             last.hits += rest;
         } else {
             slots.add(new Slot(end, rest));
