@@ -212,3 +212,20 @@ func TestIntern(t *testing.T) {
 		t.Errorf("an equal rule: %+v, %+v", got, s.Usage())
 	}
 }
+
+// The key is idle from before the edit until several of the new periods have passed.
+func TestAnEditAppliesToAnIdleKey(t *testing.T) {
+	for _, from := range everyAlgorithm[:5] {
+		for _, to := range everyAlgorithm[:5] {
+			s, faster := newStore(), hundred(to)
+			faster.Period = 2 * time.Second
+			take(s, at, key(1), rule(1, hundred(from), 1, bucket.FailLocal), 100)
+			edited := rule(1, faster, 2, bucket.FailLocal)
+			var copied bucket.Status
+			s.Base(&copied, at+seconds(7), &bucket.Charge{Hash: key(1), Rule: edited}, 1)
+			if got := take(s, at+seconds(7), key(1), edited, 1); got.Remaining != 99 || copied.Remaining != 100 {
+				t.Errorf("%v becomes %v: %d remain, and %d in a copy before that hit; want 99 and 100", from, to, got.Remaining, copied.Remaining)
+			}
+		}
+	}
+}

@@ -54,7 +54,7 @@ func (s *Store) Base(status *Status, now int64, c *Charge, n int64) Generation {
 	now = max(now, sl.Last)
 	if _, replaces := rule.Replaces(current); replaces {
 		st, m.Heap = p.Detach(&sl, now)
-		rules.Convert(current, rule, &st, &m, now, s.NewPermit)
+		rules.Convert(current, rule, &st, &m, rules.ConvertsAt(current, rule, sl.Last, now), s.NewPermit)
 		current = rule
 	}
 	current.Limit.Step(status, &st, &m, now, n, false)

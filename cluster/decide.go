@@ -50,10 +50,14 @@ func (n *Node) Decide(ctx context.Context, b *charge.Batch) {
 	r := batches.Get().(*route.Batch)
 	defer batches.Put(r)
 	n.carryOut(ctx, r, r.Take(&n.routing, n.moment(ctx), b, rest))
+	unsure := withheld + r.Unsure()
+	if again := n.reportAhead(ctx, b, rest); len(again) > 0 {
+		n.carryOut(ctx, r, r.Take(&n.routing, n.moment(ctx), b, again))
+	}
 	answered := n.clock.Now()
 	n.denials.record(asked, answered, b, rest)
 	n.learnCounts(n.endOfCall(asked.mono, answered), b, rest)
-	if unsure := withheld + r.Unsure(); unsure > 0 {
+	if unsure > 0 {
 		n.metrics.refundsUnsure.Add(float64(unsure))
 	}
 }

@@ -175,9 +175,8 @@ func denialHolds(now int64, charges []bucket.Charge, statuses []bucket.Status) t
 	holds, denied := charge.RepeatTime, false
 	for i := range charges {
 		c, s, l := &charges[i], &statuses[i], &charges[i].Rule.Limit
-		metered := c.Day != 0 && !s.Allowed            // the owner books each denial
-		waits := c.Extra != nil && c.Extra.MaxWait > 0 // its turn comes within reach before its retry time
-		if metered || waits || c.Intent != bucket.Ask || s.Degraded != 0 || s.Cold || l.Drain || l.Algorithm == bucket.Concurrency {
+		booked := c.Day != 0 && !s.Allowed // the owner books each denial
+		if booked || s.Degraded != 0 || s.Cold || !c.Traits().Within(bucket.RepeatTraits) {
 			return 0
 		}
 		// A denial starts a block unless one is running. Only a block that outlasts the window shows in the retry time.

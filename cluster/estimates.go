@@ -59,6 +59,43 @@ func (n *Node) estimate(m eventual.Moment, b *charge.Batch, places []int32) []in
 	return rest
 }
 
+// reportAhead reports the unsent hits of the buckets that have denied items at some places of a batch, and returns the
+// places that are to be asked again. Their owners did not know those hits, so the retry times are too short.
+func (n *Node) reportAhead(ctx context.Context, b *charge.Batch, places []int32) (again []int32) {
+	var reports []bucket.Charge
+	for _, i := range places {
+		it := &b.Items[i]
+		if !it.MayEstimate || it.Allowed || it.Err != nil {
+			continue
+		}
+		for j := it.First; j < it.End; j++ {
+			reports = n.estimates.table.TakeReportOf(reports, &b.Charges[j])
+		}
+		if len(reports) > 0 { // a later item may have the same bucket
+			again = append(again, i)
+		}
+	}
+	if len(reports) == 0 {
+		return nil
+	}
+	byOwner := n.batchesByOwner(reports)
+	sent := make(chan struct{}, len(byOwner))
+	for _, ofOwner := range byOwner {
+		n.wg.Go(func() { // a report outlasts the check, or its hits would be lost
+			n.sendReports(context.WithoutCancel(ctx), ofOwner)
+			sent <- struct{}{}
+		})
+	}
+	for range byOwner {
+		select {
+		case <-sent:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+	return again
+}
+
 // endOfCall describes a call to owners that ends now.
 func (n *Node) endOfCall(began time.Duration, now int64) eventual.Call {
 	return eventual.Call{Moment: eventual.Moment{Now: now, Members: int64(max(len(n.Table().Members), 1))}, Began: began}

@@ -13,7 +13,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/cluster/peer"
 	"github.com/weir-io/weir/internal/base/clock"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/ring"
@@ -125,10 +124,7 @@ func TestDrainThatHangsAtTheLeaderFailsInTime(t *testing.T) {
 		began, table := time.Now(), ring.Empty(1)
 		table.Members = []ring.Member{{ID: "n1", Boot: 1, State: ring.Up}, {ID: "n2", Boot: 1, State: ring.Up}}
 		log := hangingLog{deposedLog{notices: began.Add(1500 * time.Millisecond)}}
-		n, err := New(Config{
-			Self: table.Members[0], Identity: new(peer.Identity), Store: bucket.NewStore(bucket.Config{}), Clock: clock.NewSystem(),
-			Log: log, Founder: log, Proposer: log,
-		})
+		n, err := New(Config{Self: table.Members[0], Store: bucket.NewStore(bucket.Config{}), Clock: clock.NewSystem(), Log: log, Founder: log, Proposer: log})
 		if err != nil {
 			t.Fatal(err)
 		}

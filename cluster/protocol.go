@@ -20,11 +20,10 @@ func (n *Node) Protocol() uint32 {
 func (n *Node) GreetedProtocol() uint32 {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.greetedProtocolLocked()
+	return n.greetedProtocolLocked(n.cfg.Identity.Speaks().Newest)
 }
 
-func (n *Node) greetedProtocolLocked() uint32 {
-	common := n.cfg.Identity.Speaks().Newest
+func (n *Node) greetedProtocolLocked(common uint32) uint32 {
 	for _, p := range n.peers {
 		if agreed := p.Protocol(); agreed != 0 {
 			common = min(common, agreed)

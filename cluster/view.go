@@ -141,7 +141,7 @@ func (n *Node) meetLocked(v *view) {
 		}
 	}
 	n.peers = peers
-	n.cfg.Store.SetTwoWindows(n.greetedProtocolLocked() < format.WindowLogs)
+	n.cfg.Store.SetTwoWindows(n.greetedProtocolLocked(format.NewestProtocol) < format.WindowLogs)
 	targets := make([]control.Target, 0, len(wanted))
 	for id, m := range wanted {
 		t := control.Target{Process: event.Process{ID: id, Boot: m.Boot}, Addr: m.PeerAddr}

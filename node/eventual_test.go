@@ -2,7 +2,9 @@ package node_test
 
 import (
 	"fmt"
+	"math"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -20,6 +22,8 @@ const (
 policies:
   - {name: user, key: [user], consistency: eventual, limits: [{algorithm: fixed_window, rate: 600/d}]}
   - {name: login, key: [login], consistency: eventual, limits: [{algorithm: fixed_window, rate: 5/d}]}
+  - {name: bytes, key: [bytes], consistency: eventual, limits: [{algorithm: fixed_window, rate: 1000000000000/d}]}
+  - {name: paced, key: [paced], consistency: eventual, limits: [{rate: 1/s, burst: 600}]}
   - {name: tenant, key: [tenant], limits: [{algorithm: fixed_window, rate: 600/d}]}
 `
 	eventualLimit = 600
@@ -165,6 +169,43 @@ func TestANodeThatStopsReportsItsEstimatedHits(t *testing.T) {
 		}
 		if used != sent.Load() {
 			c.t.Errorf("the owners have %d hits, want %d", used, sent.Load())
+		}
+	})
+}
+
+// The hits of one report are bounded, like those of a check.
+func TestEventualLimitsKeepLargeCosts(t *testing.T) {
+	inEventualCluster(t, func(c eventualCluster) {
+		for key := range 4 { // some have another owner
+			passed := 0
+			for range 70 {
+				for range 16 {
+					if c.check(c.Nodes[0], "bytes", key, func(r *weirv1.CheckRequest) { r.Hits = 1_000_000_000 }).GetAllowed() {
+						passed++
+					}
+				}
+				time.Sleep(30 * time.Millisecond)
+			}
+			if passed < 1000 || passed > 1050 {
+				c.t.Errorf("key %d: %d checks passed, want 1,000 to 1,050", key, passed)
+			}
+		}
+	})
+}
+
+func TestAnEventualLimitAdmitsACallerAtItsRetryTime(t *testing.T) {
+	inEventualCluster(t, func(c eventualCluster) {
+		for key := range 6 { // some have another owner
+			one := &weirv1.CheckRequest{Domain: "api", Attributes: []*weirv1.Attribute{{Key: "paced", Value: fmt.Sprint(key)}}}
+			got, err := c.Nodes[0].Limiter.CheckBatch(c.t.Context(), &weirv1.CheckBatchRequest{Requests: slices.Repeat([]*weirv1.CheckRequest{one}, 620)})
+			if err != nil {
+				c.t.Fatal(err)
+			}
+			wait := time.Duration(math.Ceil(got.GetResponses()[619].GetRetryAfter() * 1e9))
+			time.Sleep(wait)
+			if next := c.check(c.Nodes[0], "paced", key); !next.GetAllowed() {
+				c.t.Errorf("key %d after %v: %v", key, wait, next)
+			}
 		}
 	})
 }

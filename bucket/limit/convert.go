@@ -69,6 +69,18 @@ func (l *Limit) Convert(old *Limit, how Carry, st *State, m *Place, now int64, p
 	return true
 }
 
+// RefillsSooner reports whether hits come back sooner under l than under old. It is false for months, years, balances and
+// permits, whose hits do not come back because time has passed since a charge.
+func (l *Limit) RefillsSooner(old *Limit, now int64) bool {
+	switch {
+	case l.Calendar >= Month || old.Calendar >= Month || l.Window(now) == 0:
+		return false
+	case l.drains() && old.drains():
+		return old.Count > 0 && mul(uint64(l.Count), uint64(old.Period)).cmp(mul(uint64(old.Count), uint64(l.Period))) > 0
+	}
+	return l.Window(now) < old.Window(now)
+}
+
 // sameShape reports whether a state of a is one of b as it stands.
 func sameShape(a, b *Limit) bool {
 	if a.shut() || b.shut() {

@@ -52,7 +52,7 @@ func (b *Batch) allowWait(by issuer, v *Verdict) {
 }
 
 // plainPace reports whether a charge of a token or leaky bucket depends on nothing but its own bucket's backlog.
-func plainPace(c *bucket.Charge) bool { return !c.Rule.Global && c.Leave == 0 }
+func plainPace(c *bucket.Charge) bool { return c.Traits().Within(bucket.TurnTraits) }
 
 // canBook reports whether one policy has all the enforcing token buckets, leaky buckets and permits of a request. A turn
 // or a permit that waited in another policy would stall the other keys that share it.

@@ -74,6 +74,7 @@ type Rule struct {
 	scaled atomic.Pointer[Rule] // the rule under the last factor
 
 	otherForm atomic.Pointer[Rule] // see InForm
+	traits    atomic.Uint32        // 0 until Traits is called
 
 	known atomic.Pointer[Numbered] // the number a store last knew the rule by
 }
@@ -134,6 +135,15 @@ func (r *Rule) carryFrom(old *Rule) limit.Carry {
 		return limit.Additive
 	}
 	return r.Carry
+}
+
+// ConvertsAt returns the time as of which a bucket changes its rule, if it was last charged at last. A rule does not say when
+// it was edited. One that refills sooner therefore runs from that charge, or an idle key would go on at the old rate.
+func ConvertsAt(from, to *Rule, last, now int64) int64 {
+	if to.Limit.RefillsSooner(&from.Limit, now) && from.Terms.Extra == to.Terms.Extra {
+		return last
+	}
+	return now
 }
 
 // Convert makes a state that from has kept one that to decides by, and reports whether memory has room for that. If an extra

@@ -18,6 +18,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/bucket/limit"
+	"github.com/weir-io/weir/internal/base/bounds"
 	"github.com/weir-io/weir/internal/limiter/charge"
 )
 
@@ -68,7 +69,8 @@ func (e *entry) hold(m Moment, c *bucket.Charge, status *bucket.Status) bool {
 	l := &c.Rule.Limit
 	most := l.Most()
 	left := e.left(m.Now, most)
-	if left < leastPerMember*m.Members || c.Hits > max(1, left/(allowanceDivisor*m.Members))-e.unconfirmed {
+	allowance := min(max(1, left/(allowanceDivisor*m.Members)), bounds.MaxHits) // one report carries no more
+	if left < leastPerMember*m.Members || c.Hits > allowance-e.unconfirmed {
 		return false
 	}
 	e.rule = c.Rule
@@ -107,8 +109,7 @@ func (e *entry) learn(call Call, c *bucket.Charge, status *bucket.Status, err er
 // applies reports whether the table may hold the bucket of a charge. A document cannot combine eventual consistency with the
 // kinds of limits that are left out here, but a client's record can change its limits.
 func applies(c *bucket.Charge, members int64) bool {
-	l := &c.Rule.Limit
-	return c.Eventual && l.Most() >= leastPerMember*members && l.Block == 0 && !l.IsBalance()
+	return c.Eventual && c.Rule.Limit.Most() >= leastPerMember*members && c.Traits().Within(bucket.EventualTraits)
 }
 
 // Admit lets the charges of one plain check pass and sets their statuses, or reports false and changes no count.

@@ -1,6 +1,7 @@
 package eventual
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/weir-io/weir/bucket"
@@ -89,13 +90,29 @@ func (t *Table) TakeReports(reports []bucket.Charge) []bucket.Charge {
 		s := &t.shards[i]
 		s.mu.Lock()
 		for _, at := range s.due {
-			e := s.entry(at)
-			key := s.sets[at.set].names[at.slot].Xor(e.rule.Hash)
-			reports = append(reports, bucket.Charge{Hash: key, Rule: e.rule, Hits: e.unsent, Intent: bucket.Report})
-			e.unsent = 0
+			reports = append(reports, s.takeReport(at))
 		}
 		s.due = s.due[:0]
 		s.mu.Unlock()
 	}
 	return reports
+}
+
+// TakeReportOf is TakeReports for the bucket of one charge.
+func (t *Table) TakeReportOf(reports []bucket.Charge, c *bucket.Charge) []bucket.Charge {
+	s := t.lock(c)
+	defer s.mu.Unlock()
+	at, ok := s.find(c)
+	if !ok || s.entry(at).unsent == 0 {
+		return reports
+	}
+	s.due = slices.DeleteFunc(s.due, func(due place) bool { return due == at })
+	return append(reports, s.takeReport(at))
+}
+
+func (s *shard) takeReport(at place) bucket.Charge {
+	e := s.entry(at)
+	key, hits := s.sets[at.set].names[at.slot].Xor(e.rule.Hash), e.unsent
+	e.unsent = 0
+	return bucket.Charge{Hash: key, Rule: e.rule, Hits: hits, Intent: bucket.Report}
 }

@@ -48,42 +48,41 @@ func (r *reader) checkEventual(d *Document) {
 
 // whyNotEventual says why only owners may decide for a policy, or returns "" if any node may.
 func whyNotEventual(p *Policy) string {
-	switch {
-	case p.Meter != nil:
-		return "meter needs each decision, since the ledger could not mark the hits that a crash loses before their report"
-	case p.Borrow != nil || p.Lends:
-		return "borrowing needs each decision, since a cap lends only the room that it has at that moment"
-	case p.PartitionMode == bucket.PartitionStrict:
-		return "partition_mode strict admits nothing without the owner"
-	case p.FailMode == bucket.FailClosed:
-		return "fail_mode closed must deny while the owner is down, which the asked node would notice too late"
-	case p.ColdStart == bucket.ColdEmpty:
-		return "cold_start empty must deny a key whose count is lost, which only its owner knows"
-	case p.LeaveFree != nil:
-		return "leave_free needs each decision, since other requests could spend the reserve"
-	case p.Adapt != nil:
-		return "adapt needs each decision, since only the owner applies the current factor"
-	case p.Global:
-		return "global limits are eventual between regions already, and the two excesses would add up"
+	if t := p.traits(); !t.Within(bucket.EventualTraits) {
+		return reasonOf(t)
 	}
 	for i := range p.Limits {
-		if why := whyLimitNotEventual(&p.Limits[i].Numbers); why != "" {
-			return fmt.Sprintf("limit %q %s", p.Limits[i].Name, why)
+		if t := p.Limits[i].traits(); !t.Within(bucket.EventualTraits) {
+			return fmt.Sprintf("limit %q %s", p.Limits[i].Name, reasonOf(t))
 		}
 	}
 	return ""
 }
 
-func whyLimitNotEventual(l *bucket.Limit) string {
-	switch {
-	case l.IsBalance():
-		return "is a prepaid balance, which must not be overspent"
-	case l.Algorithm == bucket.Concurrency:
-		return "counts permits, which only their owner can give"
-	case l.Algorithm == bucket.LeakyBucket:
-		return "is a leaky_bucket, whose owner gives each request its turn"
-	case l.Block > 0:
-		return "has a block, which the other nodes would not enforce"
+// ownersReasons say why a trait of a policy or of a limit needs the owner.
+var ownersReasons = []struct {
+	trait  bucket.Traits
+	reason string
+}{
+	{bucket.TraitMetered, "meter needs each decision, since the ledger could not mark the hits that a crash loses before their report"},
+	{bucket.TraitBorrows, "borrowing needs each decision, since a cap lends only the room that it has at that moment"},
+	{bucket.TraitStrict, "partition_mode strict admits nothing without the owner"},
+	{bucket.TraitFailsClosed, "fail_mode closed must deny while the owner is down, which the asked node would notice too late"},
+	{bucket.TraitStartsEmpty, "cold_start empty must deny a key whose count is lost, which only its owner knows"},
+	{bucket.TraitLeavesFree, "leave_free needs each decision, since other requests could spend the reserve"},
+	{bucket.TraitAdaptive, "adapt needs each decision, since only the owner applies the current factor"},
+	{bucket.TraitGlobal, "global limits are eventual between regions already, and the two excesses would add up"},
+	{bucket.TraitBalance, "is a prepaid balance, which must not be overspent"},
+	{bucket.TraitPermits, "counts permits, which only their owner can give"},
+	{bucket.TraitPaced, "is a leaky_bucket, whose owner gives each request its turn"},
+	{bucket.TraitBlocks, "has a block, which the other nodes would not enforce"},
+}
+
+func reasonOf(t bucket.Traits) string {
+	for _, r := range ownersReasons {
+		if t&r.trait != 0 {
+			return r.reason
+		}
 	}
-	return ""
+	return "has a feature that only the owner of a key can apply"
 }

@@ -73,7 +73,7 @@ func (w *watcher) Decide(ctx context.Context, b *charge.Batch) {
 // lasts reports whether a denial holds for all callers until its retry time. A release ends that of a concurrency limit.
 func lasts(c *bucket.Charge, s *bucket.Status) bool {
 	byCount := s.Degraded != bucket.Closed && s.Degraded != bucket.Memory
-	return byCount && s.RetryAfter > 0 && s.RetryAfter != bucket.Never && !c.Shadow && c.Leave == 0 && c.Rule.Limit.Algorithm != bucket.Concurrency
+	return byCount && s.RetryAfter > 0 && s.RetryAfter != bucket.Never && c.Traits().Within(bucket.LastingTraits)
 }
 
 // find returns the denial of a charge's bucket and its place, or nil twice.
