@@ -129,7 +129,7 @@ func startMemberWith(t testing.TB, id, cluster string, c clock.Clock, memory int
 	return startMemberAs(t, self, c, memory)
 }
 
-func startMemberAs(t testing.TB, self *peer.Identity, c clock.Clock, memory int64) *member {
+func startMemberAs(t testing.TB, self *peer.Identity, c clock.Clock, memory int64, changes ...func(*Config)) *member {
 	t.Helper()
 	id, cluster := self.Process.ID, self.ClusterID()
 	listener, err := peer.Listen("127.0.0.1:0", self)
@@ -139,7 +139,7 @@ func startMemberAs(t testing.TB, self *peer.Identity, c clock.Clock, memory int6
 	addr := listener.Addr().String()
 	m := &member{listener: listener}
 	log := quietLog{cluster, id, &m.transfers}
-	node, err := New(Config{
+	cfg := Config{
 		Self:       ring.Member{ID: id, Boot: 1, PeerAddr: addr, GRPCAddr: addr, HTTPAddr: addr, State: ring.Up},
 		GossipAddr: "127.0.0.1:0", Voters: 1,
 		ForwardTimeout: forwardTimeout(),
@@ -152,7 +152,11 @@ func startMemberAs(t testing.TB, self *peer.Identity, c clock.Clock, memory int6
 			return Policies{}
 		},
 		Logger: slog.New(slog.NewTextHandler(testWriter{t}, &slog.HandlerOptions{Level: slog.LevelDebug})).With("node", id),
-	})
+	}
+	for _, change := range changes {
+		change(&cfg)
+	}
+	node, err := New(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}

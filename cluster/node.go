@@ -235,9 +235,13 @@ func (n *Node) Ready() error {
 		}
 		old = cmp.Or(g.OldRelease(), g.OtherKeys())
 	}
-	switch v := n.view.Load(); {
-	case v.Self != ring.None:
+	v := n.view.Load()
+	if v.Self != ring.None {
 		return n.policyConflict()
+	}
+	switch incompatible := n.Incompatible(); {
+	case incompatible != nil:
+		return incompatible
 	case n.founder == nil:
 		return errors.New("the node is starting")
 	case old != nil:
@@ -258,7 +262,7 @@ func (n *Node) Ready() error {
 // Warning returns what an operator should know of a node that is ready, nil if there is nothing.
 func (n *Node) Warning() error {
 	if g := n.gossip.Load(); g != nil {
-		return cmp.Or(g.Stranded(), g.Misled(), n.noLeader())
+		return cmp.Or(n.Incompatible(), g.Stranded(), g.Misled(), n.noLeader())
 	}
 	return nil
 }
@@ -266,7 +270,8 @@ func (n *Node) Warning() error {
 // CanAnswer returns nil if the node should answer checks, else the error of Ready. A node answers
 // if it is ready, or if it has a table and has seen no leader for some time. In the second case it decides
 // on its right, degraded, until a leader gives it its rows again. That includes a node which left the table
-// at its last stop, unless its log says that it was removed from the cluster.
+// at its last stop, unless its log says that it was removed from the cluster. It excludes a node that others refuse for
+// its release, because they go on admitting the whole limit.
 func (n *Node) CanAnswer() error {
 	err := n.Ready()
 	if err == nil {
@@ -281,6 +286,9 @@ func (n *Node) CanAnswer() error {
 		return err
 	}
 	if time.Since(n.began)-time.Duration(n.led.Load()) < leaderless {
+		return err
+	}
+	if _, refused := errors.AsType[*peer.MismatchError](err); refused {
 		return err
 	}
 	if v.Named == ring.None {

@@ -93,10 +93,16 @@ func (n *Node) watchOneWayPeers(ctx context.Context) {
 		for p, addr := range n.oneWay.overdue(responds) {
 			probes.Go(func() {
 				err := n.pingAt(ctx, p, addr)
-				if err != nil && ctx.Err() == nil {
-					n.log.Warn(condition.CannotDial, "peer", p.ID, "addr", addr, "err", err,
-						condition.While(func() bool { return n.oneWay.has(p) }), condition.Alert("PeerUnreachable"))
+				if err == nil || ctx.Err() != nil {
+					return
 				}
+				lasts := condition.While(func() bool { return n.oneWay.has(p) })
+				if known := n.peer(p.ID); known != nil && known.Mismatch() != nil {
+					n.log.Warn("peer runs an incompatible release", "peer", p.ID, "addr", addr, "reason", known.Mismatch(),
+						lasts, condition.Alert("PeerUnreachable"))
+					return
+				}
+				n.log.Warn(condition.CannotDial, "peer", p.ID, "addr", addr, "err", err, lasts, condition.Alert("PeerUnreachable"))
 			})
 		}
 	})

@@ -63,7 +63,12 @@ func (n *Node) Hears(id string) bool {
 }
 
 // WhyNoLeader says which voters are missing for an election, whether waiting will help, and what to do.
-func (n *Node) WhyNoLeader() string { return n.voters().NoLeader() }
+func (n *Node) WhyNoLeader() string {
+	if err := n.Incompatible(); err != nil {
+		return err.Error()
+	}
+	return n.voters().NoLeader()
+}
 
 // noLeader returns an error with WhyNoLeader if this node knows no leader, else nil.
 func (n *Node) noLeader() error {

@@ -64,6 +64,11 @@ func (s *Store) noLeader(ctx context.Context, cause error) error {
 		return err
 	}
 	defer s.work.Done()
+	if s.cfg.Incompatible != nil {
+		if err := s.cfg.Incompatible(); err != nil {
+			return fmt.Errorf("%w: %w", ErrNoLeader, err)
+		}
+	}
 	servers, err := s.Servers()
 	if err != nil {
 		return errors.Join(ErrNoLeader, err)

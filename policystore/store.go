@@ -89,6 +89,9 @@ type Config struct {
 	// Protocol returns the newest peer protocol that all members speak. A document that the nodes of an
 	// older one would misread is refused. nil = that of this release.
 	Protocol func() uint32
+	// Incompatible returns an error if this node has no leader because other nodes refuse its release. It must not block.
+	// nil = none does.
+	Incompatible func() error
 	// Abstains reports whether another node that answers is known to give no vote, because it has lost its log, or
 	// because its log says that it has passed its vote on. It must not block. nil = none is known.
 	Abstains func(nodeID string) (emptied, resigned bool)

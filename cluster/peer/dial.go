@@ -2,6 +2,7 @@ package peer
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"sync/atomic"
@@ -26,17 +27,26 @@ const maxAnswer = 1 << 20
 // Dial returns a connection for calls to a process of another node, which is made when it is first
 // used. It is retried at least every 500 ms: gRPC's own back-off grows to minutes.
 func (i *Identity) Dial(to event.Process, addr string) (*grpc.ClientConn, error) {
-	return i.dialCalls(to, addr, new(atomic.Uint32))
+	return i.dialCalls(to, addr, new(greetings))
 }
 
-// dialCalls is Dial. Each greeting stores the version of the protocol that was agreed on.
-func (i *Identity) dialCalls(to event.Process, addr string, protocol *atomic.Uint32) (*grpc.ClientConn, error) {
+// greetings holds what the greetings of a process have shown.
+type greetings struct {
+	agreed   atomic.Uint32                 // see Peer.Protocol
+	mismatch atomic.Pointer[MismatchError] // see Peer.Mismatch
+}
+
+// dialCalls is Dial. Each greeting stores its result in greeted.
+func (i *Identity) dialCalls(to event.Process, addr string, greeted *greetings) (*grpc.ClientConn, error) {
 	conn, err := netstack.NewGRPCClient("passthrough:///"+addr,
 		grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithNoProxy(),
 		grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
 			c, agreed, err := i.connect(ctx, addr, to, forCalls)
 			if err == nil {
-				protocol.Store(agreed)
+				greeted.agreed.Store(agreed)
+				greeted.mismatch.Store(nil)
+			} else if mismatch, ok := errors.AsType[*MismatchError](err); ok {
+				greeted.mismatch.Store(mismatch)
 			}
 			return c, err
 		}),

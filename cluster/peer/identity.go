@@ -177,7 +177,11 @@ func (i *Identity) greet(c net.Conn, to event.Process, p purpose) (theirs string
 	}
 	there := process(out.GetReceiver())
 	i.meet(cluster, out.GetClusterId())
-	switch {
+	// The release of a node that was not meant, or that belongs to another cluster, does not matter.
+	isMeant := means(event.Process{ID: to.ID}, there) && !differ(cluster, out.GetClusterId())
+	switch mismatch := i.mismatchIn(&out); {
+	case mismatch != nil && isMeant:
+		return "", 0, fmt.Errorf("%w: %w", errRefused, mismatch)
 	case out.GetRefused() == needsTLS:
 		return "", 0, errNeedsTLS
 	case out.GetRefused() != "":
@@ -234,8 +238,7 @@ func (i *Identity) refusal(in *weirv1.HelloRequest, out *weirv1.HelloResponse) e
 	case from.ID == "":
 		return errors.New("the greeting names no node")
 	case out.GetProtocol() == 0:
-		return fmt.Errorf("%s speaks peer protocol %s, %s speaks %s: upgrade through a release that speaks with both, "+
-			"or stop all nodes and upgrade them together", from.ID, offered(in), self.ID, i.Speaks())
+		return i.mismatchRefusal(from.ID, offered(in))
 	case in.GetRingHash() != ring.SettingsHash():
 		return fmt.Errorf("%s places partitions by other settings than %s: run the same build", from.ID, self.ID)
 	case differ(in.GetClusterId(), cluster):

@@ -73,7 +73,7 @@ type Peer struct {
 	out     *outbox
 	sender  *sender
 	calls   atomic.Pointer[grpc.ClientConn]
-	agreed  atomic.Uint32         // see Protocol
+	greeted greetings
 	known   atomic.Pointer[State] // nil before the first answer or failure
 	heard   atomic.Int64          // when the newest answer came, nanoseconds since begun; 0 = never
 	begun   time.Time
@@ -99,7 +99,7 @@ func Start(cfg Config) (*Peer, error) {
 	// Frame numbers must rise over all outboxes of this process for one receiver.
 	last := wire.Number(time.Since(cfg.Began).Microseconds())
 	p := &Peer{cfg: cfg, log: cfg.Logger, out: newOutbox(cfg.Began, last, cfg.Sent), begun: time.Now()}
-	calls, err := cfg.Self.dialCalls(cfg.Process, cfg.Addr, &p.agreed)
+	calls, err := cfg.Self.dialCalls(cfg.Process, cfg.Addr, &p.greeted)
 	if err != nil {
 		return nil, err
 	}
@@ -375,7 +375,7 @@ func (p *Peer) learn(now State) {
 // redial makes the connections anew: one that was cut may hang for minutes.
 func (p *Peer) redial() {
 	p.sender.cut()
-	calls, err := p.cfg.Self.dialCalls(p.cfg.Process, p.cfg.Addr, &p.agreed)
+	calls, err := p.cfg.Self.dialCalls(p.cfg.Process, p.cfg.Addr, &p.greeted)
 	if err != nil {
 		p.log.Warn("peer cannot be dialled", "err", err, condition.Repeats, condition.Alert("PeerUnreachable"))
 		return

@@ -2,6 +2,7 @@ package peer
 
 import (
 	"errors"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -23,8 +24,8 @@ func testPeersAgreeOnAProtocol(t *testing.T) {
 		{Protocols{3, 3}, Protocols{3, 5}, 3, ""},
 		{Protocols{3, 5}, Protocols{4, 6}, 5, ""},
 		{Protocols{4, 6}, Protocols{3, 5}, 5, ""},
-		{Protocols{3, 3}, Protocols{4, 6}, 0, "n2 speaks peer protocol 3, n1 speaks 4 to 6: upgrade"},
-		{Protocols{5, 6}, Protocols{3, 4}, 0, "n2 speaks peer protocol 5 to 6, n1 speaks 3 to 4: upgrade"},
+		{Protocols{3, 3}, Protocols{4, 6}, 0, "n1 runs a much newer release"},
+		{Protocols{5, 6}, Protocols{3, 4}, 0, "n1 runs a release older than"},
 	} {
 		self, other := identity("n1", "c1"), identity("n2", "c1")
 		self.Protocols, other.Protocols = tt.listener, tt.dialler
@@ -49,5 +50,27 @@ func testPeersAgreeOnAProtocol(t *testing.T) {
 func TestGreetingThatNamesOneProtocol(t *testing.T) {
 	if got, want := offered(&weirv1.HelloRequest{Protocol: 3}), (Protocols{3, 3}); got != want {
 		t.Errorf("a greeting of 6bfe06e offers %s, want %s", got, want)
+	}
+}
+
+func TestRefusalsForTheProtocol(t *testing.T) {
+	self := &Identity{Process: event.Process{ID: "n1"}, Protocols: Protocols{12, 13}}
+	const own = "n2 speaks peer protocol 3 to 11, n1 speaks 12 to 13: n2 runs a release older than v0.10.0, whose nodes cannot run " +
+		"beside those of the new release: upgrade all nodes to v0.10.0 first, or stop all nodes and start them with the new release"
+	if got := self.mismatchRefusal("n2", Protocols{3, 11}).Error(); got != own {
+		t.Errorf("an old node is told %q, want %q", got, own)
+	}
+	older, newer := &MismatchError{Nodes: []string{"n2"}}, &MismatchError{Nodes: []string{"n2"}, Newer: true}
+	for refusal, want := range map[string]*MismatchError{
+		"n1 speaks peer protocol 12, n2 speaks 3: run versions that follow each other":                         older, // v0.2.0
+		"n1 speaks peer protocol 12 to 13, n2 speaks 3 to 11: upgrade through a release that speaks with both": older, // v0.9.0
+		"n1 speaks peer protocol 12 to 13, n2 speaks 14 to 15: n1 runs a release older than v0.12.0":           newer,
+		"n1 places partitions by other settings than n2: run the same build":                                   nil,
+		"": nil,
+	} {
+		got := self.mismatchIn(&weirv1.HelloResponse{Receiver: &weirv1.NodeBoot{NodeId: "n2"}, Refused: refusal})
+		if !reflect.DeepEqual(got, want) {
+			t.Errorf("%q: got %v, want %v", refusal, got, want)
+		}
 	}
 }

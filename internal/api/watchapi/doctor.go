@@ -19,9 +19,11 @@ import (
 type DoctorConfig struct {
 	Member fanout.Caller
 	// Quorum says why there is no leader, or that one more failure would lose the quorum.
-	Quorum  func() string
-	Regions func(context.Context, *weirv1.ListRegionsRequest) (*weirv1.ListRegionsResponse, error)
-	Version string
+	Quorum func() string
+	// Incompatible returns an error if the node has no leader because other nodes refuse its release. May be nil.
+	Incompatible func() error
+	Regions      func(context.Context, *weirv1.ListRegionsRequest) (*weirv1.ListRegionsResponse, error)
+	Version      string
 	// Settings are those of the node, without secrets and names.
 	Settings map[string]string
 	Metrics  prometheus.Gatherer
@@ -57,6 +59,9 @@ func (s *Service) Diagnose(ctx context.Context, _ *weirv1.DiagnoseRequest) (*wei
 	return s.cfg.Alerts.Diagnose(ctx, func() alert.Facts {
 		asking.Wait()
 		facts.Quorum = s.cfg.Doctor.Quorum()
+		if s.cfg.Doctor.Incompatible != nil {
+			facts.Incompatible = s.cfg.Doctor.Incompatible()
+		}
 		return facts
 	})
 }

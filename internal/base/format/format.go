@@ -63,6 +63,9 @@ const (
 	NewestProtocol = 13
 )
 
+// OldestRelease is the oldest release whose nodes run beside those of this one.
+const OldestRelease = "v0.10.0"
+
 // The first peer protocols whose nodes know something.
 const (
 	SignedPermits = 4 // they release signed permits

@@ -19,6 +19,8 @@ import (
 type Facts struct {
 	// Quorum says why there is no leader, or that one more failure would lose the quorum.
 	Quorum string
+	// Incompatible is set if this node has no leader because other nodes refuse its release.
+	Incompatible error
 	// Regions says what is wrong with each other region, by its name.
 	Regions map[string]string
 	// LedgerMarked is set if the ledger may lack hits of today or yesterday.
@@ -212,6 +214,8 @@ func nodeOf(p *weirv1.ClusterProblem) string {
 	}
 	return cmp.Or(p.GetLabels()[instance], p.GetLabels()["peer"], p.GetLabels()["member"])
 }
+
+func incompatibleDetail(r *round, _ map[string]string) string { return r.facts.Incompatible.Error() }
 
 func quorumDetail(r *round, _ map[string]string) string { return r.facts.Quorum }
 

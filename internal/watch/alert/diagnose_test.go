@@ -1,6 +1,7 @@
 package alert
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -44,6 +45,21 @@ func TestCausesHideTheirSymptoms(t *testing.T) {
 		}
 		if strings.Join(got, " ") != want {
 			t.Errorf("%s: got %v, want %s", found, got, want)
+		}
+	}
+}
+
+func TestIncompatibleReleaseComesFirst(t *testing.T) {
+	r := &round{facts: Facts{Incompatible: errors.New("b runs an old release")}}
+	problems, _ := r.problems(verdict{})
+	refused := &weirv1.DiagnoseResponse{NodeId: "a", Nodes: []string{"a"}, Missing: []string{"b"}, Problems: ranked(problems)}
+	old := &weirv1.DiagnoseResponse{NodeId: "b", Nodes: []string{"b"}, Missing: []string{"a"}, Leader: "b", Problems: []*weirv1.ClusterProblem{{
+		Name: "WeirTrouble", Troubles: []*weirv1.NodeTrouble{{NodeId: "b", Peer: "a", Message: "silent", Alert: "WeirPeerUnreachable"}},
+	}}}
+	for _, merged := range []*weirv1.DiagnoseResponse{Merge(refused), Merge(old, refused)} {
+		const want = "nodes refuse each other: b runs an old release"
+		if got := merged.GetProblems(); len(got) != 1 || got[0].GetCause() != want {
+			t.Errorf("got %v, want only %q", got, want)
 		}
 	}
 }

@@ -34,7 +34,9 @@ func Merge(views ...*weirv1.DiagnoseResponse) *weirv1.DiagnoseResponse {
 	if len(links) == 0 {
 		links = linkProblems(failingLinks(views, all.GetNodes(), running, troubles), all.GetMissing())
 	}
-	if len(links) > 0 {
+	// The links between incompatible releases fail although the network works.
+	isRefused := slices.ContainsFunc(all.GetProblems(), func(p *weirv1.ClusterProblem) bool { return p.GetName() == incompatibleRelease })
+	if len(links) > 0 && !isRefused {
 		follows := func(p *weirv1.ClusterProblem) bool { return followsFromLinks(p.GetName(), nodeOf(p), running) }
 		all.Problems = append(links, slices.DeleteFunc(all.GetProblems(), follows)...)
 	}

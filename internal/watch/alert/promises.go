@@ -31,7 +31,7 @@ type promise struct {
 
 // promises are what "all is well" means. The last one stands for all rules that the others do not name.
 var promises = []promise{
-	{text: "there is a leader, and every voter and member responds and is ready", rules: "NoLeader NodeDown NodeMissing NotReady LinksFail"},
+	{text: "there is a leader, and every voter and member responds and is ready", rules: "NoLeader NodeDown NodeMissing NotReady LinksFail IncompatibleRelease"},
 	{
 		text: "the cluster survives one more failure", rules: "NoLeader QuorumAtRisk",
 		needs: spareVoters, otherwise: "it has a single node or voter",

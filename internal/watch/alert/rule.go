@@ -129,6 +129,13 @@ func countOldNodes(r *round, v vector) vector {
 	return v
 }
 
+func incompatible(r *round) vector {
+	if r.facts.Incompatible != nil {
+		return vector{"": 0}
+	}
+	return vector{}
+}
+
 func ledgerMarked(r *round) vector {
 	if r.facts.LedgerMarked {
 		return vector{"": 0}

@@ -8,7 +8,8 @@ import "slices"
 // forms of each condition.
 var rules = slices.Concat(criticalRules, warningRules, promiseRules, infoRules)
 
-// doctorRules are evaluated only by [Alerter.Diagnose], because they read too much to be read every few seconds.
+// doctorRules are evaluated only by [Alerter.Diagnose], because they read too much to be read every few seconds, or
+// hold only at a node that has no leader.
 var doctorRules = []rule{{
 	name: "WeirLedgerMarked", severity: warning, page: "quotas.md#when-a-row-is-not-exact",
 	when:    fact(ledgerMarked),
@@ -18,7 +19,19 @@ var doctorRules = []rule{{
 		effect: "Bills for these days may lack hits or settlements, and so be too low or too high.",
 		next:   "Run `weir losses list`, and check your own logs for those times. Then run `weir losses accept`.",
 	},
+}, {
+	name: incompatibleRelease, severity: critical, page: "runbooks.md#incompatible-releases",
+	when:    fact(incompatible),
+	summary: "nodes refuse each other",
+	remedy: remedy{
+		atOnce: true, detail: incompatibleDetail,
+		explains: "NoLeader NodeDown NodeMissing NotReady PeerUnreachable QuorumAtRisk Degraded NodesDisagree ReplicasLag ForwardsSlow",
+		effect:   "A node that could not join gives no verdicts. The other nodes go on, and no data is lost.",
+		next:     "Finish the upgrade in one of those two ways, and keep all data directories. `weir docs upgrading` has the steps.",
+	},
 }}
+
+const incompatibleRelease = "WeirIncompatibleRelease"
 
 // scrapeRules are evaluated only by Prometheus. A pod that is deleted, evicted or pending is no target, so its series
 // up ends and never becomes 0.

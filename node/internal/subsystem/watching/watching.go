@@ -139,7 +139,7 @@ func (w *Watching) Attach(m *member.Member, changes *audit.Recorder) error {
 		Accuracy: w.accuracy, Incidents: w.incidents, Alerts: w.alerts, Recorder: changes, Ledger: w.ledger,
 		Log: m.Store,
 		Doctor: watchapi.DoctorConfig{
-			Member: m.Cluster, Quorum: w.quorum, Regions: w.cfg.Regions,
+			Member: m.Cluster, Quorum: w.quorum, Incompatible: m.Cluster.Incompatible, Regions: w.cfg.Regions,
 			Version: w.cfg.Version, Settings: w.cfg.Settings, Metrics: w.cfg.Metrics,
 		},
 	})
