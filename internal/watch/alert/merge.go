@@ -35,8 +35,7 @@ func Merge(views ...*weirv1.DiagnoseResponse) *weirv1.DiagnoseResponse {
 		links = linkProblems(failingLinks(views, all.GetNodes(), running, troubles), all.GetMissing())
 	}
 	// The links between incompatible releases fail although the network works.
-	isRefused := slices.ContainsFunc(all.GetProblems(), func(p *weirv1.ClusterProblem) bool { return p.GetName() == incompatibleRelease })
-	if len(links) > 0 && !isRefused {
+	if len(links) > 0 && !RefuseEachOther(all) {
 		follows := func(p *weirv1.ClusterProblem) bool { return followsFromLinks(p.GetName(), nodeOf(p), running) }
 		all.Problems = append(links, slices.DeleteFunc(all.GetProblems(), follows)...)
 	}
@@ -44,6 +43,14 @@ func Merge(views ...*weirv1.DiagnoseResponse) *weirv1.DiagnoseResponse {
 	sortProblems(all.GetProblems())
 	all.Promises = mergePromises(views, all)
 	return all
+}
+
+// RefuseEachOther reports whether a view is that of a node which others refuse for its release. The others may not list it as
+// a member. A view may be nil.
+func RefuseEachOther(views ...*weirv1.DiagnoseResponse) bool {
+	return slices.ContainsFunc(views, func(view *weirv1.DiagnoseResponse) bool {
+		return slices.ContainsFunc(view.GetProblems(), func(p *weirv1.ClusterProblem) bool { return p.GetName() == incompatibleRelease })
+	})
 }
 
 // isDerived reports whether [Merge] makes a problem from the troubles of all views, instead of taking it from one.

@@ -121,7 +121,7 @@ func largestCluster(answers []*weirv1.DiagnoseResponse) (places []int) {
 			first, places = answer, []int{i}
 		}
 	}
-	together := alert.CannotFormCluster(answers)
+	together := alert.CannotFormCluster(answers) || alert.RefuseEachOther(answers...)
 	for i, answer := range answers {
 		if answer == nil || answer == first {
 			continue
