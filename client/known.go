@@ -32,7 +32,7 @@ type knownPolicy struct {
 	seenAt  float64
 	// steps are those of the key's attributes that the client follows.
 	steps map[string]keySteps
-	// undescribed is set if an older node gave the verdict, so that the key is taken to be all attributes.
+	// undescribed is set if the verdict had no description, so that the key is taken to be all attributes.
 	undescribed bool
 	// optional is set once a verdict on a request that fits it has had no policy of its group.
 	optional bool
@@ -148,7 +148,7 @@ func policyOfLimit(r *Request) *knownPolicy {
 	}
 }
 
-// describeByItself stands in for the description that an older node does not give. Each limit is a policy that holds for
+// describeByItself stands in for a description that the node has omitted. Each limit is a policy that holds for
 // exactly the request's attributes.
 func describeByItself(r *Request, v *Verdict) (policies []*weirv1.AppliedPolicy) {
 	var names []string

@@ -375,10 +375,10 @@ func testLocalSettlementAfterItsReport(t *testing.T) {
 	o.awaitLedger(t, "ann", 42)
 }
 
-// A node that gives no description is one of an earlier release.
-func TestLocalAtAnOlderNode(t *testing.T) { bubble.Run(t, testLocalAtAnOlderNode) }
+// A node gives no description if a pattern is not UTF-8.
+func TestLocalWithoutADescription(t *testing.T) { bubble.Run(t, testLocalWithoutADescription) }
 
-func testLocalAtAnOlderNode(t *testing.T) {
+func testLocalWithoutADescription(t *testing.T) {
 	s := startServer(t, answer(&weirv1.CheckResponse{
 		Reason: weirv1.Reason_REASON_LIMITED, Policy: "p", LimitName: "l", Algorithm: weirv1.Algorithm_ALGORITHM_TOKEN_BUCKET,
 		Limit: 5, Window: 3600, Reset_: 3600, RetryAfter: 720,

@@ -192,7 +192,7 @@ func TestLaterWindowsOfAnAnchor(t *testing.T) {
 	})
 }
 
-// A node of v0.8.0 skips the anchor, and must not find a valid limit in the other fields.
+// Nodes refuse an algorithm beside an anchor.
 func TestAnAnchorIsSentWithoutAlgorithm(t *testing.T) {
 	sent := (&Request{Limit: &Limit{Algorithm: "fixed_window", Anchor: "first_hit"}}).proto().GetLimit()
 	if sent.GetAlgorithm() != weirv1.Algorithm_ALGORITHM_UNSPECIFIED || sent.GetAnchor() != "first_hit" {

@@ -229,7 +229,7 @@ func (v *Verdict) byOwner() bool { return v.DegradedReason == "cold" || v.Degrad
 func settlement(reservation []byte, costs map[string]float64) *weirv1.SettleRequest {
 	named := &weirv1.SettleCosts{Reservation: reservation, Hits: map[string]uint32{}, Decimals: map[string]float64{}}
 	for name, cost := range costs {
-		if name == "" || cost == math.Trunc(cost) { // hits have no weight, so they are rounded here, also for older nodes
+		if name == "" || cost == math.Trunc(cost) { // hits have no weight, so they are rounded here
 			named.Hits[name] = uint32(math.Ceil(cost))
 		} else {
 			named.Decimals[name] = cost

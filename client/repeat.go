@@ -85,18 +85,9 @@ func (c *Client) settle(ctx context.Context, in *weirv1.SettleRequest, sent *boo
 	return left, withOutcome(err, *sent)
 }
 
-// trySettle makes one attempt of settle. Once the settlement may have arrived, it goes in a form that nodes refuse if they
-// could apply it twice.
-func (c *Client) trySettle(ctx context.Context, first *weirv1.SettleRequest, sent *bool) (left *weirv1.SettleResponse, _ error) {
-	again := &weirv1.SettleRequest{Repeat: first.GetCosts()}
-	if again.Repeat == nil {
-		again.Repeat = &weirv1.SettleCosts{Reservation: first.GetReservation(), Hits: map[string]uint32{"": first.GetHits()}}
-	}
+// trySettle makes one attempt of settle.
+func (c *Client) trySettle(ctx context.Context, in *weirv1.SettleRequest, sent *bool) (left *weirv1.SettleResponse, _ error) {
 	err := c.nodes.DoConnected(ctx, "settle", func(ctx context.Context, conn *grpc.ClientConn) (err error) {
-		in := first
-		if *sent {
-			in = again
-		}
 		left, err = weirv1.NewLimiterClient(conn).Settle(ctx, in)
 		*sent = *sent || transport.BrokeOff(err)
 		return err

@@ -309,20 +309,11 @@ func testNeverSentTwice(t *testing.T) {
 		"reserve": func(c *client.Client) error { return second(c.Reserve(t.Context(), r)) },
 		"report":  func(c *client.Client) error { return second(c.Report(t.Context(), r)) },
 		"refund":  func(c *client.Client) error { return second(c.Refund(t.Context(), r)) },
-		"settle": func(c *client.Client) error {
-			held, err := c.Reserve(t.Context(), r)
-			if err != nil {
-				t.Fatal(err)
-			}
-			return held.Commit(t.Context(), 1)
-		},
 	} {
 		read, hasRead := context.WithCancel(t.Context())
-		dying := startServer(t, func(ctx context.Context, r *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
-			if name != "settle" || !r.GetReserve() {
-				hasRead()
-				<-ctx.Done()
-			}
+		dying := startServer(t, func(ctx context.Context, _ *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
+			hasRead()
+			<-ctx.Done()
 			return &weirv1.CheckResponse{Allowed: true, Reservation: []byte("r")}, nil
 		})
 		context.AfterFunc(read, dying.grpc.Stop)

@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
@@ -117,6 +116,11 @@ func (s *server) CheckStream(stream grpc.BidiStreamingServer[weirv1.CheckStreamR
 				one, err := s.Check(stream.Context(), item)
 				if err != nil {
 					one = &weirv1.CheckResponse{Error: &weirv1.ItemError{Code: int32(status.Code(err)), Message: status.Convert(err).Message()}}
+					for _, detail := range status.Convert(err).Details() {
+						if item, ok := detail.(*weirv1.ItemError); ok {
+							one.Error.Reason = item.GetReason()
+						}
+					}
 				}
 				resp.Responses = append(resp.Responses, one)
 			}
@@ -135,10 +139,7 @@ func (s *server) Release(_ context.Context, r *weirv1.ReleaseRequest) (*weirv1.R
 }
 
 // Settle counts and answers as an empty check does.
-func (s *server) Settle(ctx context.Context, r *weirv1.SettleRequest) (*weirv1.SettleResponse, error) {
-	if r.GetRepeat() != nil { // a node of v0.3.0 finds no reservation in it
-		return nil, status.Error(codes.InvalidArgument, "reservation: is not a reservation of this cluster")
-	}
+func (s *server) Settle(ctx context.Context, _ *weirv1.SettleRequest) (*weirv1.SettleResponse, error) {
 	_, err := s.Check(ctx, &weirv1.CheckRequest{})
 	return &weirv1.SettleResponse{}, err
 }

@@ -94,8 +94,7 @@ func testUnaryReserveIsNotSentTwice(t *testing.T) {
 		t.Errorf("%v with the trailer %v, want it marked as undecided", err, trailer)
 	}
 	broken := startServer(t, refuse(status.Error(codes.Unavailable, "a proxy lost its upstream")))
-	old := startServer(t, refuse(status.Error(codes.Unavailable, "the node is starting: no table yet"))) // as 6bfe06e, without a trailer
-	for addr, want := range map[string]error{starting.Addr: nil, old.addr: nil, deadAddr(t): nil, broken.addr: client.ErrUnknownOutcome} {
+	for addr, want := range map[string]error{starting.Addr: nil, deadAddr(t): nil, broken.addr: client.ErrUnknownOutcome} {
 		spare, calls := startSpare(t)
 		c := dialWith(t, []string{addr, spare.addr}, ownOptions, client.WithTimeout(10*time.Second))
 		_, err := c.Reserve(t.Context(), ask("ann", "/"))

@@ -39,7 +39,7 @@ type Request struct {
 	// Nodes refuse it unless their setting inline_limits is on.
 	Limit *Limit
 	// IdempotencyKey, of at most 255 bytes, lets [Client.Report] and [Client.Refund] be repeated: only the first call
-	// with a key has an effect. Do not use it while a node runs v0.3.0 or earlier, which ignores it.
+	// with a key has an effect.
 	IdempotencyKey string
 	// Age tells [Client.Report] and [Client.Refund] how long ago the hits happened, up to seven days. They then go to the
 	// plan and the window of that time. It needs an IdempotencyKey. Other calls ignore it.
@@ -87,14 +87,13 @@ type Limit struct {
 	Period    time.Duration // how long a permit is held at most, for concurrency
 	Burst     uint64        // of token and leaky buckets; 0 means Count
 	// Anchor is "first_hit" for a fixed_window that begins with the key's first hit, and not on the clock's grid.
-	// Nodes of v0.8.0 and earlier refuse such a limit, and say that its algorithm is missing.
 	Anchor string
 }
 
 // fill writes the limit to a message.
 func (l *Limit) fill(p *weirv1.InlineLimit) {
 	algorithm := weirv1.Algorithm(max(slices.Index(algorithmWords, strings.ToLower(l.Algorithm)), 0))
-	if l.Anchor != "" { // an older node must refuse the limit, since it would ignore the anchor
+	if l.Anchor != "" { // nodes refuse an algorithm beside an anchor
 		algorithm = 0
 	}
 	*p = weirv1.InlineLimit{

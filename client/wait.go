@@ -133,7 +133,7 @@ func (c *Client) wait(ctx context.Context, r Request) (Verdict, *renewal, error)
 	}
 }
 
-// book asks for a turn before the deadline of ctx. While older nodes are members, it makes a plain check.
+// book asks for a turn before the deadline of ctx.
 func (c *Client) book(ctx context.Context, r Request) (Verdict, error) {
 	if err := ctx.Err(); err != nil {
 		return Verdict{}, fmt.Errorf("wait: %w", err)
@@ -160,10 +160,6 @@ func (c *Client) book(ctx context.Context, r Request) (Verdict, error) {
 	r.remembered = c.fallsBack() && c.remembers()
 	asked := c.memory.now()
 	resp, err := c.nodes.Ask(call, "wait", r.proto(), late)
-	if transport.NeedsUpgrade(err) {
-		r.maxWait = 0
-		resp, err = c.nodes.Ask(call, "wait", r.proto(), late)
-	}
 	if r.reservationID != "" && errors.Is(err, ErrUnknownOutcome) {
 		c.cancelBooking(r, ctx.Err() != nil, &answered)
 	}
@@ -236,9 +232,6 @@ func (c *Client) awaitTurn(ctx context.Context, r Request, v *Verdict) (usable b
 		paused, err = c.askPause(call, r, "", 0)
 		return waitError(ctx, err)
 	})
-	if transport.NeedsUpgrade(err) {
-		return true, nil
-	}
 	missed := repeated && time.Since(turn) > latestStart
 	return err == nil && paused == 0 && !missed, err
 }
@@ -286,7 +279,7 @@ func (c *Client) giveBack(ctx context.Context, r Request, v *Verdict) {
 		_, _ = c.settle(back, &weirv1.SettleRequest{Reservation: v.turn}, new(bool))
 	case len(v.reservation) > 0:
 		_, _ = c.settle(back, &weirv1.SettleRequest{Reservation: v.reservation}, new(bool))
-	case v.tookHits(): // a node of v0.5.0 or earlier gives no turn
+	case v.tookHits(): // a request with too many limits gets no turn
 		_, _ = c.Refund(back, r)
 	}
 }

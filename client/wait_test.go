@@ -384,27 +384,3 @@ func testDeadlineOfAWaitIsNotHeldAgainstTheNode(t *testing.T) {
 		t.Errorf("the next check: %v", err)
 	}
 }
-
-// The server knows neither Pause nor Renew, and refuses max_wait as a node does beside an older member.
-func TestWaitAtOlderNodes(t *testing.T) { bubble.Run(t, testWaitAtOlderNodes) }
-
-func testWaitAtOlderNodes(t *testing.T) {
-	s := startServer(t, func(_ context.Context, r *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
-		if r.GetMaxWait() > 0 {
-			return &weirv1.CheckResponse{Error: &weirv1.ItemError{Code: 3, Field: "max_wait", Message: "finish the upgrade first"}}, nil
-		}
-		return &weirv1.CheckResponse{Allowed: true, Wait: 0.001, Permit: []byte("p"), Reset_: 2}, nil
-	})
-	h, err := dial(t, s.addr).WaitAcquire(t.Context(), outgoing(1))
-	if err != nil {
-		t.Fatal(err)
-	}
-	select {
-	case <-h.Lost():
-	case <-time.After(poll.Patience):
-		t.Error("the holder was not told that its permit has expired")
-	}
-	if err := h.Release(); err != nil {
-		t.Error(err)
-	}
-}

@@ -10,7 +10,6 @@ import (
 	"github.com/weir-io/weir/cluster/internal/route"
 	"github.com/weir-io/weir/cluster/internal/skew"
 	"github.com/weir-io/weir/internal/base/clock"
-	"github.com/weir-io/weir/internal/base/format"
 )
 
 // observed returns what pings and checks have shown of the peers.
@@ -37,7 +36,7 @@ func (n *Node) observed() (o core.Observed) {
 		if s := p.State(); s.SaysLeased {
 			o.Leases[p.Process()] = s.Leased
 		}
-		if p.State().Answers && p.Protocol() >= format.HandIn {
+		if p.State().Answers && !n.cfg.withoutHandIn {
 			o.Recalls = append(o.Recalls, p.Process())
 		}
 	}

@@ -3,28 +3,17 @@ package cluster
 import (
 	"context"
 	"time"
-
-	"github.com/weir-io/weir/internal/base/format"
 )
 
 // coldEvery is how often a node counts its cold partitions for its peers. It walks all limits, which is too
 // slow for each ping.
 const coldEvery = 500 * time.Millisecond
 
-// watchCold keeps n.cold up to date until ctx ends, and tells the store which features its peers lack.
+// watchCold keeps n.cold up to date until ctx ends.
 func (n *Node) watchCold(ctx context.Context) {
 	tick := time.NewTicker(coldEvery)
 	defer tick.Stop()
 	for {
-		old, withoutSpans := false, false
-		for _, m := range n.Table().Members {
-			if p := n.peer(m.ID); p != nil && p.Protocol() != 0 {
-				old = old || p.Protocol() < format.FreshStarts
-				withoutSpans = withoutSpans || p.Protocol() < format.Bills
-			}
-		}
-		n.cfg.Store.SetOldPeers(old)
-		n.cfg.Store.SetPeersWithoutSpans(withoutSpans)
 		n.cold.Store(n.Cold(n.cfg.Self.ID))
 		select {
 		case <-tick.C:

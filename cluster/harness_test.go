@@ -17,7 +17,6 @@ import (
 	"github.com/weir-io/weir/cluster/event"
 	"github.com/weir-io/weir/cluster/peer"
 	"github.com/weir-io/weir/internal/base/clock"
-	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/limiter/charge"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/memnet"
@@ -111,8 +110,7 @@ func startMembersWithoutHandIn(t testing.TB, n int) []*member {
 	for i := range members {
 		members[i] = startMemberAs(t, &peer.Identity{
 			Process: event.Process{ID: "n" + strconv.Itoa(i+1), Boot: 1}, ClusterID: func() string { return "c1" },
-			Protocols: peer.Protocols{Oldest: format.OldestProtocol, Newest: format.HandIn - 1},
-		}, c, 64<<20)
+		}, c, 64<<20, func(cfg *Config) { cfg.withoutHandIn = true })
 	}
 	return members
 }

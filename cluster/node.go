@@ -75,6 +75,9 @@ type Config struct {
 	AtRisk func()
 	// Stateless is nil unless the node keeps nothing on disk and still votes. It then ignores Expect.
 	Stateless *stateless.Hooks
+
+	// withoutHandIn is set by tests in which cold partitions must stay cold. The node then asks no peer for copies.
+	withoutHandIn bool
 }
 
 // A Node is one member of a cluster.

@@ -96,13 +96,14 @@ func (n *Node) watchOneWayPeers(ctx context.Context) {
 				if err == nil || ctx.Err() != nil {
 					return
 				}
-				lasts := condition.While(func() bool { return n.oneWay.has(p) })
+				lasts := func() bool { return n.oneWay.has(p) }
 				if known := n.peer(p.ID); known != nil && known.Mismatch() != nil {
 					n.log.Warn("peer runs an incompatible release", "peer", p.ID, "addr", addr, "reason", known.Mismatch(),
-						lasts, condition.Alert("PeerUnreachable"))
+						condition.While(lasts), condition.Alert("PeerUnreachable"))
 					return
 				}
-				n.log.Warn(condition.CannotDial, "peer", p.ID, "addr", addr, "err", err, lasts, condition.Alert("PeerUnreachable"))
+				n.log.Warn(condition.CannotDial, "peer", p.ID, "addr", addr, "err", err,
+					condition.While(lasts), condition.Alert("PeerUnreachable"))
 			})
 		}
 	})

@@ -10,7 +10,7 @@ import (
 
 // Protocol returns the newest version of the peer protocol that all members speak, and all nodes that are
 // joining. Behaviour that came with a version may begin once Protocol has reached it, and ends if an older
-// node comes back. A member whose process has not greeted this one counts as the oldest: it may be of any release.
+// node comes back. A member whose process has not greeted this one counts as the oldest: it may be of the previous release.
 func (n *Node) Protocol() uint32 {
 	spoken, members := n.cfg.Identity.Speaks(), n.Table().Members
 	if len(members) == 0 { // they are not known yet
@@ -21,16 +21,12 @@ func (n *Node) Protocol() uint32 {
 			return spoken.Oldest
 		}
 	}
-	return n.GreetedProtocol()
-}
-
-// GreetedProtocol is Protocol without the members that have not greeted this process, and so get no checks from it.
-func (n *Node) GreetedProtocol() uint32 {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.greetedProtocolLocked(n.cfg.Identity.Speaks().Newest)
+	return n.greetedProtocolLocked(spoken.Newest)
 }
 
+// greetedProtocolLocked returns the newest version, up to common, that all peers speak which have greeted this node.
 func (n *Node) greetedProtocolLocked(common uint32) uint32 {
 	for _, p := range n.peers {
 		if agreed := p.Protocol(); agreed != 0 {

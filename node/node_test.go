@@ -269,20 +269,6 @@ func written(t *testing.T, text string) string {
 	return path
 }
 
-// A new cluster does not know at once that all its members can read such a seed.
-func TestSeedThatOldNodesCannotRead(t *testing.T) {
-	const rest = ", group: g, key: [], limits: unlimited}"
-	for name, policies := range map[string]string{
-		"words":  "{name: a, key: [], limits: Unlimited, cold_start: fresh}",
-		"global": "{name: a, global: true, key: [], limits: [{algorithm: token_bucket, rate: 5/minute}]}",
-		"ties":   `{name: a, match: {referer: "https://*.a.test/*"}` + rest + `, {name: b, match: {referer: "https://*.b.test/*"}` + rest,
-	} {
-		bubble.Subtest(t, name, func(t *testing.T) {
-			wantSeeded(t, "domain: d\npolicies: ["+policies+"]\n", 1)
-		})
-	}
-}
-
 // One file may hold several documents, for a seed as for weir policy apply.
 func TestSeedOfSeveralDocuments(t *testing.T) { bubble.Run(t, testSeedOfSeveralDocuments) }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"time"
 
@@ -60,12 +59,11 @@ func (s *Store) checkAudit(c *Change) Result {
 	return Result{}
 }
 
-// worded returns an entry with the words of its audit record; words may return nil for none. A chain begins
-// only once all members compute it.
+// worded returns an entry with the words of its audit record; words may return nil for none.
 func (s *Store) worded(entry []byte, words func(*state.State) *weirv1.AuditWords) ([]byte, error) {
 	st := s.applied.Load()
 	w := words(st)
-	if w == nil || st.Audit == nil && s.holdsNotesBack() {
+	if w == nil {
 		return entry, nil
 	}
 	w.TimeNanos = cmp.Or(w.GetTimeNanos(), s.cfg.Clock.Now())
@@ -75,32 +73,12 @@ func (s *Store) worded(entry []byte, words func(*state.State) *weirv1.AuditWords
 	return st.WithWords(entry, w)
 }
 
-// holdsNotesBack reports whether a member may not know notes. Once the chain has begun, only a member that says
-// so counts: one that is down must not switch the audit log off.
-func (s *Store) holdsNotesBack() bool {
-	if s.cfg.Kinds == nil {
-		return false
-	}
-	if s.applied.Load().Audit == nil {
-		return len(s.lacking(state.NoteKind)) > 0
-	}
-	for _, known := range s.cfg.Kinds() {
-		if state.Kinds(known)&state.NoteKind == 0 {
-			return true
-		}
-	}
-	return false
-}
-
-// errOldMembers is returned by Note beside nodes of an earlier release.
-var errOldMembers = fmt.Errorf("%w: not every member keeps an audit log", ErrUnknown)
-
 // Note adds a record to the audit chain for a change that is made outside the log. Of r it takes action, object,
 // before, after, reason and outcome, and the actor unless ctx has a principal. It takes no policy version and does
 // not wait for other changes. Unless awaitLeader is set, it fails at once if no leader is known.
 //
-// An error that wraps ErrUnknown says that a member keeps no chain, and ErrAudit that an audit log cannot be
-// written. After any other error the record may or may not have been made.
+// An error that wraps ErrUnknown says that a leader of v0.10.0 has not begun the chain yet, and ErrAudit that an audit
+// log cannot be written. After any other error the record may or may not have been made.
 func (s *Store) Note(ctx context.Context, r chain.Record, awaitLeader bool) error {
 	o := Origin{Actor: r.Actor}
 	takeCaller(ctx, &o)
@@ -115,9 +93,6 @@ func (s *Store) Note(ctx context.Context, r chain.Record, awaitLeader bool) erro
 	if err := s.checkAudit(change).Err(); err != nil {
 		return err
 	}
-	if s.holdsNotesBack() {
-		return errOldMembers
-	}
 	if id, _ := s.Leader(); id == "" && !awaitLeader {
 		return ErrNoLeader
 	}
@@ -127,9 +102,7 @@ func (s *Store) Note(ctx context.Context, r chain.Record, awaitLeader bool) erro
 	}
 	res, err := s.applyAnywhere(ctx, change)
 	giveBack()
-	if err = cmp.Or(err, res.Err()); errors.Is(err, ErrInvalid) { // the leader cannot read a note
-		return errOldMembers
-	}
+	err = cmp.Or(err, res.Err())
 	if err == nil {
 		s.awaitRecord(ctx, res)
 	}
@@ -154,9 +127,6 @@ func (s *Store) takeToken(ctx context.Context, tokens chan struct{}) (giveBack f
 
 // proposeNote appends a note at the leader.
 func (s *Store) proposeNote(ctx context.Context, note *Change) (Result, error) {
-	if s.holdsNotesBack() {
-		return s.applied.Load().Refuse(ErrUnknown, "%v", errOldMembers), nil
-	}
 	answered, err := s.takeToken(ctx, s.notes)
 	if err != nil {
 		return Result{}, err

@@ -4,7 +4,6 @@ import (
 	"context"
 	"strings"
 
-	"github.com/weir-io/weir/internal/policy/document"
 	"github.com/weir-io/weir/internal/security/audit/chain"
 	"github.com/weir-io/weir/policystore/state"
 )
@@ -24,27 +23,13 @@ func (s *Store) ApplyFiles(ctx context.Context, path string, change Change) (Res
 	return s.apply(ctx, change)
 }
 
-// checkByHand refuses, at the node that was asked, a change that claims to be of followed files. It also refuses
-// what checkFollowed does while the leader may be of a release without that check.
-func (s *Store) checkByHand(ctx context.Context, c *Change) Result {
+// checkByHand refuses, at the node that was asked, a change that claims to be of followed files.
+func (s *Store) checkByHand(c *Change) Result {
 	if len(c.Documents) > 0 && ByFiles(c.Actor) {
 		return s.applied.Load().Refuse(ErrInvalid,
 			"an actor that begins with %q stands for followed files: give another", filesActor)
 	}
-	if s.cfg.Followed == nil || s.cfg.Kinds == nil || s.Leading() {
-		return Result{}
-	}
-	leader, _ := s.Leader()
-	if leader == "" || state.Kinds(s.cfg.Kinds()[leader])&state.NoteKind != 0 { // notes came with that check
-		return Result{}
-	}
-	named := Change{Origin: c.Origin, Seed: c.Seed}
-	for _, d := range c.Documents {
-		if doc, err := document.Parse(d.File, []byte(d.Text)); err == nil { // the leader refuses the others
-			named.Documents = append(named.Documents, Document{Domain: doc.Domain})
-		}
-	}
-	return s.checkFollowed(ctx, &named)
+	return Result{}
 }
 
 // checkFollowed refuses a change by hand of a domain that follows files. The documents must name their domains.

@@ -6,13 +6,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"sync/atomic"
 	"testing"
 
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/volume"
-	"github.com/weir-io/weir/policystore/state"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -92,29 +90,4 @@ func testPrincipalsOutliveTheQuorum(t *testing.T) {
 		t.Errorf("a restored cluster says %s to an earlier key, want unknown", got)
 	}
 	restored.mustChange(auth.Change{Action: auth.Bootstrap, Name: "admin"})
-}
-
-func TestOnlyTheFirstPrincipalWaitsForOldMembers(t *testing.T) {
-	bubble.Run(t, testOnlyTheFirstPrincipalWaitsForOldMembers)
-}
-
-func testOnlyTheFirstPrincipalWaitsForOldMembers(t *testing.T) {
-	var old atomic.Bool
-	c := newTestCluster(t)
-	c.kinds = func() map[string]uint64 {
-		if old.Load() {
-			return map[string]uint64{"n2": uint64(state.FirstKinds)}
-		}
-		return nil
-	}
-	n := c.lone("")
-	old.Store(true)
-	put := auth.Change{Action: auth.PutPrincipal, Name: "web", Roles: auth.Reader, Scope: auth.Scope{"shop"}}
-	if _, err := n.ChangePrincipals(within(t, long), Origin{}, &put); !errors.Is(err, ErrUnknown) {
-		t.Errorf("a principal beside an old member: %v, want ErrUnknown", err)
-	}
-	old.Store(false)
-	n.mustChange(put)
-	old.Store(true)
-	n.mustChange(auth.Change{Action: auth.DeletePrincipal, Name: "web"})
 }

@@ -1,7 +1,6 @@
 package policystore
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -83,9 +82,6 @@ func (s *Store) proposeLocal(ctx context.Context, asked *Change) (Result, error)
 	if refused := s.checkStateless(asked); refused.Err() != nil {
 		return refused, nil
 	}
-	if refused := s.checkRemovals(asked); refused.Err() != nil {
-		return refused, nil
-	}
 	change := *asked
 	change.Documents = slices.Clone(asked.Documents)
 	refused, err := s.dryRun(ctx, &change)
@@ -121,12 +117,6 @@ func (s *Store) checkKind(change *Change) Result {
 	if s.cfg.Kinds == nil {
 		return Result{}
 	}
-	if change.Principals != nil && s.applied.Load().Principals.Version > 0 {
-		return Result{} // all members knew the first one, and a member that is down must not hold a revocation up
-	}
-	if change.Regions.GetAction() == RemoveRegion && s.applied.Load().Regions != nil {
-		return Result{} // the same holds for the removal of a region
-	}
 	kind, name := change.Kind()
 	older := s.lacking(kind)
 	if len(older) == 0 {
@@ -135,20 +125,20 @@ func (s *Store) checkKind(change *Change) Result {
 	return s.applied.Load().Refuse(ErrUnknown, "not every member knows changes of kind %s: upgrade %s first", name, strings.Join(older, ", "))
 }
 
-// oldestKinds are the kinds of log entries that every release knows which may run beside this one.
-const oldestKinds state.Kinds = 0b1111_1110
-
 // lacking returns the members that may not know a kind of entry, sorted. One that has never answered this
-// node may be of any release.
+// node may be of the previous release.
 func (s *Store) lacking(kind state.Kinds) (ids []string) {
+	if state.CommonKinds&kind != 0 {
+		return nil
+	}
 	told := s.cfg.Kinds()
 	for id, known := range told {
-		if (state.Kinds(known)|state.FirstKinds)&kind == 0 {
+		if state.Kinds(known)&kind == 0 {
 			ids = append(ids, id)
 		}
 	}
 	for _, m := range s.Table().Members {
-		if _, answered := told[m.ID]; !answered && m.ID != s.cfg.NodeID && oldestKinds&kind == 0 {
+		if _, answered := told[m.ID]; !answered && m.ID != s.cfg.NodeID {
 			ids = append(ids, m.ID)
 		}
 	}
@@ -281,7 +271,7 @@ func (s *Store) ChangeTable(ctx context.Context, c *ring.Change) (epoch ring.Epo
 // not have been made. A principal that ctx names becomes the actor.
 func (s *Store) Apply(ctx context.Context, change Change) (Result, error) {
 	takeCaller(ctx, &change.Origin)
-	if err := cmp.Or(s.checkByHand(ctx, &change).Err(), s.checkRemovals(&change).Err()); err != nil {
+	if err := s.checkByHand(&change).Err(); err != nil {
 		return Result{}, fmt.Errorf("apply policies: %w", err)
 	}
 	return s.apply(ctx, change)

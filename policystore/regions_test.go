@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"testing"
 
 	"github.com/weir-io/weir/bucket"
@@ -72,23 +71,6 @@ func testRegionsAndTheirNamingKeyOutliveTheQuorum(t *testing.T) {
 		if !has(newTestCluster(t).start(follower.id, path)) {
 			t.Errorf("%s has lost peers or the naming key", what)
 		}
-	}
-}
-
-func TestRegionsWaitForOldMembersExceptInRemovals(t *testing.T) {
-	bubble.Run(t, testRegionsWaitForOldMembersExceptInRemovals)
-}
-
-func testRegionsWaitForOldMembersExceptInRemovals(t *testing.T) {
-	var known atomic.Uint64
-	known.Store(uint64(state.KnownKinds()))
-	c := newTestCluster(t)
-	c.kinds = func() map[string]uint64 { return map[string]uint64{"n2": known.Load()} }
-	n := c.lone("")
-	first := n.addPeer("regions.join")
-	known.Store(uint64(state.FirstKinds))
-	if join, remove := n.addPeer("regions.join"), n.addPeer(RemoveRegion); first != nil || !errors.Is(join, ErrUnknown) || remove != nil {
-		t.Errorf("got %v, then %v and %v; want only the second refused", first, join, remove)
 	}
 }
 

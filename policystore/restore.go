@@ -22,16 +22,11 @@ const restoredAddr = "127.0.0.1:7071"
 // index, so that nothing written for the cluster is newer than what it will write. The
 // members of the saved table are dropped.
 func Restore(path, nodeID string, st *state.State, index ring.Epoch) error {
-	return RestoreSealed(path, nodeID, st, index, nil)
+	return RestoreWithPrincipals(path, nodeID, st.WithoutPrincipals(), index, nil)
 }
 
-// RestoreSealed is Restore with data keys, which may be nil.
-func RestoreSealed(path, nodeID string, st *state.State, index ring.Epoch, keys *seal.Keys) error {
-	return RestoreWithPrincipals(path, nodeID, st.WithoutPrincipals(), index, keys)
-}
-
-// RestoreWithPrincipals is RestoreSealed that keeps the principals of the state. API keys that were revoked after
-// the state was saved are valid again.
+// RestoreWithPrincipals is Restore with data keys, which may be nil, and keeps the principals of the state. API keys that
+// were revoked after the state was saved are valid again.
 func RestoreWithPrincipals(path, nodeID string, st *state.State, index ring.Epoch, keys *seal.Keys) (err error) {
 	if !st.Founded() {
 		return errors.New("the saved state names no cluster")

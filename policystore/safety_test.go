@@ -142,57 +142,17 @@ func testCrashLoopEnds(t *testing.T) {
 	n.wantInForce("mended", "")
 }
 
-func TestKindsThatAMemberLacks(t *testing.T) { bubble.Run(t, testKindsThatAMemberLacks) }
-
-func testKindsThatAMemberLacks(t *testing.T) {
-	c := newTestCluster(t)
-	c.kinds = func() map[string]uint64 {
-		return map[string]uint64{"n2": uint64(state.KnownKinds()), "n3": 0, "n4": uint64(state.FirstKinds)}
-	}
-	n := c.lone("")
-	n.mustApply(change(documentOf("shop", "a")))
-	start := change(documentOf("shop", "b"))
-	start.Rollout = &weirv1.RolloutTerms{Stages: []uint32{100}}
-	if _, err := n.Apply(within(t, long), start); !errors.Is(err, ErrUnknown) || !strings.Contains(err.Error(), "upgrade n3, n4 ") || n.State().Version != 1 {
-		t.Errorf("a rollout beside older members: %v, version %d", err, n.State().Version)
-	}
-}
-
 // A member that has never answered knows the kinds of every release that may run beside this one, and no later kind.
 func TestKindsOfASilentMember(t *testing.T) { bubble.Run(t, testKindsOfASilentMember) }
 
 func testKindsOfASilentMember(t *testing.T) {
 	const later = state.Kinds(1 << 40)
-	s := &Store{cfg: Config{NodeID: "n1", Kinds: func() map[string]uint64 { return map[string]uint64{"n2": ^uint64(0)} }}}
+	s := &Store{cfg: Config{NodeID: "n1", Kinds: func() map[string]uint64 { return map[string]uint64{"n2": ^uint64(0), "n4": uint64(state.CommonKinds)} }}}
 	s.table.Store(&ring.Table{Members: []ring.Member{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}}})
 	rollout, _ := (&Change{Move: &weirv1.MoveRollout{}}).Kind()
-	for kind, want := range map[state.Kinds][]string{rollout: nil, later: {"n3"}} {
+	for kind, want := range map[state.Kinds][]string{rollout: nil, later: {"n3", "n4"}} {
 		if got := s.lacking(kind); !slices.Equal(got, want) {
 			t.Errorf("kind %b: %v lack it, want %v", kind, got, want)
-		}
-	}
-}
-
-// Release 6bfe06e would quarantine this document, and limit nothing in its domain.
-func TestDocumentsThatAMemberMisreads(t *testing.T) { bubble.Run(t, testDocumentsThatAMemberMisreads) }
-
-func testDocumentsThatAMemberMisreads(t *testing.T) {
-	var protocol atomic.Uint32
-	c := newTestCluster(t)
-	c.protocol = protocol.Load
-	n := c.lone("")
-	docs := []Document{{Text: "domain: web\npolicies:\n  - {name: a, match: {a:b: c}, key: [], limits: [{algorithm: token_bucket, rate: 1/s}]}\n"}}
-	emergency, err := active.StartEmergency("flood", time.Hour, docs, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, version := range []uint32{3, 4} {
-		protocol.Store(version)
-		for name, change := range map[string]Change{"documents": {Documents: docs}, "emergency": emergency} {
-			_, err := n.Apply(within(t, long), change)
-			if refused := err != nil && strings.Contains(err.Error(), "quote it"); refused != (version == 3) || err != nil && !refused {
-				t.Errorf("%s at protocol %d: %v", name, version, err)
-			}
 		}
 	}
 }

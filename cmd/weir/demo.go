@@ -11,7 +11,7 @@ import (
 
 type demoCmd struct {
 	Duration time.Duration `default:"8s" placeholder:"TIME" help:"How long to drive traffic."`
-	Clients  int           `name:"concurrency" aliases:"clients" default:"24" help:"How many clients ask at the same time, spread over the nodes."`
+	Clients  int           `name:"concurrency" default:"24" help:"How many clients ask at the same time, spread over the nodes."`
 	Rate     int           `default:"2400" help:"Checks per second, for all clients together."`
 	Seed     uint64        `default:"1" help:"Seed of the traffic."`
 	Serve    bool          `help:"Afterwards keep the nodes and a light traffic running, to look at the dashboard, until Ctrl-C."`

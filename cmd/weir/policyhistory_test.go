@@ -79,7 +79,7 @@ func testVersionsAtARealNode(t *testing.T) {
 		return "domain: " + domain + "\npolicies: [{name: p, match: {user: " + match + "}, key: [], limits: unlimited}]\n"
 	}
 	at("apply", "--file", file(t, "1.yaml", text("shop", "ann")), "--yes").want(t, exitOK, "version 1")
-	at("apply", "--policies", file(t, "2.yaml", text("shop", "bob")), "--yes").want(t, exitOK, "version 2")
+	at("apply", "--file", file(t, "2.yaml", text("shop", "bob")), "--yes").want(t, exitOK, "version 2")
 	var policies strings.Builder // twice this is more than a message
 	for i := range 270 {
 		fmt.Fprintf(&policies, "- {name: p%d, key: [], limits: unlimited} # %s\n", i, strings.Repeat("x", 10_000))

@@ -49,7 +49,7 @@ func (r *nodeReach) probe(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, reachEvery)
 	defer cancel()
 	_, err := weirv1.NewLimiterClient(r.conn).ReportSignal(ctx, &weirv1.ReportSignalRequest{Domain: r.domain})
-	if code := status.Code(err); err == nil || code == codes.InvalidArgument || code == codes.Unimplemented { // v0.1.0 has no signals
+	if err == nil || status.Code(err) == codes.InvalidArgument {
 		return nil
 	}
 	return nodes.Explained(err)

@@ -25,7 +25,7 @@ import (
 
 type simulateCmd struct {
 	logfiles.Flags
-	Policies []string `short:"f" name:"file" aliases:"policies" placeholder:"FILE" help:"Policy documents, or folders of them."`
+	Policies []string `short:"f" name:"file" placeholder:"FILE" help:"Policy documents, or folders of them."`
 	Against  []string `placeholder:"FILE" help:"Baseline documents; the report shows who the documents of -f would treat differently."`
 	input.Records
 	input.Geo

@@ -231,7 +231,7 @@ func TestWatchCommandsNameANodeThatCannotAnswer(t *testing.T) {
 func testWatchCommandsNameANodeThatCannotAnswer(t *testing.T) {
 	old, gone := startFake(t).addr, deadAddr(t)
 	for _, line := range []string{"stats", "keys top", "keys forget user=7", "usage", "violations", "violations --follow", "alerts"} {
-		weir(t, append(splitArgs(line), "--addr", old)...).want(t, exitError, "earlier release")
+		weir(t, append(splitArgs(line), "--addr", old)...).want(t, exitError, "does not know this call")
 	}
 	weir(t, "violations", "--follow", "--addr", gone).want(t, exitError, "no node responds")
 }

@@ -25,7 +25,6 @@ func keyPages() []*page {
 		one("POST "+keyPath+"/reset", "POST /v1/keys/reset", changeKey("reset", resetKey)),
 		one("POST "+keyPath+"/block", change, changeKey("block", blockKey)),
 		one("POST "+keyPath+"/unblock", change, changeKey("unblock", unblockKey)),
-		one("POST "+keyPath+"/override", "POST /v1/clients", changeKey("override", overrideKey)),
 	}
 }
 

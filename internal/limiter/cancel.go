@@ -23,8 +23,6 @@ func (i *issuer) reservationID() uint64 {
 	return max(binary.BigEndian.Uint64(mac[:]), 1)
 }
 
-var errNoCancel = upgradePending("reservation_id", "v0.4.0", "cannot cancel by it")
-
 // An earlierCancel cancels a reservation in a bucket that only an earlier plan of its client has.
 type earlierCancel struct {
 	charge  bucket.Charge

@@ -8,7 +8,6 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/base/chargekind"
-	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/policy"
 )
 
@@ -33,7 +32,7 @@ func (b *Batch) identify(l *Limiter, snapshot *policy.Snapshot, r *Request) chec
 		call.NoHits = false
 		return checkID{digest: call.reservationDigest()}
 	}
-	if r.Reserve && l.greetedMembers.speak(format.Repeats, b.At) {
+	if r.Reserve {
 		return checkID{digest: r.reservationDigest()}
 	}
 	if r.CheckID == 0 || r.Peek || (r.MaxWait == 0 && !b.meetsLastingLimit()) {
@@ -44,8 +43,6 @@ func (b *Batch) identify(l *Limiter, snapshot *policy.Snapshot, r *Request) chec
 	age := time.Duration(seconds * float64(time.Second))
 	switch {
 	case seconds == 0:
-	case !l.greetedMembers.speak(format.CheckIDs, b.At): // an older member may have dropped the id of the first attempt
-		check.age = maxAge
 	case r.Inline == nil && b.mayHaveOtherBuckets(l, snapshot, r, age): // an owner that lacks the first attempt marks the row
 		check.age = maxAge
 	default:
@@ -80,7 +77,7 @@ func (r *Request) digest() uint32 {
 }
 
 // reservationDigest is the digest of a reservation, whose high bits depend only on its attributes. The id alone does not
-// identify a request, because an older node must find the reservation by that id.
+// identify a request, because the owner finds the reservation by that id.
 func (r *Request) reservationDigest() uint32 {
 	anyHits := *r
 	anyHits.Hits, anyHits.NoHits = 1, false

@@ -16,7 +16,7 @@ const (
 	ownHits = ""
 	// otherAttributes is the name that stands for all cost attributes which a settlement does not name.
 	otherAttributes = "*"
-	// asReserved is the name of the only cost, which is 0, of a settlement that changes no amount. Older nodes refuse it.
+	// asReserved is the name of the only cost, which is 0, of a settlement that changes no amount.
 	asReserved = "="
 )
 
@@ -81,9 +81,6 @@ func finalCosts(charges []taken, given map[string]float64) ([]int64, *Error) {
 	final, unnamed := make([]int64, len(charges)), ""
 	for i := range charges {
 		c := &charges[i]
-		if c.flags&costKnown == 0 {
-			return nil, badCosts("an older node made this reservation, which has no names of costs: settle it with hits alone")
-		}
 		hits, named := costs.hits(c.attribute)
 		if c.weights != nil && (!named || slices.ContainsFunc(c.weights, func(w document.Weight) bool { return w.Attribute == c.attribute })) {
 			hits, missing, bad := c.reweigh(costs)

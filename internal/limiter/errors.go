@@ -53,12 +53,6 @@ func invalid(field, message string) *Error {
 	return &Error{Code: InvalidArgument, Field: field, Message: message}
 }
 
-// upgradePending refuses a call because of what members of a release, or of earlier ones, do or lack.
-func upgradePending(field, release, which string) *Error {
-	return &Error{Code: InvalidArgument, Field: field, Reason: errreason.UpgradePending,
-		Message: "a member of the cluster runs release " + release + " or earlier, which " + which + ": " + errreason.UpgradeSuffix}
-}
-
 // tryAgain ends the message of a check that another attempt may decide.
 const tryAgain = ": try again soon, or ask another node"
 

@@ -23,13 +23,8 @@ func (l *Limiter) InspectHash(ctx context.Context, p *policy.CompiledPolicy, key
 	return Inspection{Limits: b.limits, Version: b.Version, At: b.At}, nil
 }
 
-// ResetHash is [Limiter.Reset] for a key of a policy of which only the hash is known.
-func (l *Limiter) ResetHash(ctx context.Context, p *policy.CompiledPolicy, key bucket.Hash) error {
-	_, err := l.ResetHashEverywhere(ctx, p, key)
-	return err
-}
-
-// ResetHashEverywhere is ResetHash, and also returns the regions that did not confirm the reset of a global policy.
+// ResetHashEverywhere is [Limiter.Reset] for a key of a policy of which only the hash is known. It also returns the
+// regions that did not confirm the reset of a global policy.
 func (l *Limiter) ResetHashEverywhere(ctx context.Context, p *policy.CompiledPolicy, key bucket.Hash) ([]string, error) {
 	var b Batch
 	if err := l.findHash(ctx, &b, p, key); err != nil {

@@ -12,7 +12,6 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/base/bounds"
-	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/policy"
 	"github.com/weir-io/weir/internal/policy/document"
 )
@@ -33,7 +32,6 @@ type Inline struct {
 	// Overrides has the limit replace only the policies of the request's domain. The request may have
 	// attributes then, and meets records, emergencies and the policies of domain "*" with them.
 	Overrides bool
-	anchored  bool // the request has the field anchor
 }
 
 // permitTime is how long an inline limit's permit is held at most, unless it says.
@@ -82,14 +80,8 @@ func (in *Inline) SetAnchor(anchor string) *Error {
 	case in.Limit.Algorithm != bucket.FixedWindow:
 		return bad(fmt.Sprintf("%v has no anchor: leave it out, or take fixed_window", in.Limit.Algorithm))
 	}
-	in.Limit.FirstHit, in.anchored = true, true
+	in.Limit.FirstHit = true
 	return nil
-}
-
-// errAnchorTooEarly refuses an anchor while the key's owner may ignore it.
-var errAnchorTooEarly = &Error{
-	Code: InvalidArgument, Field: "limit.anchor",
-	Message: "a member may be of release v0.2.0, which ignores this field: finish the upgrade first",
 }
 
 // An inlineID tells inline limits apart.
@@ -196,9 +188,6 @@ func (l *Limiter) InlineDomain(id uint64) (name string, ok bool) {
 // inline makes the limit that a request brings along the only one of b.choice, but for what an override leaves.
 func (b *Batch) inline(l *Limiter, snapshot *policy.Snapshot, r *Request) *Error {
 	in, limit := r.Inline, b.lastInline
-	if in.anchored && !l.greetedMembers.speak(format.FirstHit, b.At) {
-		return errAnchorTooEarly
-	}
 	if limit == nil || !limit.is(r.Domain, in) || !in.validKey() {
 		if err := in.validate(l.inlineAllowed); err != nil {
 			return err

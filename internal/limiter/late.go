@@ -17,12 +17,6 @@ import (
 // maxAge bounds the [Request.Age] of a late report or refund.
 const maxAge = terms.MaxAge
 
-// errLateTooEarly refuses a late report while a member would count it as if its hits had just happened.
-var errLateTooEarly = upgradePending("age", "v0.5.0", "does not know late reports")
-
-// errLateRefundTooEarly refuses a refund with an age while a member would free its hits in the present window.
-var errLateRefundTooEarly = upgradePending("age", "v0.7.0", "does not know refunds with an age")
-
 func (r *Request) age() time.Duration { return time.Duration(r.Age * float64(time.Second)) }
 
 // dayOf returns the day on which the charges of a request are booked in a zone.

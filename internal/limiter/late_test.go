@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/limiter"
 	"github.com/weir-io/weir/internal/test/errtest"
 )
@@ -95,14 +94,6 @@ func TestBadLateReports(t *testing.T) {
 			t.Errorf("got %v, want an error with %q", v.Err, want)
 		}
 	}
-	w.Limiter = limiter.New(limiter.Config{
-		Policies: w.snapshot.Load, Decider: w.local, Clock: w.local, GreetedProtocol: func() uint32 { return format.LateReports - 1 },
-	})
-	r := request("d", "user", "ann")
-	r.Age, r.IdempotencyKey = 1, "once"
-	if v := w.check(t, r); v.Err == nil || v.Err.Field != "age" || !strings.Contains(v.Err.Message, "finish the upgrade") {
-		t.Errorf("beside an older member: got %v, want it refused", v.Err)
-	}
 }
 
 func TestDescription(t *testing.T) {
@@ -143,34 +134,5 @@ func TestResetOfAnInlineLimit(t *testing.T) {
 	}
 	if _, err := w.Reset(t.Context(), request("d", "key", "ann"), limiter.InlinePolicy); !errtest.Contains(err, "give name and key") {
 		t.Errorf("a reset without the name was accepted, or the error is wrong: %v", err)
-	}
-}
-
-func TestALateRefundWaitsForTheUpgrade(t *testing.T) {
-	w := newWorld(t, oneLimit("{algorithm: fixed_window, rate: 100/1h}"))
-	w.Limiter = limiter.New(limiter.Config{
-		Policies: w.snapshot.Load, Decider: w.local, Clock: w.local, GreetedProtocol: func() uint32 { return format.LateRefunds - 1 },
-	})
-	r := request("d", "user", "ann")
-	r.Intent, r.Age, r.IdempotencyKey = bucket.Return, 1, "once"
-	if v := w.check(t, r); v.Err == nil || !strings.Contains(v.Err.Message, "v0.7.0 or earlier") {
-		t.Errorf("got %v, want an error that names the release", v.Err)
-	}
-}
-
-func TestAnAnchorWaitsForTheUpgrade(t *testing.T) {
-	w := newWorld(t, oneLimit("{algorithm: fixed_window, rate: 100/1h}"))
-	for protocol, refused := range map[uint32]bool{format.FirstHit - 1: true, format.FirstHit: false} {
-		w.Limiter = limiter.New(limiter.Config{
-			Policies: w.snapshot.Load, Decider: w.local, Clock: w.local, InlineLimits: true, GreetedProtocol: func() uint32 { return protocol },
-		})
-		r := request("d")
-		r.Inline = &limiter.Inline{Name: "n", Key: "k", Limit: bucket.Limit{Algorithm: bucket.FixedWindow, Count: 1, Period: 1e9}}
-		if err := r.Inline.SetAnchor("first_hit"); err != nil {
-			t.Fatal(err)
-		}
-		if v := w.check(t, r); (v.Err != nil) != refused || (refused && v.Err.Field != "limit.anchor") {
-			t.Errorf("protocol %d: got the error %v, want one: %v", protocol, v.Err, refused)
-		}
 	}
 }

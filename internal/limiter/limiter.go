@@ -13,7 +13,6 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/attribute/urlpath"
 	"github.com/weir-io/weir/internal/base/clock"
-	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/base/shed"
 	"github.com/weir-io/weir/internal/limiter/charge"
 	"github.com/weir-io/weir/internal/policy"
@@ -33,6 +32,8 @@ type Keys interface {
 	Reset(ctx context.Context, charges []bucket.Charge) error
 	Refund(ctx context.Context, charges []bucket.Charge, receipts []bucket.Receipt) error
 	Release(ctx context.Context, permits []charge.Permit) (int, error)
+	// Renew returns for how long a permit is held now, 0 if it is not.
+	Renew(ctx context.Context, permit charge.Permit) (time.Duration, error)
 }
 
 // Config is what a Limiter is made of.
@@ -64,10 +65,6 @@ type Config struct {
 	Metrics prometheus.Registerer
 	// Logger is warned of checks in domains without policies, and of attributes that are ignored; nil discards.
 	Logger *slog.Logger
-	// Protocol returns the newest peer protocol that all members speak; nil = that of this release.
-	Protocol func() uint32
-	// GreetedProtocol is Protocol for the members that can be sent charges; nil = that of this release.
-	GreetedProtocol func() uint32
 	// Namer names the buckets of metered policies; nil = they have no names.
 	Namer Namer
 	// Recorder puts resets into the audit log; nil = nothing does.
@@ -102,13 +99,9 @@ type Limiter struct {
 	meter    compare.Meter
 	now      func() int64 // clock.Now, bound once
 
-	members members
-	// greetedMembers knows what the members that can be sent charges can read.
-	greetedMembers members
-	greeted        func() uint32
-	namer          Namer
-	editedSince    func(domain string, since int64) bool
-	limitNames     atomic.Pointer[limitNames]
+	namer       Namer
+	editedSince func(domain string, since int64) bool
+	limitNames  atomic.Pointer[limitNames]
 
 	inlineAllowed bool
 	inline        inlineLimits
@@ -127,9 +120,9 @@ func New(cfg Config) *Limiter {
 	if l.clock == nil {
 		l.clock = clock.NewSystem()
 	}
-	l.metrics.shed, l.greeted, l.namer = cfg.Shed, cfg.GreetedProtocol, cfg.Namer
+	l.metrics.shed, l.namer = cfg.Shed, cfg.Namer
 	l.editedSince, l.inline.mode = cfg.EditedSince, cfg.InlineMode
-	l.now, l.members.protocol, l.greetedMembers.protocol = l.clock.Now, cfg.Protocol, cfg.GreetedProtocol
+	l.now = l.clock.Now
 	l.unknownLog.log, l.overriddenLog.log = cfg.Logger, cfg.Logger
 	return l
 }
@@ -190,7 +183,7 @@ func (l *Limiter) Check(ctx context.Context, b *Batch) {
 		b.sendNames(ctx, bounded, l, snapshot)
 	}
 	if b.permits {
-		b.signPermits(snapshot, limited || l.members.speak(format.SignedPermits, b.At))
+		b.signPermits(snapshot)
 	}
 	if b.split {
 		b.compare(bounded, l, snapshot)

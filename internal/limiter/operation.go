@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/base/format"
 )
 
 // An operation is what a request asks for. Clients choose it by a combination of fields.
@@ -74,26 +73,22 @@ const (
 	hasCheck = hasCheckID | hasCheckAge
 )
 
-// operations has the fields that each operation allows, and the peer protocol that all members must speak for it.
-var operations = [...]struct {
-	allows   fields
-	protocol uint32
-	tooEarly *Error // refuses the operation before that protocol
-}{
-	opTake:           {allows: hasCheck},
-	opBook:           {allows: hasMaxWait | hasCheck},
-	opReserve:        {allows: hasReserve | hasMaxWait},
-	opPeek:           {allows: hasPeek | hasMaxWait | hasCheck | hasImported},
-	opTell:           {allows: hasPeek | hasMaxWait | hasCheck},
-	opReserveNothing: {allows: hasPeek | hasReserve | hasMaxWait},
-	opReport:         {allows: hasKey | hasRequests},
-	opRefund:         {allows: hasKey | hasRequests},
-	opReportLate:     {allows: hasKey | hasRequests | hasAge | hasQuiet | hasCheck, protocol: format.LateReports, tooEarly: errLateTooEarly},
-	opRefundLate:     {allows: hasKey | hasRequests | hasAge, protocol: format.LateRefunds, tooEarly: errLateRefundTooEarly},
-	// An import may have the age by which it would be a late report at a node of release v0.6.0.
-	opImport: {allows: hasImported | hasKey | hasRequests | hasAge | hasQuiet, protocol: format.LateReports, tooEarly: errLateTooEarly},
+// allowedFields has the fields that each operation allows.
+var allowedFields = [...]fields{
+	opTake:           hasCheck,
+	opBook:           hasMaxWait | hasCheck,
+	opReserve:        hasReserve | hasMaxWait,
+	opPeek:           hasPeek | hasMaxWait | hasCheck | hasImported,
+	opTell:           hasPeek | hasMaxWait | hasCheck,
+	opReserveNothing: hasPeek | hasReserve | hasMaxWait,
+	opReport:         hasKey | hasRequests,
+	opRefund:         hasKey | hasRequests,
+	opReportLate:     hasKey | hasRequests | hasAge | hasQuiet | hasCheck,
+	opRefundLate:     hasKey | hasRequests | hasAge,
+	// The commands of v0.10.0 give an import an age.
+	opImport: hasImported | hasKey | hasRequests | hasAge | hasQuiet,
 	// A cancel repeats the request of its reservation.
-	opCancel: {allows: hasIDWithoutReserve | hasReserve | hasMaxWait | hasRequests, protocol: format.Reservations, tooEarly: errNoCancel},
+	opCancel: hasIDWithoutReserve | hasReserve | hasMaxWait | hasRequests,
 }
 
 // misplaced has the errors for fields that an operation does not allow. The first one that applies is returned.
@@ -151,7 +146,7 @@ func (op operation) check(r *Request) *Error {
 	if !(r.Age >= 0 && r.Age <= maxAge.Seconds()) {
 		return invalid("age", fmt.Sprintf("%v is not a number of seconds from 0 to %.0f", r.Age, maxAge.Seconds()))
 	}
-	wrong := set &^ operations[op].allows
+	wrong := set &^ allowedFields[op]
 	if set&hasKey == 0 {
 		wrong |= set & hasAge // a late report or refund needs a key
 	}
@@ -198,19 +193,6 @@ func (op operation) normalize(r *Request) {
 	}
 }
 
-// supports reports why the members cannot carry out the operation of a normalized request yet, or nil if they can.
-func (l *Limiter) supports(op operation, r *Request, now int64) *Error {
-	switch needs := &operations[op]; {
-	case r.IdempotencyKey != "" && !l.Repeatable():
-		return ErrMayApplyTwice
-	case needs.protocol != 0 && !l.greetedMembers.speak(needs.protocol, now):
-		return needs.tooEarly
-	case r.MaxWait > 0 && !l.greetedMembers.speak(format.Turns, now):
-		return errOldMember("max_wait")
-	}
-	return nil
-}
-
 // prepare names the operation of a request, validates the request, and normalizes it.
 func (b *Batch) prepare(l *Limiter, r *Request) (operation, *Error) {
 	op := r.operation()
@@ -224,7 +206,7 @@ func (b *Batch) prepare(l *Limiter, r *Request) (operation, *Error) {
 	case r.MaxWait > 0 && b.Together:
 		return op, errMisplacedMaxWait
 	}
-	return op, l.supports(op, r, b.At)
+	return op, nil
 }
 
 // extra returns what the charges of a request carry for its operation, or nil.
@@ -232,7 +214,7 @@ func (b *Batch) extra(l *Limiter, op operation, by *issuer) *bucket.Extra {
 	switch op {
 	case opReserve:
 		if by.issued != 0 && len(b.choice.Winners) > 0 {
-			return l.open(by, b.At, b.meetsMeteredLimit())
+			return by.open(b.meetsMeteredLimit())
 		}
 	case opCancel:
 		id := by.reservationID()

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/limiter/charge"
 	"github.com/weir-io/weir/internal/security/auth"
 )
@@ -25,8 +24,6 @@ func (l *Limiter) Pause(ctx context.Context, r Request, policyName string, secon
 		return 0, &Error{Code: InvalidArgument, Field: "seconds", Message: fmt.Sprintf("%g is not in 0 to %g", seconds, longestPause.Seconds())}
 	case seconds > 0 && policyName == "":
 		return 0, &Error{Code: InvalidArgument, Field: "policy", Message: "is missing: name the policy whose key is to pause"}
-	case !l.greetedMembers.speak(format.Turns, l.clock.Now()):
-		return 0, errOldMember("")
 	}
 	var b Batch
 	r.NoHits = true

@@ -15,7 +15,7 @@ import (
 // A permit is a version (1 byte), the key's hash (16), the limit's hash (16) and the receipt (8). A signed one
 // goes on with a hash of its request's domain, since the name would not fit into 64 bytes, and the MAC.
 const (
-	unsignedPermit = 1 // the only version that release 6bfe06e reads
+	unsignedPermit = 1 // v0.10.0 issues these while a member has not greeted it
 	signedPermit   = 2
 
 	unsignedPermitSize = 1 + 16 + 16 + 8
@@ -35,28 +35,21 @@ func (s *LimitStatus) HasPermit() bool {
 // most 64 bytes.
 func (s *LimitStatus) AppendPermit(dst []byte) []byte {
 	first := len(dst)
-	dst = append(dst, unsignedPermit)
+	dst = append(dst, signedPermit)
 	for _, half := range [...]uint64{s.Hash.Hi, s.Hash.Lo, s.Limit.Rule.Hash.Hi, s.Limit.Rule.Hash.Lo, uint64(s.Receipt)} {
 		dst = binary.BigEndian.AppendUint64(dst, half)
 	}
-	if s.issuer == nil {
-		return dst
-	}
-	dst[first] = signedPermit
 	domain := s.issuer.domainHash()
 	return s.issuer.sign(append(dst, domain[:permitDomainSize]...), first)
 }
 
-// signPermits says whether the permits of the verdicts are signed. Old members release only unsigned ones, and
-// a caller that is limited to some domains only signed ones. No cluster has both.
-func (b *Batch) signPermits(snapshot *policy.Snapshot, signed bool) {
+// signPermits gives the limits of the verdicts what they need to sign their permits.
+func (b *Batch) signPermits(snapshot *policy.Snapshot) {
 	for i := range b.Verdicts {
 		v := &b.Verdicts[i]
 		v.issuer.snapshot, v.issuer.request = snapshot, &b.Requests[i]
 		for j := range v.Limits {
-			if v.Limits[j].issuer = nil; signed {
-				v.Limits[j].issuer = &v.issuer
-			}
+			v.Limits[j].issuer = &v.issuer
 		}
 	}
 }

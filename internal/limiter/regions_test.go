@@ -38,7 +38,7 @@ func TestARegionThatIsBehindDegradesOnlyGlobalLimits(t *testing.T) {
 	if !v.Allowed || limiter.DegradedName(v.Degraded) != "region" || v.Limits[0].Degraded != 0 {
 		t.Errorf("verdict %+v, want it allowed, and degraded by its second limit only", v)
 	}
-	left, err := w.Settlement(t.Context(), v.AppendReservation(nil), map[string]int64{"": 3}, false)
+	left, err := w.Settlement(t.Context(), v.AppendReservation(nil), map[string]int64{"": 3})
 	if err != nil || left[0].Degraded != 0 || left[1].Degraded != bucket.Region || left[1].Remaining != 87 {
 		t.Errorf("Settlement = %+v, %v; want 87 left of the second limit, and only that one degraded", left, err)
 	}

@@ -4,18 +4,10 @@ import (
 	"context"
 	"fmt"
 	"time"
-
-	"github.com/weir-io/weir/internal/base/format"
-	"github.com/weir-io/weir/internal/limiter/charge"
 )
 
 // maxRenewed is how many permits one renewal may have. It is meant for those of one holder.
 const maxRenewed = 64
-
-// A renewer is [Keys] that can renew a permit. Renew returns for how long it is held now, 0 if it is not.
-type renewer interface {
-	Renew(ctx context.Context, permit charge.Permit) (time.Duration, error)
-}
 
 // Renew lets permits last for another ttl, and returns the time until the first of them expires. It returns 0 if one
 // has expired or was released. The error is an *Error.
@@ -27,14 +19,10 @@ func (l *Limiter) Renew(ctx context.Context, permits [][]byte) (shortest time.Du
 	if bad != nil {
 		return 0, bad
 	}
-	keys, renews := l.keys.(renewer)
-	if !renews || !l.greetedMembers.speak(format.Turns, l.clock.Now()) {
-		return 0, errOldMember("")
-	}
 	ctx, cancel := l.withTimeout(ctx)
 	defer cancel()
 	for i, p := range held {
-		left, err := keys.Renew(ctx, p)
+		left, err := l.keys.Renew(ctx, p)
 		if err != nil {
 			return 0, unreached("renew permits", err)
 		}

@@ -1,7 +1,6 @@
 package limiter
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/binary"
 	"math/rand/v2"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/base/bounds"
-	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/policy"
 	"github.com/weir-io/weir/internal/policy/document"
 )
@@ -26,7 +24,7 @@ const (
 	maxReservation     = 2048 // bytes; a rule takes at most 100
 )
 
-// A signed reservation has more fields within its rules. Earlier releases skip them, and so settle it too.
+// A reservation has more fields within its rules.
 const (
 	fieldSkipped protowire.Number = 2040 // in a turn: the Skipped of the status, in nanoseconds
 	fieldIssued  protowire.Number = 2041 // in the last rule: when the reservation was made, in milliseconds
@@ -42,7 +40,7 @@ const (
 
 // The flags of fieldCost.
 const (
-	costKnown    = 1 << iota // always set; the charges of an unsigned reservation have no flags
+	costKnown    = 1 << iota // always set
 	costSent                 // the request had the attribute; otherwise it cost its hits
 	costShadow               // the limit is of a shadow policy
 	costTracked              // the owner has a record of the reservation
@@ -98,16 +96,13 @@ func trackingSize(limits int) int {
 	return 2 + binary.MaxVarintLen64 + limits*(2+binary.MaxVarintLen32)
 }
 
-// open returns what makes the owners keep a reservation until it is settled, or nil if a member would not close it then.
-func (l *Limiter) open(by *issuer, now int64, metered bool) *bucket.Extra {
-	if !l.greetedMembers.speak(format.Reservations, now) {
-		return nil
-	}
-	by.opens.Reservation = by.reservationID()
+// open returns what makes the owners keep a reservation until it is settled.
+func (i *issuer) open(metered bool) *bucket.Extra {
+	i.opens.Reservation = i.reservationID()
 	// A record at a node that decides without the owner pays off if the reservation can be cancelled, or could be billed twice.
-	by.opens.Deferred = (by.request.ReservationID != "" || metered) && l.greetedMembers.speak(format.Bills, now)
-	by.settlesAsReserved = metered && l.greetedMembers.speak(format.Repeats, now)
-	return &by.opens
+	i.opens.Deferred = i.request.ReservationID != "" || metered
+	i.settlesAsReserved = metered
+	return &i.opens
 }
 
 // meetsMeteredLimit reports whether one of the limits of b.choice is metered.
@@ -237,13 +232,18 @@ type taken struct {
 	skipped time.Duration
 }
 
-// parseReservation reads what AppendReservation wrote, or an unsigned reservation of an older node. It reports
-// false for a signed one that was edited.
+// parseReservation reads what AppendReservation wrote. It reports false for a reservation that was edited.
 func parseReservation(b []byte, snapshot *policy.Snapshot) (charges []taken, ok bool) {
 	if len(b) == 0 || len(b) > maxReservation || b[0] != reservationVersion {
 		return nil, false
 	}
-	signed, mac := authentic(b, snapshot), b[max(len(b)-macSize, 0):]
+	if len(b) == 1 { // no limit has applied
+		return nil, true
+	}
+	if !authentic(b, snapshot) {
+		return nil, false
+	}
+	mac := b[len(b)-macSize:]
 	for b = b[1:]; len(b) > 0; {
 		if len(b) < 26 || len(charges) == maxReserved {
 			return nil, false
@@ -256,41 +256,35 @@ func parseReservation(b []byte, snapshot *policy.Snapshot) (charges []taken, ok 
 		}
 		b, c.Hits, c.estimate = b[24+n:], int64(hits), int64(hits)
 		rule, n := protowire.ConsumeBytes(b)
-		if n < 0 || !c.readRule(rule, signed) {
+		if n < 0 || !c.readRule(rule) {
 			return nil, false
 		}
 		b, charges = b[n:], append(charges, c)
 	}
-	if len(charges) > 0 && charges[len(charges)-1].nonce != 0 {
-		last := charges[len(charges)-1]
-		for i := range charges {
-			c := &charges[i]
-			c.Extra = onceBy(mac)
-			c.Extra.Unused, c.Extra.Skipped = c.flags&costTurn != 0, c.skipped
-			c.Extra.Issued, c.Extra.OnShare = last.issued, c.flags&costOnShare != 0 && last.issued != 0
-			if last.issued == 0 { // its day still tells the owner whether it would recognise a repetition
-				c.Extra.Issued = int64(c.Day) * int64(24*time.Hour)
-			}
-			if c.flags&(costTracked|costDeferred) != 0 {
-				c.Extra.Reservation, c.Extra.Deferred = last.nonce, c.flags&costDeferred != 0
-			}
+	last := charges[len(charges)-1]
+	if last.nonce == 0 { // its settlement could not be told from a repetition
+		return nil, false
+	}
+	for i := range charges {
+		c := &charges[i]
+		c.Extra = onceBy(mac)
+		c.Extra.Unused, c.Extra.Skipped = c.flags&costTurn != 0, c.skipped
+		c.Extra.Issued, c.Extra.OnShare = last.issued, c.flags&costOnShare != 0 && last.issued != 0
+		if last.issued == 0 { // its day still tells the owner whether it would recognise a repetition
+			c.Extra.Issued = int64(c.Day) * int64(24*time.Hour)
+		}
+		if c.flags&(costTracked|costDeferred) != 0 {
+			c.Extra.Reservation, c.Extra.Deferred = last.nonce, c.flags&costDeferred != 0
 		}
 	}
 	return charges, true
 }
 
 // readRule reads the rule of a charge, and reports whether a node can have written it.
-func (c *taken) readRule(b []byte, signed bool) bool {
+func (c *taken) readRule(b []byte) bool {
 	rule, err := bucket.ReadRule(b)
 	if err != nil || rule.Limit.Algorithm == bucket.Concurrency {
 		return false
-	}
-	if !signed {
-		// Anyone may have written these numbers. They replace no rule, and under version 0 every rule replaces them.
-		c.Rule = rule.With(rule.Limit)
-		c.Rule.Version, c.Rule.AfreshSince, c.Rule.Carry, c.Rule.WarmSince = 0, 0, bucket.Additive, 0
-		c.Rule.Yields, c.Rule.Terms.Known = true, false
-		return bytes.Equal(b, bucket.AppendRule(nil, rule)) // further fields are left of a signature that is wrong
 	}
 	cost, _ := protowire.ConsumeBytes(b[fieldHead-1:])
 	if len(cost) == 0 {

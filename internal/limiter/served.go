@@ -10,7 +10,6 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/bucket/limit"
-	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/policy"
 )
 
@@ -26,10 +25,8 @@ const (
 // factsOf returns the facts by which a request is matched.
 func (b *Batch) factsOf(r *Request) policy.Facts {
 	f := b.facts
-	// Release v0.6.0 imports use by a quiet report, just after it has written the record by the leader's clock.
-	imports := r.Imported || (r.Quiet && r.Age < 1)
 	switch {
-	case imports:
+	case r.Imported:
 		f.Served, f.Ignores = f.Now, policy.Block
 	case r.operation() == opCancel: // it has no effect where nothing was reserved
 		f.Served, f.Ignores = f.Now, policy.Allow
@@ -159,10 +156,9 @@ func (b *Batch) dropRepetitions(ctx context.Context, l *Limiter, probes []probe)
 		asked.Items[i].Peek = true
 	}
 	l.decider.Decide(ctx, asked)
-	ownersTell := l.greetedMembers.speak(format.Subscriptions, b.At)
 	for i, p := range probes {
 		status := &asked.Statuses[i]
-		unknown := !ownersTell || asked.Items[i].Err != nil || status.Degraded != 0 || status.Cold
+		unknown := asked.Items[i].Err != nil || status.Degraded != 0 || status.Cold
 		for _, at := range p.instead {
 			switch c := &b.decision.Charges[at]; {
 			case status.Tracked:

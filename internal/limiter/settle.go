@@ -24,14 +24,13 @@ func (l *Limiter) Settle(ctx context.Context, reservation []byte, hits int64) er
 // stands for the request's hits, and alone it is the one number of Settle. A cost that is not named stays as it
 // was reserved.
 func (l *Limiter) SettleCosts(ctx context.Context, reservation []byte, costs map[string]int64) error {
-	_, err := l.Settlement(ctx, reservation, costs, false)
+	_, err := l.Settlement(ctx, reservation, costs)
 	return err
 }
 
-// Settlement is SettleCosts, and returns what is left of each limit. With repeat, it refuses a settlement that
-// could be applied twice because of a node of an earlier release.
-func (l *Limiter) Settlement(ctx context.Context, reservation []byte, costs map[string]int64, repeat bool) ([]Settled, error) {
-	bill := Bill{Costs: make(map[string]float64, len(costs)), Repeat: repeat}
+// Settlement is SettleCosts, and returns what is left of each limit.
+func (l *Limiter) Settlement(ctx context.Context, reservation []byte, costs map[string]int64) ([]Settled, error) {
+	bill := Bill{Costs: make(map[string]float64, len(costs))}
 	for name, hits := range costs {
 		bill.Costs[name] = float64(hits)
 	}
@@ -43,8 +42,6 @@ type Bill struct {
 	// Costs are those of [Limiter.SettleCosts], and may have decimals. Only the cost of each limit is rounded up.
 	// The name "*" stands for all cost attributes that are not named.
 	Costs map[string]float64
-	// Repeat is set if the bill may have been sent before: see [Limiter.Settlement].
-	Repeat bool
 	// Revision counts the earlier bills of the reservation. Only the first bill of each revision has an effect.
 	Revision uint32
 	// Previous has the Costs of the previous revision, which this one corrects.
@@ -58,16 +55,13 @@ func (l *Limiter) SettleBill(ctx context.Context, reservation []byte, bill Bill)
 		return nil, &Error{Code: InvalidArgument, Field: "reservation",
 			Message: "is not a reservation of this cluster: send back the bytes of a verdict's reservation field as they came"}
 	}
-	if len(charges) > 0 && !ownsReservation(auth.CallerOf(ctx), reservation, l.policies()) {
+	if len(charges) > 0 && !ownsReservation(auth.CallerOf(ctx), reservation) {
 		return nil, errOutOfScope
-	}
-	if bill.Repeat && len(charges) > 0 && (charges[0].Extra == nil || !l.Repeatable()) {
-		return nil, ErrMayApplyTwice
 	}
 	if bad := checkUnused(charges, &bill); bad != nil {
 		return nil, bad
 	}
-	if bad := l.prepare(charges); bad != nil {
+	if bad := l.checkAge(charges); bad != nil {
 		return nil, bad
 	}
 	final, bad := finalCosts(charges, bill.Costs)
@@ -92,17 +86,13 @@ func (l *Limiter) SettleBill(ctx context.Context, reservation []byte, bill Bill)
 var errTooOld = &Error{Code: InvalidArgument, Field: "reservation", Message: "is older than 35 days, so weir no longer knows " +
 	"whether it was settled: if it was not, send the difference as a report or a refund"}
 
-// prepare makes charges those of their first settlement, or says why they cannot be settled.
-func (l *Limiter) prepare(charges []taken) *Error {
+// checkAge refuses charges that are too old to be settled.
+func (l *Limiter) checkAge(charges []taken) *Error {
 	for i := range charges {
 		x := charges[i].Extra
-		if x == nil {
-			continue
-		}
 		if x.Reservation != 0 && time.Duration(l.clock.Now()-x.Issued) > bucket.ReservationTime {
 			return errTooOld
 		}
-		x.Unheeded = !l.Repeatable()
 	}
 	return nil
 }
@@ -121,20 +111,18 @@ func (l *Limiter) revise(ctx context.Context, charges []taken, bill *Bill) error
 	}
 	var repeated []taken
 	var first []int64
-	young := len(charges) > 0 && l.Repeatable() && time.Duration(l.clock.Now()-charges[len(charges)-1].issued) < youngReservation
+	young := len(charges) > 0 && time.Duration(l.clock.Now()-charges[len(charges)-1].issued) < youngReservation
 	for i := range charges {
 		c := &charges[i]
 		tookNothing := c.Hits == 0 && c.receipt == 0
-		recognised := c.flags&costTracked != 0 || (tookNothing && young && c.Extra != nil)
+		recognised := c.flags&costTracked != 0 || (tookNothing && young)
 		if bill.Revision == 1 && recognised {
 			repeated, first = append(repeated, *c), append(first, counted[i])
 		}
 		c.Hits = counted[i]
-		if c.Extra != nil {
-			c.Extra = new(*c.Extra)
-			c.Extra.OnShare = c.Extra.OnShare || tookNothing // the hits of the earlier bills have no receipt either
-			c.Extra.Once, c.Extra.Reservation = max(c.Extra.Once+uint64(bill.Revision), 1), 0
-		}
+		c.Extra = new(*c.Extra)
+		c.Extra.OnShare = c.Extra.OnShare || tookNothing // the hits of the earlier bills have no receipt either
+		c.Extra.Once, c.Extra.Reservation = max(c.Extra.Once+uint64(bill.Revision), 1), 0
 	}
 	if _, err := l.settle(ctx, repeated, first); err != nil {
 		return unreached("settle", err)

@@ -2,8 +2,6 @@ package limiter
 
 import (
 	"crypto/subtle"
-	"sync/atomic"
-	"time"
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/base/bounds"
@@ -21,7 +19,7 @@ type issuer struct {
 	opens bucket.Extra
 	// issued is when the reservation was made. It is 0 if the reservation has no room for that and for the series of its rules.
 	issued int64
-	// settlesAsReserved is set if the reservation meets a metered limit, and all members know the cost [asReserved].
+	// settlesAsReserved is set if the reservation meets a metered limit, and so can be settled with the cost [asReserved].
 	settlesAsReserved bool
 }
 
@@ -45,26 +43,4 @@ func authentic(token []byte, snapshot *policy.Snapshot) bool {
 	}
 	mac := snapshot.MAC(token[:end])
 	return subtle.ConstantTimeCompare(mac[:], token[end:]) == 1
-}
-
-// askMembersEvery is how long an answer of Config.Protocol is kept. Asking takes a lock of the cluster.
-const askMembersEvery = 100 * time.Millisecond
-
-// members knows what the nodes of the cluster can read.
-type members struct {
-	protocol func() uint32 // nil = all are of this release
-	spoken   atomic.Uint32
-	until    atomic.Int64 // when spoken is to be found out again
-}
-
-// speak reports whether every member speaks a version of the peer protocol.
-func (m *members) speak(version uint32, now int64) bool {
-	if m.protocol == nil {
-		return true
-	}
-	if now >= m.until.Load() {
-		m.spoken.Store(m.protocol())
-		m.until.Store(now + int64(askMembersEvery))
-	}
-	return m.spoken.Load() >= version
 }

@@ -22,9 +22,6 @@ func (r *Request) SetMaxWait(seconds float64) {
 	r.MaxWait = time.Duration(min(seconds, longestWait.Seconds()) * float64(time.Second))
 }
 
-// errOldMember refuses what a member would not understand.
-func errOldMember(field string) *Error { return upgradePending(field, "v0.5.0", "does not know this") }
-
 // allowWait lets the token and leaky buckets of the newest verdict book a turn. If they cannot, its leaky buckets admit
 // the request only while they have no queue: a wait for one of them would upset the pace of the other limits.
 func (b *Batch) allowWait(by issuer, v *Verdict) {

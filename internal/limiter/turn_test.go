@@ -195,20 +195,6 @@ func TestBadWaitsAndPauses(t *testing.T) {
 	}
 }
 
-func TestNewCallsAreRefusedBesideOlderNodes(t *testing.T) {
-	w := newWorld(t, provider)
-	w.Limiter = limiter.New(limiter.Config{
-		Policies: w.snapshot.Load, Decider: w.local, Keys: w.local, Clock: w.local, GreetedProtocol: func() uint32 { return 6 },
-	})
-	_, paused := w.Pause(t.Context(), call(1, 0), "provider", 1)
-	_, renewed := w.Renew(t.Context(), [][]byte{w.check(t, request("out", "job", "j")).Limits[0].AppendPermit(nil)})
-	for i, err := range []error{w.check(t, call(1, time.Second)).Err, paused, renewed} {
-		if err == nil || !strings.Contains(err.Error(), "finish the upgrade") {
-			t.Errorf("call %d: %v, want it refused until the upgrade is finished", i, err)
-		}
-	}
-}
-
 func TestRenew(t *testing.T) {
 	w := newWorld(t, provider)
 	acquire := func() [][]byte {

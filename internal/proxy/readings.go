@@ -14,7 +14,7 @@ import (
 )
 
 // requiringReadings is a checker that refuses a path such as "//x/a", unless a node has counted it under each of its
-// readings. A node of v0.8.0 or earlier does not, and neither does the proxy when it decides by itself.
+// readings. The proxy does not when it decides by itself.
 type requiringReadings struct{ client.Checker }
 
 // Check returns the verdict on one request. The error of a refusal wraps its [urlpath.Cause].
@@ -36,7 +36,7 @@ func (c requiringReadings) Check(ctx context.Context, r client.Request) (client.
 	if cause == "" {
 		return c.Checker.Check(ctx, r)
 	}
-	// A peek comes first, so that an older node does not bill a request that is then refused.
+	// A peek comes first, so that a request that is then refused is not billed.
 	v, err := c.Checker.Check(ctx, client.Request{Domain: r.Domain, Attributes: r.Attributes, Peek: true})
 	if err == nil && v.PathReadings {
 		v, err = c.Checker.Check(ctx, r)

@@ -3,7 +3,6 @@ package active
 import (
 	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
 	"maps"
 	"reflect"
@@ -20,10 +19,6 @@ import (
 // movesKept is for how long a record remembers that its day was moved: longer than two billing periods can last.
 const movesKept = 130 * 24 * time.Hour
 
-// errOldMember refuses a record that nodes of earlier releases cannot read, or would not apply.
-var errOldMember = errors.New("a member is of release v0.4.0 or earlier, or has not responded since the leader started, " +
-	"and such a node does not know overrides, months, grants or ids that are hashes: finish the upgrade first")
-
 // A clientWriter turns the changes of clients that were asked for into whole records, which are all that the log holds.
 // The leader does it, so that two changes of one client never undo each other.
 type clientWriter struct {
@@ -32,14 +27,6 @@ type clientWriter struct {
 	// now is the time of the change, and nanos is the same since the Unix epoch.
 	now   time.Time
 	nanos int64
-	// upgraded reports whether all members know the terms of records.
-	upgraded bool
-	// largeBalances reports whether all members can count a balance above bucket.MaxCount.
-	largeBalances bool
-	// history reports whether they also keep the past of clients.
-	history bool
-	// subscriptions reports whether they speak the peer protocol format.Subscriptions.
-	subscriptions bool
 	// knownStart is set if the present change has a later start that begins no period.
 	knownStart bool
 	// knownStarts has the positions of such changes among those for the log.
@@ -66,7 +53,7 @@ func (w *clientWriter) resolve(asked []*weirv1.RecordChange) (changes []*weirv1.
 		case *weirv1.RecordChange_ForgetLabels:
 			at, _ := targetOf(change)
 			c := w.last(at)
-			needed = w.history && c != nil && c.WithoutPastLabels(w.nanos) != nil
+			needed = c != nil && c.WithoutPastLabels(w.nanos) != nil
 		}
 		switch {
 		case err != nil:
@@ -102,7 +89,7 @@ func (w *clientWriter) present(last *records.Client) *records.Client {
 func (w *clientWriter) remove(at records.Position) {
 	was := w.last(at)
 	w.written[at] = nil
-	if was != nil && w.history {
+	if was != nil {
 		w.written[at] = was.Removed(w.now)
 	}
 }
@@ -144,7 +131,7 @@ func (w *clientWriter) patch(text []byte) ([]byte, error) {
 	}
 	// A payment, or a sign-up that is repeated, does not bring back a record that has expired or was removed.
 	switch gone := was != nil && was.Expired(w.nanos); {
-	case gone && w.history && (repeated || p.OnlyGrants() || p.OnlyImported()):
+	case gone && (repeated || p.OnlyGrants() || p.OnlyImported()):
 		maps.DeleteFunc(p, func(name string, _ any) bool { return name != "grants" && name != "imported" })
 	case gone:
 		base = &records.Client{Domain: was.Domain, ID: was.ID, Grants: was.Grants, Start: was.Start, Imported: was.Imported}
@@ -165,7 +152,7 @@ func (w *clientWriter) patch(text []byte) ([]byte, error) {
 		}
 	}
 	text, err = w.complete(c, was)
-	getsHistory := w.history && w.present(was) != nil && was.PredatesHistory()
+	getsHistory := w.present(was) != nil && was.PredatesHistory()
 	if err != nil || base == nil || base != was || getsHistory {
 		return text, err
 	}
@@ -201,12 +188,13 @@ func (w *clientWriter) checkLimits(c, was *records.Client) error {
 	return w.policies.CheckPeriods(c.Domain, changed, c.Limits)
 }
 
-// hasTerms reports whether a record, which may be nil, has something that release v0.4.0 does not know.
+// hasTerms reports whether a record, which may be nil, has more than a plain id, a tier, labels and access.
 func hasTerms(c *records.Client) bool {
 	if c == nil {
 		return false
 	}
-	return len(c.Overrides)+len(c.Moves) > 0 || c.Grants != nil || c.Month != terms.Month{} || records.IsHash(c.ID) || needsHistory(c)
+	hasSubscription := c.Start != nil || c.TierUntil != nil || c.Imported != nil || c.Month != terms.Month{}
+	return hasSubscription || len(c.Overrides)+len(c.Moves) > 0 || c.Grants != nil || records.IsHash(c.ID)
 }
 
 // complete fills in the fields of a record that the leader sets, and returns its text. was is the client's last record,
@@ -218,14 +206,6 @@ func (w *clientWriter) complete(c, was *records.Client) ([]byte, error) {
 	}
 	if err := w.completeGrants(c, was); err != nil {
 		return nil, err
-	}
-	switch {
-	case hasTerms(c) && !hasTerms(was) && !w.upgraded && !w.history:
-		return nil, errOldMember
-	case c.Imported != nil && !w.subscriptions && (was == nil || was.Imported == nil):
-		return nil, errNoImports
-	case needsHistory(c) && !w.history:
-		return nil, errNoHistory
 	}
 	next, err := w.succeeding(c, was)
 	if err == nil {

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/policy"
 	"github.com/weir-io/weir/internal/policy/document"
 	"github.com/weir-io/weir/policystore/state"
@@ -29,8 +28,6 @@ type Config struct {
 	Admit func(bucket.PolicyVersion) error
 	// Compiled is called when no Build and no compilation runs any more, also none that was given up. May be nil.
 	Compiled func()
-	// Protocol returns the newest peer protocol that all members speak; nil = that of this release.
-	Protocol func() uint32
 	// ClientLabel returns the id of a client as a warning may show it; nil = the id itself.
 	ClientLabel func(domain, id string) string
 	// BeforeCompile is called at the start of each compilation, so that tests can make it fail.
@@ -145,40 +142,6 @@ func parse(file string, text []byte) (doc *document.Document, err error) {
 func parseChange(file string, text []byte) (doc *document.Document, err error) {
 	defer recovered("parse "+file, &err)
 	return document.ParseChange(file, text)
-}
-
-// checkOldNodes refuses a document that is to be stored while a member may read it in another way.
-func (cp *Compiler) checkOldNodes(doc *document.Document) error {
-	if err := doc.CheckNewFields(); err != nil && !cp.speak(format.Quotas) {
-		return err
-	}
-	if err := checkDetect(doc); err != nil && !cp.speak(format.Severities) {
-		return err
-	}
-	if err := checkPlans(doc); err != nil && !cp.speak(format.Plans) {
-		return err
-	}
-	if err := checkBorrow(doc); err != nil && !cp.speak(format.Borrowing) {
-		return err
-	}
-	if err := checkNFKC(doc); err != nil && !cp.speak(format.NFKC) {
-		return err
-	}
-	if err := CheckRoutes(doc); err != nil && !cp.speak(format.Routes) {
-		return err
-	}
-	if err := doc.CheckShortForms(); err != nil && !cp.speak(format.ShortForms) {
-		return err
-	}
-	if cp.speak(max(format.ColonsInNames, format.AnyCase, format.FreshStarts)) {
-		return nil
-	}
-	return CheckOldNodes(doc)
-}
-
-// speak reports whether all members speak a peer protocol.
-func (cp *Compiler) speak(protocol uint32) bool {
-	return cp.cfg.Protocol == nil || cp.cfg.Protocol() >= protocol
 }
 
 // recovered turns a panic into an error.

@@ -145,7 +145,7 @@ func (cp *Compiler) tryDocument(file string, in *state.Document) (*document.Docu
 	if in.Domain != "" && in.Domain != doc.Domain {
 		return nil, document.Problems{{File: file, Path: "domain", Message: fmt.Sprintf("the text says %q, the request %q: make them the same", doc.Domain, in.Domain)}}
 	}
-	return doc, cp.checkOldNodes(doc)
+	return doc, nil
 }
 
 // replace puts doc in its domain's place among the documents after the change. One
@@ -216,9 +216,6 @@ func (cp *Compiler) DryRun(was *Set, st *state.State, change *state.Change) stat
 		return cp.dryRunEmergency(was, st, change)
 	}
 	if len(change.Records) > 0 {
-		if err := cp.checkOldLists(change.Records); err != nil {
-			return st.Refuse(state.ErrInvalid, "%v", err)
-		}
 		return cp.dryRunRecords(was, st, change)
 	}
 	// If the newest version does not compile here, an older one is in force: a change must
@@ -232,7 +229,7 @@ func (cp *Compiler) DryRun(was *Set, st *state.State, change *state.Change) stat
 		in.Domain = doc.Domain
 		in.LimitHistory = string(document.NextHistory(documentIn(was.Docs, doc.Domain), doc, change.Usage))
 		in.LimitBirths = string(document.NextBirths(documentIn(was.Docs, doc.Domain), doc, change.Usage, change.Time))
-		in.Calendars = cp.nextCalendars(st, documentIn(was.Docs, doc.Domain), doc, change.Time)
+		in.Calendars = nextCalendars(st, documentIn(was.Docs, doc.Domain), doc, change.Time)
 		if len(doc.Policies) == 0 {
 			in.Text = "" // in the log, no text empties a domain: the state machine parses nothing
 		}

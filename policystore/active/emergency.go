@@ -1,7 +1,6 @@
 package active
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -90,9 +89,6 @@ func (cp *Compiler) dryRunEmergency(was *Set, st *state.State, change *state.Cha
 	}
 	probe := &weirv1.StoredEmergency{Emergency: &weirv1.Emergency{Name: c.GetName(), Bypass: c.GetBypass()}, Documents: c.GetDocuments()}
 	docs, err := overlay(was.Docs, []*weirv1.StoredEmergency{probe}, cp.cfg.Stateless)
-	for _, stored := range c.GetDocuments() {
-		err = cmp.Or(err, cp.checkStored(stored))
-	}
 	if err == nil && cp.cfg.Stateless { // a missing list counts as empty there
 		err = statelessdoc.Check(docs...)
 	} else if err == nil {
@@ -204,17 +200,4 @@ func replaced(docs []*document.Document, domain string, e *weirv1.StoredEmergenc
 		return docs
 	}
 	return slices.Insert(docs, i, &next)
-}
-
-// checkStored is checkOldNodes for a document of an emergency.
-func (cp *Compiler) checkStored(stored *weirv1.StoredDocument) error {
-	text, err := state.TextOf(stored).Unpack()
-	if err != nil {
-		return err
-	}
-	doc, err := parse(stored.GetFile(), []byte(text))
-	if err != nil {
-		return err
-	}
-	return cp.checkOldNodes(doc)
 }

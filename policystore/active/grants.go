@@ -46,7 +46,7 @@ func dropCounted(grants, before map[string]terms.Grant) {
 // withdrawRemoved puts back each grant that a patch has removed, together with a withdrawal of it. The grant would
 // otherwise be given again when its payment is reported again. was may be nil.
 func (w *clientWriter) withdrawRemoved(c, was *records.Client, p patch.Patch) error {
-	if was == nil || !w.history {
+	if was == nil {
 		return nil
 	}
 	all := maps.Collect(maps.All(was.Grants))
@@ -201,9 +201,6 @@ func (w *clientWriter) checkSum(g *terms.Grant, sum int64) error {
 		return fmt.Errorf("grants: those of %s add up to more than 10^12: count in a larger unit", g.Limit)
 	case sum > limit.MaxBalance:
 		return fmt.Errorf("grants: those of %s add up to more than 10^15: count in a larger unit", g.Limit)
-	case !w.largeBalances:
-		return fmt.Errorf("grants: those of %s add up to more than 10^12, which a member of release v0.5.0 or earlier "+
-			"cannot count: finish the upgrade first", g.Limit)
 	}
 	return nil
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/billing/metermonth"
 	"github.com/weir-io/weir/internal/billing/terms"
 	"github.com/weir-io/weir/internal/policy"
@@ -20,12 +19,6 @@ const (
 	longestMonth    = 31 * 24 * time.Hour
 )
 
-// keepsHistory reports whether all members keep the past of clients and calendars. Once they all have, one that is down
-// does not interrupt it.
-func (cp *Compiler) keepsHistory(st *state.State) bool {
-	return st.Records.HasHistory() || cp.speak(format.Bills)
-}
-
 // historyFor returns what a change of the records of some domains is to keep: as much as any meter does.
 func historyFor(policies *policy.Snapshot, st *state.State, domains []string, now int64) *weirv1.KeepHistory {
 	months, metered := leastMonthsKept, map[string]bool{}
@@ -39,19 +32,14 @@ func historyFor(policies *policy.Snapshot, st *state.State, domains []string, no
 }
 
 // nextCalendars returns the calendars of a document that replaces another at now. before is nil for an empty domain.
-func (cp *Compiler) nextCalendars(st *state.State, before, doc *document.Document, now int64) string {
+func nextCalendars(st *state.State, before, doc *document.Document, now int64) string {
 	past := st.Calendars(doc.Domain)
-	if !cp.keepsHistory(st) {
-		return past.Encode()
-	}
 	was := metermonth.All(before)
 	next := past.Next(was, metermonth.All(doc), time.Unix(0, now).UTC())
 	if len(was) > 0 && (before.ClientAttribute != doc.ClientAttribute || len(doc.Policies) == 0) {
 		next = next.WithAttribute(cmp.Or(before.ClientAttribute, document.DefaultClientAttribute))
 	}
-	if past.Meters != nil || cp.speak(format.Subscriptions) {
-		next.Meters = nextMeters(past, before, doc, time.Unix(0, now).UTC())
-	}
+	next.Meters = nextMeters(past, before, doc, time.Unix(0, now).UTC())
 	return next.Encode()
 }
 

@@ -7,8 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/weir-io/weir/internal/attribute/reserved"
-	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/policy"
 	"github.com/weir-io/weir/internal/policy/document"
 	"github.com/weir-io/weir/internal/policy/records"
@@ -20,9 +18,7 @@ import (
 // dryRunRecords checks a change of records at the leader, and fills in what only the leader
 // knows.
 func (cp *Compiler) dryRunRecords(was *Set, st *state.State, change *state.Change) state.Result {
-	w := clientWriter{policies: was.Snapshot, known: st.Records, upgraded: cp.speak(format.Plans), largeBalances: cp.speak(format.Bills)}
-	w.history = cp.keepsHistory(st)
-	w.subscriptions = cp.speak(format.Subscriptions)
+	w := clientWriter{policies: was.Snapshot, known: st.Records}
 	w.now, w.nanos = time.Unix(0, change.Time).UTC(), change.Time
 	err := checkPreconditions(st.Records, change.Records, change.Time)
 	if err != nil {
@@ -45,33 +41,17 @@ func (cp *Compiler) dryRunRecords(was *Set, st *state.State, change *state.Chang
 			}
 		}
 	}
-	if len(w.written) > 0 && w.history {
+	if len(w.written) > 0 {
 		domains := map[string]bool{}
 		for at := range w.written {
 			domains[at.Domain] = true
 		}
 		change.History = historyFor(was.Snapshot, st, slices.Sorted(maps.Keys(domains)), w.nanos)
 		change.History.KnownStarts = w.knownStarts
-		change.History.Ends = w.subscriptions
+		change.History.Ends = true
 	}
 	change.Plan = recordPlan(change.Records)
 	return st.Check(change)
-}
-
-// checkOldLists refuses a list of an attribute that only some members derive: the others would not apply its action.
-func (cp *Compiler) checkOldLists(changes []*weirv1.RecordChange) error {
-	if cp.speak(format.Agents) {
-		return nil
-	}
-	for _, c := range changes {
-		if raw := c.GetList(); raw != nil {
-			if l, err := records.ParseList(raw); err == nil && reserved.OfAgent(l.Attribute) {
-				return fmt.Errorf("list %s: a member may be of release v0.2.0, which does not derive %s: upgrade all nodes first",
-					l.Name, l.Attribute)
-			}
-		}
-	}
-	return nil
 }
 
 // userOf returns a domain whose policies name a list that the domain does not see any more,

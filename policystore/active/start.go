@@ -54,7 +54,7 @@ func (w *clientWriter) repeatsNow(p patch.Patch, was *records.Client) bool {
 // onFirstDay reports whether a time is dated on the first day of a client's open period. The client must have a billing
 // day of its own, because a sign-up on the first day of the policy's month has to leave the free use behind.
 func (w *clientWriter) onFirstDay(start time.Time, was *records.Client) bool {
-	if !w.history || w.present(was) == nil || was.Month.Day == 0 {
+	if w.present(was) == nil || was.Month.Day == 0 {
 		return false
 	}
 	period, ok := w.policies.Period(was.Domain, was.Compiled(w.nanos), w.nanos)
@@ -83,11 +83,8 @@ func (w *clientWriter) completeStart(c, was *records.Client, p patch.Patch) erro
 		if c.TierUntil != nil && !c.TierUntil.After(*c.Start) {
 			cancelEnd(c, p)
 		}
-		// The record keeps the start, so that a repetition is recognised. Older members would begin a period for it.
-		w.knownStart = w.subscriptions
-		if !w.knownStart {
-			c.Start = was.Start
-		}
+		// The record keeps the start, so that a repetition is recognised.
+		w.knownStart = true
 	default:
 		if !namesDay {
 			c.Month.Day = c.Start.In(w.zoneOf(c)).Day()

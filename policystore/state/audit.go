@@ -16,9 +16,6 @@ const (
 	maxTailBytes = 256 << 10
 )
 
-// NoteKind is the kind of the entries that only add a record to the audit log.
-const NoteKind Kinds = 1 << 9
-
 // An Audit is the end of the audit chain. It is immutable; nil is a chain that has not begun, or whose end
 // this node does not know yet.
 type Audit struct {

@@ -5,8 +5,8 @@ import weirv1 "github.com/weir-io/weir/proto/weir/v1"
 // Kinds is a set of kinds of log entries. Bit n stands for field n of weir.v1.Command.
 type Kinds uint64
 
-// FirstKinds are the kinds that every version of weir knows, also one that does not say which it does.
-const FirstKinds Kinds = 0b111110
+// CommonKinds are the kinds that the previous release knows, and so every node that can be a member.
+const CommonKinds Kinds = 0b11_1111_1110 | 1<<12 | 1<<13 | 1<<16 | 1<<50
 
 // KnownKinds returns the kinds that this version applies.
 func KnownKinds() (known Kinds) {

@@ -122,7 +122,7 @@ func (s *BatchSender) begin(ctx context.Context, n *node) <-chan batchAnswer {
 		if err == nil {
 			n.stream.hear()
 		}
-		answer <- batchAnswer{n, resp.GetResponses(), err, reached.Addr != nil && BrokeOff(err) && !undecided(err, trailer)}
+		answer <- batchAnswer{n, resp.GetResponses(), err, reached.Addr != nil && BrokeOff(err) && !undecided(trailer)}
 	})
 	return answer
 }

@@ -10,13 +10,16 @@ import (
 
 	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/base/errreason"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
 // overloadPause is the mean time for which no new call goes to a node that has refused one for overload.
 const overloadPause = 100 * time.Millisecond
 
 // errPaused is the error of a call that has too little time to wait for the end of that pause.
-var errPaused = status.Error(codes.Unavailable, "overloaded: the node has just refused a call; retry in 100 ms")
+var errPaused = ItemError(&weirv1.ItemError{
+	Code: int32(codes.Unavailable), Reason: errreason.Overloaded, Message: "overloaded: the node has just refused a call; retry in 100 ms",
+})
 
 // Overloaded reports whether a node has refused a call for overload. Such a call has taken no hits.
 func Overloaded(err error) bool {

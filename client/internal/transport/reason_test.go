@@ -16,8 +16,6 @@ func TestReasonOfAnError(t *testing.T) {
 	}{
 		{limiter.Error{Code: limiter.Shed, Message: "any text", Reason: "overloaded"}, "overloaded"},
 		{limiter.Error{Code: limiter.InvalidArgument, Message: "any text", Reason: "upgrade_pending"}, "upgrade_pending"},
-		{limiter.Error{Code: limiter.Shed, Message: "overloaded: as v0.6.0 says it"}, "overloaded"},
-		{limiter.Error{Code: limiter.InvalidArgument, Message: "v0.6.0 says: finish the upgrade first"}, "upgrade_pending"},
 		{limiter.Error{Code: limiter.Shed, Message: "the node is starting"}, ""},
 	} {
 		item := ItemError(&weirv1.ItemError{Code: int32(tt.sent.Code), Message: tt.sent.Message, Reason: tt.sent.Reason})
@@ -26,5 +24,11 @@ func TestReasonOfAnError(t *testing.T) {
 				t.Errorf("%v: got the reason %q, want %q", err, got, tt.want)
 			}
 		}
+	}
+}
+
+func TestAPauseCountsAsOverload(t *testing.T) {
+	if !Overloaded(errPaused) {
+		t.Errorf("Overloaded(%v) = false, want true", errPaused)
 	}
 }

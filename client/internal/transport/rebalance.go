@@ -97,8 +97,7 @@ func (p *pool) moveToBest(ctx context.Context, better []*node, current *node) {
 	}
 }
 
-// takesClients reports whether the node is ready, and neither overloaded nor cut off. Nodes of v0.9.0 and earlier report only
-// whether they are ready.
+// takesClients reports whether the node is ready, and neither overloaded nor cut off.
 func (n *node) takesClients(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(metadata.AppendToOutgoingContext(ctx, rebalanceKey, "1"), probeTime)
 	defer cancel()

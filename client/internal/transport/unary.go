@@ -2,14 +2,11 @@ package transport
 
 import (
 	"context"
-	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
-	"google.golang.org/grpc/status"
 
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -40,7 +37,7 @@ func (c *Client) askUnary(ctx context.Context, a *attempt) {
 		resp, err := weirv1.NewLimiterClient(a.node.conn).Check(call, a.request, grpc.Trailer(&trailer), grpc.Peer(&reached))
 		if err == nil {
 			a.node.stream.hear()
-		} else if undecided(err, trailer) || (reached.Addr == nil && !a.countsEachTime()) {
+		} else if undecided(trailer) || (reached.Addr == nil && !a.countsEachTime()) {
 			a.sent.Store(false)
 		}
 		a.deliver(answer{response: resp, err: err})
@@ -52,12 +49,6 @@ func (c *Client) askUnary(ctx context.Context, a *attempt) {
 	}
 }
 
-// oldRefusals are words of the errors with which nodes of release 6bfe06e refuse a check before they decide it.
-var oldRefusals = []string{"the node is starting: ", "the node has no memory for this request now", ": try again soon, or ask another node"}
-
 // undecided reports whether a node has said that it did not decide a check. A code alone does not tell, since
 // a broken connection or a proxy gives the same.
-func undecided(err error, trailer metadata.MD) bool {
-	said := func(words string) bool { return strings.Contains(status.Convert(err).Message(), words) }
-	return len(trailer.Get(weirv1.UndecidedTrailer)) > 0 || slices.ContainsFunc(oldRefusals, said)
-}
+func undecided(trailer metadata.MD) bool { return len(trailer.Get(weirv1.UndecidedTrailer)) > 0 }

@@ -30,7 +30,7 @@ type Observed struct {
 	Failing []event.Process
 	// Leases says whether a peer held a lease at its newest answer. It lacks peers of releases that do not tell.
 	Leases map[event.Process]bool
-	// Recalls are the peers that answer and know the messages of package recovery, sorted.
+	// Recalls are the peers that answer, and are asked for copies, sorted.
 	Recalls []event.Process
 }
 

@@ -150,7 +150,7 @@ func (b *Batch) deniedByOverload(p *portion) bool {
 
 // appliesOnce reports whether a charge may be sent again without having its effect twice.
 func appliesOnce(c *bucket.Charge) bool {
-	return c.Kind().ActsOnce() && !c.Extra.Unheeded
+	return c.Kind().ActsOnce()
 }
 
 func returns(c *bucket.Charge) bool   { return c.Intent == bucket.Return && c.Extra == nil }

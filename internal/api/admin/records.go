@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"iter"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -65,9 +64,6 @@ func (a *Admin) changeRecords(ctx context.Context, in *weirv1.ChangeRecordsReque
 	defer cancel()
 	change := policystore.Change{Origin: policystore.Origin{Actor: in.GetActor(), Reason: in.GetChangeReason()}, Records: in.GetChanges()}
 	result, err := a.cfg.Policies.Apply(bound, change)
-	if err != nil && oldLeader.MatchString(err.Error()) {
-		err = fmt.Errorf("%w: the leader is of an earlier release, and does not know this: finish the upgrade first", err)
-	}
 	if err != nil {
 		return nil, changeError(ctx, err)
 	}
@@ -81,10 +77,6 @@ func (a *Admin) changeRecords(ctx context.Context, in *weirv1.ChangeRecordsReque
 	}
 	return out, nil
 }
-
-// oldLeader matches what a leader of an earlier release says of a record that this one can read.
-var oldLeader = regexp.MustCompile(`unknown kind of record change|unknown field "(overrides|month|moves|grants|start|tier_until|imported)"|` +
-	`"(start|tier_until|next_tier|next_access|imported)" is not a field of a record`)
 
 // keepsEntries refuses a list that says nothing of entries if it would replace one that has some. It leaves
 // other faults of the text to normalize.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/base/await"
+	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/limiter"
 )
 
@@ -21,12 +22,10 @@ type starter interface {
 	Ready() error
 	// Protocol returns the oldest peer protocol while the release of any member is unknown.
 	Protocol() uint32
-	// GreetedProtocol returns the newest peer protocol that the members of known releases speak.
-	GreetedProtocol() uint32
 }
 
-// awaitStart waits briefly for a node that is not a member yet and does not know the members' releases, and returns an
-// error if that lasts. Such a node has to assume the oldest release, so it would wrongly ask for an upgrade.
+// awaitStart waits briefly for a node that is not a member yet and does not know that all members run its
+// release, and returns an error if that lasts. Such a node would plan against outdated policies, or wrongly ask for an upgrade.
 func (a *Admin) awaitStart(ctx context.Context) *limiter.Error {
 	node, ok := a.cfg.Members.(starter)
 	if !ok {
@@ -36,7 +35,7 @@ func (a *Admin) awaitStart(ctx context.Context) *limiter.Error {
 	defer cancel()
 	for {
 		missing := node.Ready()
-		if missing == nil || node.Protocol() >= node.GreetedProtocol() {
+		if missing == nil || node.Protocol() >= format.NewestProtocol {
 			return nil
 		}
 		if await.Sleep(ctx, startCheckEvery) != nil {

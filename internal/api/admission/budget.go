@@ -110,7 +110,7 @@ func (c *Client) Close() {
 func (c *Client) Hold() Hold { return Hold{client: c} }
 
 var errNoMemory = &limiter.Error{Code: limiter.Shed, Reason: errreason.Overloaded,
-	Message: errreason.OverloadedPrefix + "the node has no memory for this request now: " +
+	Message: "overloaded: the node has no memory for this request now: " +
 		"too many batches are in flight, or their responses are not read; retry in 100 ms, or send smaller batches"}
 
 // Reserve takes n bytes of the budget, or says that there are none. The Hold is released by its owner.

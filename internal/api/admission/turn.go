@@ -18,7 +18,7 @@ import (
 // ErrOverloaded refuses a call that the node could not start in time.
 var ErrOverloaded = &limiter.Error{
 	Code: limiter.Shed, Reason: errreason.Overloaded,
-	Message: errreason.OverloadedPrefix + "the node could not start this call in time, and took no hits; retry in 100 ms",
+	Message: "overloaded: the node could not start this call in time, and took no hits; retry in 100 ms",
 }
 
 // Domains knows the documents that are in force.

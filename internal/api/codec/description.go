@@ -14,7 +14,7 @@ const fieldDescription = 21
 // appendDescription appends the description of a verdict. It uses the generated code, since checks must ask for one.
 func appendDescription(b []byte, d *applied.Description) []byte {
 	raw, err := proto.Marshal(descriptionMessage(d))
-	if err != nil { // a pattern is not UTF-8, so the client gets no description, as from an older node
+	if err != nil { // a pattern is not UTF-8, so the client gets no description
 		return b
 	}
 	return protowire.AppendBytes(protowire.AppendTag(b, fieldDescription, protowire.BytesType), raw)

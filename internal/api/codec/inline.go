@@ -83,5 +83,5 @@ func setNumbers(in *limiter.Inline, algorithm, count uint64, period float64, bur
 
 var errAnchorWithAlgorithm = &limiter.Error{
 	Code: limiter.InvalidArgument, Field: "limit.algorithm",
-	Message: "is set beside anchor, which older nodes would then ignore: leave it unset, since an anchor implies fixed_window",
+	Message: "is set beside anchor: leave it unset, since an anchor implies fixed_window",
 }

@@ -39,13 +39,6 @@ func (f *Frame) AddRequest(in *weirv1.CheckRequest) {
 	r.SetIntent(in.GetReport(), in.GetRefund())
 }
 
-// VerdictMessage returns the i-th verdict as a message. The error is always nil.
-func (f *Frame) VerdictMessage(i int) (*weirv1.CheckResponse, error) {
-	message := new(weirv1.CheckResponse)
-	f.CopyVerdict(message, i)
-	return message, nil
-}
-
 // CopyVerdict writes the i-th verdict to an empty message, which stays valid after the frame is released. It allocates
 // nothing for a plain verdict of one limit.
 func (f *Frame) CopyVerdict(out *weirv1.CheckResponse, i int) {

@@ -8,7 +8,7 @@ import (
 )
 
 // checkIDParameter names the field in which the proxy sends its id of the request. It has the form of an attribute's
-// source, because nodes of v0.7.0 and earlier refuse unknown parameters.
+// source.
 const checkIDParameter = "header.weir.check_id"
 
 // checkID returns the id by which a repeat of the check counts once, or 0.

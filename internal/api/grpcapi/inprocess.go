@@ -13,15 +13,6 @@ import (
 
 var errStopped = status.Error(codes.Unavailable, "the node has stopped")
 
-// CheckInProcess is [Server.CheckInto] with a new response.
-func (s *Server) CheckInProcess(ctx context.Context, r *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
-	response := new(weirv1.CheckResponse)
-	if err := s.CheckInto(ctx, r, response); err != nil {
-		return nil, err
-	}
-	return response, nil
-}
-
 // CheckInto decides a check in the caller's goroutine, for the program that runs the node, and writes the verdict to an empty
 // response. It needs no credential, encodes nothing, and keeps neither message.
 func (s *Server) CheckInto(ctx context.Context, r *weirv1.CheckRequest, response *weirv1.CheckResponse) (err error) {

@@ -75,7 +75,7 @@ type Server struct {
 	draining chan struct{}  // closed by Shutdown: streams end
 	wg       sync.WaitGroup // readers of streams and the watch of health
 
-	// inProcess is held for reading by each CheckInProcess. Shutdown locks it for good.
+	// inProcess is held for reading by each CheckInto. Shutdown locks it for good.
 	inProcess     sync.RWMutex
 	endsInProcess sync.Once
 

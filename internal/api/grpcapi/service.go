@@ -181,11 +181,11 @@ func handleSettle(srv any, ctx context.Context, decode func(any) error, _ grpc.U
 
 // settle settles by one number, or by one for each cost.
 func (s *Server) settle(ctx context.Context, in *weirv1.SettleRequest) ([]limiter.Settled, error) {
-	named, repeat := cmp.Or(in.GetRepeat(), in.GetCosts()), in.GetRepeat() != nil
+	named := cmp.Or(in.GetRepeat(), in.GetCosts()) // the Go client of v0.10.0 sends repeat
 	if named == nil {
-		return s.limiter.Settlement(ctx, in.GetReservation(), map[string]int64{"": int64(in.GetHits())}, false)
+		return s.limiter.Settlement(ctx, in.GetReservation(), map[string]int64{"": int64(in.GetHits())})
 	}
-	if len(in.GetReservation()) > 0 || in.GetHits() != 0 || repeat && in.GetCosts() != nil {
+	if len(in.GetReservation()) > 0 || in.GetHits() != 0 || (in.GetRepeat() != nil && in.GetCosts() != nil) {
 		return nil, &limiter.Error{Code: limiter.InvalidArgument, Field: "costs",
 			Message: "takes the place of reservation and hits: give them within it, and give only one of costs and repeat"}
 	}
@@ -194,7 +194,7 @@ func (s *Server) settle(ctx context.Context, in *weirv1.SettleRequest) ([]limite
 		costs[name] = float64(hits)
 	}
 	maps.Copy(costs, named.GetDecimals())
-	return s.limiter.SettleBill(ctx, named.GetReservation(), limiter.Bill{Costs: costs, Repeat: repeat})
+	return s.limiter.SettleBill(ctx, named.GetReservation(), limiter.Bill{Costs: costs})
 }
 
 //nolint:revive // the order of parameters is gRPC's

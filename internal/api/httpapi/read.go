@@ -43,7 +43,7 @@ func bad(field, format string, args ...any) *limiter.Error {
 func unknownField(name, of string) *limiter.Error {
 	return &limiter.Error{
 		Code: limiter.InvalidArgument, Reason: errreason.UnknownField,
-		Field: fmt.Sprintf("%.64s", name), Message: errreason.UnknownFieldPrefix + " of " + of,
+		Field: fmt.Sprintf("%.64s", name), Message: "is not a field of " + of,
 	}
 }
 

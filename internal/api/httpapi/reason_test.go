@@ -13,7 +13,7 @@ import (
 func TestErrorsHaveTheirReasonInJSON(t *testing.T) {
 	for reason, e := range map[string]*limiter.Error{
 		"overloaded":      admission.ErrOverloaded,
-		"upgrade_pending": limiter.ErrMayApplyTwice,
+		"upgrade_pending": {Code: limiter.InvalidArgument, Reason: "upgrade_pending", Message: "any text"},
 		"unknown_field":   readCheck([]byte(`{"newer":1}`), new(limiter.Request)),
 	} {
 		w := httptest.NewRecorder()

@@ -57,7 +57,7 @@ func (s *Server) settle(w http.ResponseWriter, r *http.Request) {
 	var in struct {
 		sentCosts
 		Reservation []byte     `json:"reservation"`
-		Repeat      bool       `json:"repeat"`
+		Repeat      bool       `json:"repeat"` // has no effect; the SDKs of v0.10.0 send it
 		Revision    uint32     `json:"revision"`
 		Previous    *sentCosts `json:"previous"`
 	}
@@ -66,7 +66,7 @@ func (s *Server) settle(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	costs, bad := in.byName()
-	bill := limiter.Bill{Costs: costs, Repeat: in.Repeat, Revision: in.Revision}
+	bill := limiter.Bill{Costs: costs, Revision: in.Revision}
 	if (in.Revision > 0) != (in.Previous != nil) {
 		bad = settleError("a correction needs both previous and a revision from 1 on")
 	}

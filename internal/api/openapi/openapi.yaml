@@ -1137,7 +1137,7 @@ components:
           properties:
             hits: {type: number}
             costs: {type: object, additionalProperties: {type: number}}
-        repeat: {type: boolean, description: "Set it if this settlement may have been sent before. It is then refused if a node of v0.3.0 or earlier could apply it twice."}
+        repeat: {type: boolean, description: "Has no effect. Any settlement may be sent again, and counts once."}
     Settled:
       description: What is left after a settlement.
       examples: [{limits: [{policy: plan, limit_name: budget, limit: 1000, remaining: 600, reset: 86400, degraded: false}]}]

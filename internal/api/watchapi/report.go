@@ -26,7 +26,7 @@ func (s *Service) nodeReport(ctx context.Context, in *weirv1.GetNodeReportReques
 	report, err := reportTopic.Ask(ctx, s.cfg.Doctor.Member, in.GetNodeId(), &weirv1.GetNodeReportRequest{})
 	if err != nil {
 		return nil, &limiter.Error{Code: limiter.NotFound, Message: fmt.Sprintf(
-			"no report of %.64q: it is down, out of reach, of an earlier release, or no member", in.GetNodeId())}
+			"no report of %.64q: it is down, out of reach, or no member", in.GetNodeId())}
 	}
 	return report, nil
 }

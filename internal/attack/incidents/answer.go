@@ -42,7 +42,7 @@ type outcome struct {
 	Incident []byte
 	Code     limiter.Code // 0 if the order was carried out
 	Message  string
-	// Version is the leader's policy version after the order. A leader of v0.8.0 or earlier leaves it 0.
+	// Version is the leader's policy version after the order.
 	Version bucket.PolicyVersion
 }
 

@@ -104,15 +104,3 @@ func Exempt(changes map[string]float64) iter.Seq2[string, string] {
 		}
 	}
 }
-
-// Newer returns the field of a change if nodes of release v0.4.0 would refuse it, and otherwise "".
-func Newer(key string) string {
-	rule, field, _ := strings.Cut(key, ".")
-	switch {
-	case rule == ExemptField:
-		return ExemptField
-	case released[rule] == "", field != "" && !slices.Contains(strings.Fields(released[rule]), field):
-		return key
-	}
-	return ""
-}

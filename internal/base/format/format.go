@@ -59,39 +59,12 @@ const LogKey = "WeirFormat"
 
 // The peer protocols that this release speaks. Two nodes use the newest one that both speak.
 const (
-	OldestProtocol = 3
+	OldestProtocol = 12
 	NewestProtocol = 13
 )
 
 // OldestRelease is the oldest release whose nodes run beside those of this one.
 const OldestRelease = "v0.10.0"
-
-// The first peer protocols whose nodes know something.
-const (
-	SignedPermits = 4 // they release signed permits
-	ColonsInNames = 4 // they end a name of YAML at a colon only before a blank
-	HandIn        = 4 // they ask for copies of cold partitions, and hand theirs in
-	AnyCase       = 4 // they read the words of documents in any letter case, and times with a blank
-	FreshStarts   = 4 // they know cold_start fresh, and limits that are warm
-	Agents        = 4 // they derive agent.class, agent.bot and agent.verified
-	FirstHit      = 4 // they begin a fixed window with the first hit of its key
-	Quotas        = 5 // they keep the ledger, and apply a settlement only once
-	Reservations  = 6 // they close the record of a reservation when they settle it
-	Severities    = 6 // they read severities and exemptions in the field detect
-	Plans         = 6 // they know overrides, months, grants, ids that are hashes or shared, and prepaid balances
-	Bills         = 7 // they know histories of clients, withdrawals, balances above 10^12, and reservations opened after a failover
-	LateReports   = 8 // they count the hits of a report at the time that its age gives
-	Turns         = 8 // they book turns, pause keys and renew permits
-	Borrowing     = 8 // they know the field borrow, and charges that only an owner may allow
-	CheckIDs      = 9 // they pass on and remember the ids of checks
-	NFKC          = 9 // they know the step nfkc of keys
-	Subscriptions = 9 // they know starts that begin no period, ends of subscriptions, and the earlier retention of meters
-
-	LateRefunds = 10 // they free nothing in a later window for a refund with an age
-	Routes      = 11 // they know the field routes
-	Repeats     = 11 // they know a repeated reservation by its id and its attributes
-	ShortForms  = 12 // they read anchors, aliases and block text in documents, limits without an algorithm, sec, min and hr, and consistency
-)
 
 // WindowLogs is the first peer protocol whose nodes read every sliding window as a log.
 const WindowLogs = 13

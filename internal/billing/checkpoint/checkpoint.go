@@ -6,7 +6,6 @@ package checkpoint
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"slices"
 	"sync"
@@ -75,7 +74,7 @@ func (w *Writer) Run(ctx context.Context) {
 		if !w.cfg.Store.Leading() || !slices.ContainsFunc(w.cfg.Store.Policies().Policies, hasBalance) {
 			return
 		}
-		if err := w.round(ctx); err != nil && ctx.Err() == nil && !errors.Is(err, policystore.ErrUnknown) {
+		if err := w.round(ctx); err != nil && ctx.Err() == nil {
 			w.cfg.Logger.Warn("a checkpoint of prepaid balances was not written, and is tried again", "err", err,
 				condition.Repeats, condition.Alert("NoLeader"))
 		}

@@ -196,7 +196,7 @@ func (b *Bill) Rows() *weirv1.Billing {
 		}
 		row := &weirv1.BillingRow{
 			Account: at.account, Policy: at.policy, LimitName: at.limit, Unit: at.unit, Labels: map[string]string{},
-			Used: sum.GetUsed(), Denied: sum.GetDenied(), Unsettled: sum.GetUnsettled(), Marks: Marks(sum), Losses: sum.GetLosses(),
+			Used: sum.GetUsed(), Denied: sum.GetDenied(), Unsettled: sum.GetUnsettled(), Marks: sum.GetMarks(), Losses: sum.GetLosses(),
 		}
 		row.From, row.To = ends(sum.GetPeriod())
 		row.ClosedAt, row.Adjusted, row.Tiers = sum.GetBilled().GetClosedAt(), sum.GetBilled().GetAdjusted(), sum.GetBilled().GetTiers()

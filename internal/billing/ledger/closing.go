@@ -9,7 +9,7 @@ import (
 )
 
 // ClosingTime returns when the last of some billed totals of the period [Closed] becomes final. It reports false if all
-// are final. Rows from release v0.5.0 count as final, because its periods close when they end.
+// are final.
 func ClosingTime(rows []*weirv1.LedgerRow) (latest time.Time, pending bool) {
 	for _, row := range rows {
 		if row.GetBilled().GetClosedAt() != "" {

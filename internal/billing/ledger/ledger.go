@@ -5,7 +5,6 @@
 package ledger
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"iter"
@@ -151,14 +150,12 @@ func (l *Ledger) gather(ctx context.Context, q *query, in *weirv1.GetLedgerReque
 		}
 	}
 	return nil, &limiter.Error{Code: limiter.Shed, Message: fmt.Sprintf(
-		"node %q has a part of the ledger, and is down or of an earlier release: try again when weir cluster members shows no warning",
+		"node %q has a part of the ledger, and is down: try again when weir cluster members shows no warning",
 		l.cfg.Owner(q.partition))}
 }
 
-// complete gives a page the marks that no owner can know of. It also drops the rows of other customers, which members of
-// release v0.4.0 send.
+// complete gives a page the marks that no owner can know of.
 func (l *Ledger) complete(q *query, page *weirv1.GetLedgerResponse, parts fanout.Answers[*weirv1.LedgerPart]) {
-	page.Rows = slices.DeleteFunc(page.Rows, func(row *weirv1.LedgerRow) bool { return !q.customer.has(row) })
 	joined := l.cfg.Joined()
 	for _, row := range page.GetRows() {
 		mark(row)
@@ -200,7 +197,7 @@ func (l *Ledger) join(q *query, parts map[string]*weirv1.LedgerPart) *weirv1.Get
 	}
 	page := new(weirv1.GetLedgerResponse)
 	for _, part := range parts {
-		AddLosses(page, lossesOfPart(part))
+		addLosses(page, part.GetLosses())
 	}
 	size := 0
 	for n := q.partition; n < bucket.Partitions; n++ {
@@ -215,17 +212,6 @@ func (l *Ledger) join(q *query, parts map[string]*weirv1.LedgerPart) *weirv1.Get
 		if read[n] == nil || read[n].GetMore() {
 			page.NextCursor = cursor(n, after)
 			return page
-		}
-	}
-	return page
-}
-
-// lossesOfPart returns a page without rows that has the losses of a member's answer.
-func lossesOfPart(part *weirv1.LedgerPart) *weirv1.GetLedgerResponse {
-	page := &weirv1.GetLedgerResponse{Losses: part.GetLosses()}
-	for _, p := range part.GetPartitions() {
-		if p.GetLossy() {
-			page.Lossy, page.LossyPeriods = true, widen(page.GetLossyPeriods(), cmp.Or(p.GetLossyPeriods(), allPeriods()))
 		}
 	}
 	return page
@@ -252,7 +238,7 @@ func (l *Ledger) readOwn(ctx context.Context, in *weirv1.GetLedgerRequest) (*wei
 			continue
 		}
 		lost := q.pageLosses(losses)
-		p := &weirv1.LedgerPartition{Partition: uint32(n), Lossy: len(lost) > 0, LossyPeriods: lossyPeriods(lost)}
+		p := &weirv1.LedgerPartition{Partition: uint32(n)}
 		part.Partitions, part.Losses = append(part.Partitions, p), joinLosses(part.GetLosses(), lost...)
 		for own := range byBucket(entries) {
 			if n == q.partition && idOf(own[0].Bucket) <= q.after {

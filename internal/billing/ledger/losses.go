@@ -141,7 +141,7 @@ func (l *Ledger) Accept(ctx context.Context) error {
 	}
 	if len(missing) > 0 {
 		return &limiter.Error{Code: limiter.Shed, Message: fmt.Sprintf(
-			"the losses on %s are not accepted, because a node is down, moves partitions or is of release v0.5.0 or earlier: "+
+			"the losses on %s are not accepted, because a node is down or moves partitions: "+
 				"try again when weir cluster members shows no warning", strings.Join(slices.Sorted(maps.Keys(missing)), ", "))}
 	}
 	return nil

@@ -37,16 +37,8 @@ const (
 // byGravity has all marks, the gravest first.
 var byGravity = []string{Lost, Expired, Overlap, Pending, Unnamed, Partial, Regional, Degraded, Keyed}
 
-// Marks returns the marks of a row, which a node of release v0.4.0 may have written.
-func Marks(row *weirv1.LedgerRow) []string {
-	if len(row.GetMarks()) == 0 && row.GetMark() != "" {
-		return []string{row.GetMark()}
-	}
-	return row.GetMarks()
-}
-
 // mark adds marks to a row.
-func mark(row *weirv1.LedgerRow, more ...string) { setMarks(row, slices.Concat(Marks(row), more)) }
+func mark(row *weirv1.LedgerRow, more ...string) { setMarks(row, slices.Concat(row.GetMarks(), more)) }
 
 func setMarks(row *weirv1.LedgerRow, marks []string) {
 	slices.SortFunc(marks, func(a, b string) int { return cmp.Compare(slices.Index(byGravity, a), slices.Index(byGravity, b)) })
@@ -140,13 +132,10 @@ func widen(a, b *weirv1.PeriodRange) *weirv1.PeriodRange {
 	return &weirv1.PeriodRange{First: min(a.GetFirst(), b.GetFirst()), Last: max(a.GetLast(), b.GetLast())}
 }
 
-// allPeriods stands for the lossy periods of a node of release v0.4.0, which does not name them.
-func allPeriods() *weirv1.PeriodRange { return &weirv1.PeriodRange{First: "0", Last: "9"} }
-
 // markIncomplete marks a sum of several keys for each loss of a page that may have taken a whole key from its period.
 func markIncomplete(sum *weirv1.LedgerRow, page *weirv1.GetLedgerResponse) {
 	first, last := ends(sum.GetPeriod())
-	for _, l := range lossesOf(page) {
+	for _, l := range page.GetLosses() {
 		switch {
 		case last < l.GetPeriods().GetFirst() || first > l.GetPeriods().GetLast():
 		case l.GetCause() == Regional: // the rows of global policies have that mark already
@@ -160,16 +149,8 @@ func markIncomplete(sum *weirv1.LedgerRow, page *weirv1.GetLedgerResponse) {
 	}
 }
 
-// lossesOf returns the losses of a page. One stands for all those of a node of release v0.5.0 or earlier.
-func lossesOf(page *weirv1.GetLedgerResponse) []*weirv1.Loss {
-	if page.GetLossy() && len(page.GetLosses()) == 0 {
-		return []*weirv1.Loss{{Cause: losscause.Unknown.String(), Periods: cmp.Or(page.GetLossyPeriods(), allPeriods())}}
-	}
-	return page.GetLosses()
-}
-
 // AddLosses makes a page say that keys may be missing wherever another one says so.
-func AddLosses(page, other *weirv1.GetLedgerResponse) { addLosses(page, lossesOf(other)) }
+func AddLosses(page, other *weirv1.GetLedgerResponse) { addLosses(page, other.GetLosses()) }
 
 func addLosses(page *weirv1.GetLedgerResponse, losses []*weirv1.Loss) {
 	if len(losses) > 0 {

@@ -145,7 +145,7 @@ func (l *Ledger) due(receivers int) [][]notice {
 func (l *Ledger) answerSent(_ context.Context, in *weirv1.NoticeSent) (*weirv1.NoticeSent, error) {
 	p := int(in.GetPartition() % bucket.Partitions)
 	n := bucket.Notice{Bucket: bucket.Hash{Hi: in.GetBucketHi(), Lo: in.GetBucketLo()}, Percent: uint8(in.GetPercent()), Ends: in.GetEndsNanos()}
-	n.At = cmp.Or(in.GetAtNanos(), n.Ends) // release v0.4.0 does not say it
+	n.At = in.GetAtNanos()
 	if !l.cfg.Buckets.NoticeSent(p, &n, int64(in.GetTold())) {
 		return new(weirv1.NoticeSent), nil
 	}

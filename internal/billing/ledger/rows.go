@@ -65,7 +65,7 @@ func addRow(sum, row *weirv1.LedgerRow) {
 	sum.Used, sum.Denied, sum.Unsettled = sum.GetUsed()+row.GetUsed(), sum.GetDenied()+row.GetDenied(), sum.GetUnsettled()+row.GetUnsettled()
 	sum.Keyed = sum.GetKeyed() || row.GetKeyed()
 	sum.Losses = joinLosses(sum.GetLosses(), row.GetLosses()...)
-	mark(sum, Marks(row)...)
+	mark(sum, row.GetMarks()...)
 	if sum.GetBilled() != nil {
 		addBilled(sum.GetBilled(), row.GetBilled())
 	}

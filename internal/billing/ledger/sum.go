@@ -78,7 +78,7 @@ func (c *cell) markMissing(regions []*weirv1.GetLedgerResponse) {
 	if len(regions) == 1 {
 		return
 	}
-	setMarks(c.sum, slices.DeleteFunc(Marks(c.sum), func(m string) bool { return m == Regional }))
+	setMarks(c.sum, slices.DeleteFunc(c.sum.GetMarks(), func(m string) bool { return m == Regional }))
 	for region, page := range regions {
 		if !slices.Contains(c.regions, region) {
 			markIncomplete(c.sum, page)

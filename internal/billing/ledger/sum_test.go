@@ -3,6 +3,7 @@ package ledger
 import (
 	"fmt"
 	"reflect"
+	"strings"
 	"testing"
 
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -69,7 +70,7 @@ func TestSum(t *testing.T) {
 		for i, rows := range tt.regions {
 			regions[i] = new(weirv1.GetLedgerResponse)
 			for _, r := range rows {
-				row := &weirv1.LedgerRow{Id: r.id, Used: 1, Mark: r.mark, Global: r.global, Superseded: r.superseded}
+				row := &weirv1.LedgerRow{Id: r.id, Used: 1, Marks: strings.Fields(r.mark), Global: r.global, Superseded: r.superseded}
 				if r.client != "" {
 					row.Key = map[string]string{"client": r.client}
 				}
@@ -94,8 +95,8 @@ func TestSumKeepsMarksAndUnits(t *testing.T) {
 		row("2027-01", "tokens", Regional, Degraded), row("2027-02", "tokens", Regional), row("2027-03", "tokens", Regional),
 	}}
 	other := &weirv1.GetLedgerResponse{
-		Rows:  []*weirv1.LedgerRow{row("2027-01", "tokens", Pending, Regional), row("2027-01", "cents", Regional)},
-		Lossy: true, LossyPeriods: &weirv1.PeriodRange{First: "2027-02", Last: "2027-02"},
+		Rows:   []*weirv1.LedgerRow{row("2027-01", "tokens", Pending, Regional), row("2027-01", "cents", Regional)},
+		Losses: []*weirv1.Loss{{Periods: &weirv1.PeriodRange{First: "2027-02", Last: "2027-02"}}},
 	}
 	var got []string
 	for _, r := range Sum(one, other) {

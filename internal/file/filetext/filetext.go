@@ -58,7 +58,7 @@ func Time(s string) (time.Time, error) {
 }
 
 // DateOrTime reads what [Time] reads, or a date, which stands for its first moment in UTC. It is the reader for the end of
-// a span in all commands, routes and pages. Stored text has the result, so that older nodes can read it.
+// a span in all commands, routes and pages. Stored text has the result.
 func DateOrTime(s string) (time.Time, error) {
 	if date, err := time.Parse(time.DateOnly, strings.TrimSpace(s)); err == nil {
 		return date, nil

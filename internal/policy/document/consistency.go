@@ -25,9 +25,6 @@ func consistencyText(p *Policy) string {
 // consistency reads whether a policy's checks may pass without their owners.
 func (r *reader) consistency(p *Policy, f *strictyaml.Field) {
 	p.Eventual = r.word(f, consistencyNames[:], exact) == eventual
-	if f != nil {
-		r.noteShortForm(f.Value, f.Path, "remove the field")
-	}
 }
 
 // checkEventual reports the eventual policies that need each decision to be made by the owner. Borrowers must be linked.

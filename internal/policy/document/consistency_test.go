@@ -53,8 +53,5 @@ func TestEventualIsAcceptedAndKeepsTheCounts(t *testing.T) {
 		if len(plan) != 1 || strings.Join(plan[0].Changes, "") != "consistency: exact -> eventual" || plan[0].FreshKeys != "" {
 			t.Errorf("%s: the plan is %+v", fields, plan)
 		}
-		if exact.CheckShortForms() == nil || eventual.CheckShortForms() == nil {
-			t.Errorf("%s: nodes of v0.9.0 do not know the field", fields)
-		}
 	}
 }

@@ -32,7 +32,6 @@ func (r *reader) adviseName(at *token.Token, path, name string) {
 	default:
 		return
 	}
-	r.notForOldNodes(r.Problem(at, path, "name the attribute %s only once all nodes are upgraded", strictyaml.Clip(name)))
 	r.noteOnce(name, r.Problem(at, path, note, strictyaml.Clip(name)))
 }
 

@@ -3,15 +3,9 @@ package document_test
 import (
 	"strings"
 	"testing"
-
-	"github.com/weir-io/weir/internal/test/errtest"
 )
 
 func TestOrdinaryNamesBesideDerivedOnes(t *testing.T) {
-	cost := parse(t, doc("shop", "name: a, limits: [{algorithm: fixed_window, rate: 1/s, cost: {attribute: client.weight}}]"))
-	if err := cost.CheckOldNodes(); !errtest.Contains(err, "release v0.2.0") {
-		t.Errorf("a cost by client.weight is taken beside old nodes, or the error is wrong: %v", err)
-	}
 	for policy, want := range map[string]string{
 		"match: {client.teir: gold}":              `requests must send "client.teir": weir derives only client.tier and`,
 		"key: [geo.city], match: {geo.city: '*'}": `requests must send "geo.city": weir derives only geo.country,`,
@@ -22,9 +16,6 @@ func TestOrdinaryNamesBesideDerivedOnes(t *testing.T) {
 		d := parse(t, doc("shop", "name: a, limits: [{algorithm: fixed_window, rate: 1/s}], "+policy))
 		if got := d.Notes.Error(); len(d.Notes) != min(len(want), 1) || !strings.Contains(got, want) || len(d.Warnings) > 0 {
 			t.Errorf("%s: notes %q and warnings %q, want the note %q", policy, got, d.Warnings, want)
-		}
-		if err := d.CheckOldNodes(); !errtest.ContainsIf(want != "", err, "release v0.2.0") {
-			t.Errorf("%s: beside old nodes: %v", policy, err)
 		}
 	}
 }
@@ -45,8 +36,8 @@ func TestAgentValuesGetNotesAndNoWarnings(t *testing.T) {
 		}
 	}
 	cost := parse(t, doc("shop", "name: a, limits: [{algorithm: fixed_window, rate: 1/s, cost: {attribute: agent.bot}}]"))
-	if err := cost.CheckOldNodes(); err != nil || len(cost.Notes) > 0 {
-		t.Errorf("a cost is never derived, but has the notes %q, and beside old nodes: %v", cost.Notes, err)
+	if len(cost.Notes) > 0 {
+		t.Errorf("a cost is never derived, but has the notes %q", cost.Notes)
 	}
 }
 

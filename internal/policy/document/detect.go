@@ -24,7 +24,6 @@ func (r *reader) detect(f *strictyaml.Field, empty bool) map[string]float64 {
 	if f == nil || strictyaml.Blank(f.Value) {
 		return nil
 	}
-	r.notBeforeQuotas(f)
 	r.needsPolicy(f, empty)
 	all, changes := rules.With(nil), map[string]float64{}
 	names := []string{rules.ExemptField}

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/internal/policy/document"
-	"github.com/weir-io/weir/internal/test/errtest"
 )
 
 func TestDetect(t *testing.T) {
@@ -24,9 +23,6 @@ func TestDetect(t *testing.T) {
 		d := parse(t, plain+"detect: "+written)
 		if plan := document.Diff(parse(t, plain), d); len(plan) != 1 || plan[0].Changes[0] != "detect: none -> "+want {
 			t.Errorf("detect: %s has the plan %v, want %s", written, plan, want)
-		}
-		if err := d.CheckNewFields(); !errtest.Contains(err, "release v0.3.0") {
-			t.Errorf("detect: %s is accepted beside nodes of v0.3.0, or the error is wrong: %v", written, err)
 		}
 	}
 	for text, want := range map[string]string{

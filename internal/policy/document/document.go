@@ -62,10 +62,8 @@ type Document struct {
 	Warnings Problems // what is valid and probably not meant
 	Notes    Problems // what a reader may not expect of it
 
-	unreadable Problems // see CheckOldNodes
-	newFields  Problems // see CheckNewFields
-	shortForm  *Problem // see CheckShortForms
-	size       int      // see Size
+	respelled Problems // has the first value that is not in its usual spelling
+	size      int      // see Size
 }
 
 // A Policy is one rule of a domain as it was written, defaults filled in.

@@ -21,9 +21,6 @@ func TestAnchorFirstHit(t *testing.T) {
 		if n := l.Numbers; !n.FirstHit || n.Period != period || n.Validate() != nil || !strings.HasSuffix(l.String(), " anchor first_hit") {
 			t.Errorf("%s: %v has %+v", rate, l, n)
 		}
-		if err := doc.CheckOldNodes(); err == nil || !strings.Contains(err.Error(), "finish the upgrade") {
-			t.Errorf("%s beside old nodes: %v, want it refused", rate, err)
-		}
 	}
 	for fields, want := range map[string]string{
 		"algorithm: fixed_window, anchor: first_hit, rate: 5/month":          "as 30d",

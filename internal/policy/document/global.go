@@ -22,7 +22,7 @@ const (
 
 // global reads the field global of a policy whose limits and adapt were read. The field may be absent.
 func (r *reader) global(p *Policy, f *strictyaml.Field) {
-	p.Global = r.newSwitch(f)
+	p.Global = r.boolean(f)
 	if !p.Global {
 		return
 	}

@@ -7,7 +7,6 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/policy/document"
-	"github.com/weir-io/weir/internal/test/errtest"
 )
 
 func TestGlobal(t *testing.T) {
@@ -26,9 +25,6 @@ func TestGlobal(t *testing.T) {
 		got := fmt.Sprint(err)
 		if err == nil {
 			got = fmt.Sprint("warnings: ", d.Warnings.Err())
-			if err := d.CheckNewFields(); !errtest.Contains(err, "release v0.3.0") {
-				t.Errorf("%v passes for nodes of v0.3.0, or the error is wrong: %v", tt, err)
-			}
 		}
 		if !strings.Contains(got, tt.want) {
 			t.Errorf("%v: got %s", tt, got)

@@ -26,7 +26,6 @@ func (r *reader) leaveFree(f *strictyaml.Field) *LeaveFree {
 	if f == nil || strictyaml.Blank(f.Value) {
 		return nil
 	}
-	r.notBeforeQuotas(f)
 	const example = `{share: 20%, when: attr.class == "batch"}`
 	fields := r.Known(f.Value, f.Path, "want a share and a condition", []string{"share", "when"}, nil)
 	if fields["share"] == nil || fields["when"] == nil {

@@ -54,7 +54,7 @@ func (r *reader) cost(f *strictyaml.Field) Cost {
 		return Cost{Fixed: true, Hits: r.Integer(f, 0, MaxCost, 1)}
 	}
 	fields := r.Known(f.Value, f.Path, "want an attribute", []string{"attribute", "weights", "unit", "required"}, nil)
-	required := r.newSwitch(fields["required"])
+	required := r.boolean(fields["required"])
 	if fields["weights"] != nil || fields["unit"] != nil {
 		if fields["weights"] == nil || fields["unit"] == nil || fields["attribute"] != nil {
 			r.Report(f.Key, f.Path, "weights and unit go together, and replace attribute: write {weights: {input: 2.5, output: 10}, unit: microusd}")
@@ -106,7 +106,6 @@ func (r *reader) firstHit(n *bucket.Limit, anchor, zone *strictyaml.Field) bool 
 	}
 	r.word(anchor, []string{firstHitWord}, 0)
 	n.FirstHit = true
-	r.notForOldNodes(r.Problem(anchor.Value.GetToken(), anchor.Path, "remove it, or finish the upgrade first"))
 	if _, zoned := r.TextOf(zone); zoned {
 		r.Report(zone.Value.GetToken(), zone.Path, "a window that begins with the first hit follows no calendar: remove the zone")
 	}

@@ -6,7 +6,6 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/policy/document"
-	"github.com/weir-io/weir/internal/test/errtest"
 )
 
 func TestCostBlockAndAnchor(t *testing.T) {
@@ -53,9 +52,6 @@ func TestColdStart(t *testing.T) {
 		}
 		if got := doc.Policies[0].ColdStart; got != want {
 			t.Errorf("%q is %d, want %d", text, got, want)
-		}
-		if err := doc.CheckOldNodes(); !errtest.ContainsIf(text == ", cold_start: fresh", err, "release v0.2.0") {
-			t.Errorf("%q beside old nodes: %v", text, err)
 		}
 	}
 }

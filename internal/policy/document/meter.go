@@ -46,7 +46,6 @@ func (r *reader) meter(p *Policy, f *strictyaml.Field) *Meter {
 	if f == nil || strictyaml.Blank(f.Value) {
 		return nil
 	}
-	r.notBeforeQuotas(f)
 	var fields map[string]*strictyaml.Field
 	if on, isBool := f.Value.(*ast.BoolNode); !isBool {
 		fields = r.Known(f.Value, f.Path, "want true, or fields such as {notify: [80%]}", []string{"days", "months", "zone", "notify"}, nil)
@@ -97,14 +96,3 @@ func (r *reader) percent(n ast.Node, path string) uint8 {
 	}
 	return uint8(share)
 }
-
-// notBeforeQuotas records that nodes of v0.3.0 and earlier do not know a field.
-func (r *reader) notBeforeQuotas(f *strictyaml.Field) {
-	if len(r.newFields) <= strictyaml.MaxProblems {
-		r.newFields = append(r.newFields, r.Problem(f.Key, f.Path,
-			"a member may be of release v0.3.0 or earlier, which does not know this field: finish the upgrade first"))
-	}
-}
-
-// CheckNewFields returns [Problems] if nodes of release v0.3.0 would refuse the document.
-func (d *Document) CheckNewFields() error { return d.newFields.Err() }

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-
-	"github.com/weir-io/weir/internal/test/errtest"
 )
 
 func TestMeter(t *testing.T) {
@@ -24,9 +22,7 @@ func TestMeter(t *testing.T) {
 		d, err := Parse("", fmt.Appendf(nil, "domain: a\npolicies:\n- name: p\n  key: []\n  meter: %s\n  limits: %s\n", tt.meter, tt.limits))
 		got := fmt.Sprint(err)
 		if err == nil {
-			if got = d.Policies[0].Meter.String(); !errtest.Contains(d.CheckNewFields(), "release v0.3.0") {
-				t.Errorf("meter: %s passes for nodes of v0.3.0", tt.meter)
-			}
+			got = d.Policies[0].Meter.String()
 		}
 		if !strings.Contains(got, tt.want) {
 			t.Errorf("meter: %s gives %s, want %s", tt.meter, got, tt.want)

@@ -39,7 +39,7 @@ func (l *Limit) Override(fields map[string]string) (Limit, error) {
 	b.WriteString("}]}\n")
 	d, err := Parse("", []byte(b.String()))
 	if err == nil {
-		err = d.CheckOldNodes() // records are stored in the spelling that every release reads
+		err = d.respelled.Err() // Overrides.Apply reads only the usual spelling
 	}
 	if err != nil {
 		var problems Problems

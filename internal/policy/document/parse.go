@@ -45,9 +45,8 @@ var (
 type reader struct {
 	strictyaml.Reader
 
-	change     bool     // see ParseChange
-	unreadable Problems // see Document.CheckOldNodes
-	newFields  Problems // see Document.CheckNewFields
+	change    bool     // see ParseChange
+	respelled Problems // see Document.respelled
 
 	nameNotes map[string]Problem // by subject: see noteOnce
 
@@ -137,13 +136,7 @@ func (r *reader) document(text []byte, firstLine int) (*Document, Problems) {
 		r.linkBorrowers(d)
 		r.checkEventual(d)
 	}
-	if r.Joined != nil {
-		p := *r.Joined
-		p.Message = "quote it, so that its colon ends no name"
-		r.notForOldNodes(p)
-	}
-	d.Warnings, d.Notes, d.unreadable = r.warnings.Sorted(), r.notes(), r.unreadable.Sorted()
-	d.newFields, d.shortForm, d.size = r.newFields, r.Extended, r.Size()
+	d.Warnings, d.Notes, d.respelled, d.size = r.warnings.Sorted(), r.notes(), r.respelled, r.Size()
 	return d, r.Problems.Sorted()
 }
 
@@ -236,7 +229,6 @@ func (r *reader) policy(d *Document, n ast.Node, path string) {
 	r.faultModes(&p, fields)
 	if f := fields["match"]; f != nil && !strictyaml.Blank(f.Value) {
 		p.Match = r.match(f)
-		r.maskedNetworks(f.Key, f.Path, p.Match)
 		r.adviseDomain(f, d.Domain, p.Match)
 	}
 	r.routes(&p, fields["routes"])
@@ -300,9 +292,6 @@ func (r *reader) faultModes(p *Policy, fields map[string]*strictyaml.Field) {
 	}
 	p.FailMode = bucket.FailMode(r.word(fields["fail_mode"], failModeNames[:], int(fail)))
 	p.ColdStart = bucket.ColdStart(r.word(fields["cold_start"], coldStartNames[:], int(bucket.ColdFresh)))
-	if f := fields["cold_start"]; f != nil && !strictyaml.Blank(f.Value) && p.ColdStart == bucket.ColdFresh {
-		r.notForOldNodes(r.Problem(strictyaml.TokenOf(f.Value), f.Path, "leave it out, since fresh is the default"))
-	}
 	if f := fields["fail_mode"]; strict && p.FailMode != fail {
 		r.Report(strictyaml.TokenOf(f.Value), f.Path, "partition_mode strict admits nothing without the owner: write fail_mode closed, or partition_mode balanced")
 	}

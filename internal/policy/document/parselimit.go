@@ -9,6 +9,7 @@ import (
 	"github.com/goccy/go-yaml/ast"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/file/filetext"
 	"github.com/weir-io/weir/internal/policy/strictyaml"
 )
 
@@ -63,7 +64,6 @@ func (r *reader) limit(n ast.Node, path, place string) Limit {
 		l.Numbers.Algorithm = bucket.Algorithm(r.word(named, algorithms, 0))
 	case fields["rate"] != nil:
 		l.Numbers.Algorithm = defaultAlgorithm(fields)
-		r.noteShortForm(n, path, "write algorithm: %s", l.Numbers.Algorithm)
 	default:
 		r.Report(strictyaml.TokenOf(n), path+".algorithm", "missing: write a rate, as rate: 100/m, or algorithm: concurrency with permits")
 	}
@@ -127,7 +127,7 @@ func (r *reader) duration(f *strictyaml.Field, def time.Duration) time.Duration 
 			r.Report(n.Token, f.Path, "%s is not a duration: add a unit, as in %ss", n.Token.Value, n.Token.Value)
 			return def
 		}
-		r.respellUnits(f)
+		r.respell(f.Value, f.Path, filetext.Units)
 	}
 	s, ok := r.TextOf(f)
 	if !ok {
@@ -151,7 +151,7 @@ func (r *reader) rate(l *Limit, fields map[string]*strictyaml.Field) {
 		r.Report(n.Token, f.Path, "%s is not a rate: add a period, as in %s/s", n.Token.Value, n.Token.Value)
 		return
 	}
-	r.respellUnits(f)
+	r.respell(f.Value, f.Path, filetext.Units)
 	s, ok := r.TextOf(f)
 	if !ok {
 		return

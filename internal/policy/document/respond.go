@@ -34,7 +34,6 @@ func (r *reader) respond(f *strictyaml.Field, empty bool) Respond {
 		return 0
 	}
 	r.needsPolicy(f, empty)
-	r.notForOldNodes(r.Problem(f.Key, f.Path, "leave respond out until the upgrade is finished"))
 	return Respond(r.word(f, respondNames[:], 0))
 }
 

@@ -18,9 +18,6 @@ func TestRespond(t *testing.T) {
 		if d.Respond != want {
 			t.Errorf("respond: %s is %v, want %v", written, d.Respond, want)
 		}
-		if got := fmt.Sprint(d.CheckOldNodes()); !strings.Contains(got, "test.yaml:4:1") || !strings.Contains(got, "leave respond out") {
-			t.Errorf("respond: %s beside old nodes: %s", written, got)
-		}
 		plan := document.Diff(plain, d)
 		if len(plan) != 1 || plan[0].Policy != document.WholeDocument || plan[0].Changes[0] != "respond: none -> "+want.String() {
 			t.Errorf("respond: %s has the plan %v", written, plan)

@@ -43,12 +43,6 @@ func TestShortFormsMeanTheLongOnes(t *testing.T) {
 		if plan := document.Diff(long, short); len(plan) > 0 {
 			t.Errorf("%s differs from its long form: %+v", tt.short, plan)
 		}
-		if err := short.CheckShortForms(); !errtest.Contains(err, "release v0.9.0") {
-			t.Errorf("%s: CheckShortForms = %v, want a refusal", tt.short, err)
-		}
-		if err := long.CheckShortForms(); err != nil {
-			t.Errorf("%s: CheckShortForms = %v", tt.long, err)
-		}
 	}
 }
 

@@ -78,7 +78,6 @@ func (w Weights) String() string {
 
 // weights reads the field weights of a cost.
 func (r *reader) weights(f *strictyaml.Field) *Weights {
-	r.notBeforeQuotas(f)
 	var w Weights
 	terms := r.Fields(f.Value, f.Path, "want attributes with their weights, as {input: 2.5, output: 10}")
 	if len(terms) == 0 || len(terms) > MaxWeights {
@@ -100,12 +99,11 @@ func (r *reader) weights(f *strictyaml.Field) *Weights {
 	return &w
 }
 
-// newSwitch reads a field of true or false that release v0.3.0 does not know. An absent field is false.
-func (r *reader) newSwitch(f *strictyaml.Field) bool {
+// boolean reads a field of true or false. An absent field is false.
+func (r *reader) boolean(f *strictyaml.Field) bool {
 	if f == nil || strictyaml.Blank(f.Value) {
 		return false
 	}
-	r.notBeforeQuotas(f)
 	value, ok := f.Value.(*ast.BoolNode)
 	if !ok {
 		r.Report(strictyaml.TokenOf(f.Value), f.Path, "want true or false")

@@ -7,14 +7,13 @@ import (
 	"github.com/weir-io/weir/internal/policy"
 	"github.com/weir-io/weir/internal/policy/document"
 	"github.com/weir-io/weir/internal/policy/records"
-	"github.com/weir-io/weir/internal/test/errtest"
 )
 
 func TestAgentAttributes(t *testing.T) {
 	doc, err := document.Parse("web.yaml", []byte("domain: web\npolicies:\n"+
 		"  - {name: fake, match: {agent.verified: \"false\"}, key: [agent.bot], limits: [{algorithm: fixed_window, rate: 1/s}]}\n"))
-	if err != nil || !errtest.Contains(doc.CheckOldNodes(), "release v0.2.0") {
-		t.Fatalf("Parse: %v, or old nodes would get the document", err)
+	if err != nil {
+		t.Fatal(err)
 	}
 	s, _, err := policy.Compile(nil, []*document.Document{doc}, 1, policy.Secret{})
 	if err != nil {

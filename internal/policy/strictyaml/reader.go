@@ -24,8 +24,6 @@ type Reader struct {
 	CutAtColons bool
 	// Joined is the warning for the first text that CutAtColons would cut; nil if there is none.
 	Joined *Problem
-	// Extended is at the first anchor, alias, merge key or block text, and says how to do without it; nil if there is none.
-	Extended *Problem
 
 	piece   *Piece // whose nodes are being read
 	anchors *yamlforms.Anchors

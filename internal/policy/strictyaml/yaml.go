@@ -307,13 +307,6 @@ func (r *Reader) parse(p *Piece) (body ast.Node) {
 		return nil
 	}
 	form := firstForm(tokens)
-	switch {
-	case r.Extended != nil:
-	case form != nil:
-		r.Extended = new(r.Problem(form, "", "write the values out, without anchors, aliases and merge keys"))
-	case blocks.Line > 0:
-		r.Extended = &Problem{File: r.File, Line: p.line(blocks.Line), Column: 1, Message: "write the value on one line, in quotes"}
-	}
 	file, err := parser.Parse(tokens, 0, parser.AllowDuplicateMapKey())
 	if err != nil {
 		var syntax yaml.Error

@@ -115,12 +115,3 @@ func (s *Store) logExpiry(of *source) {
 		condition.End(s.cfg.Logger, of)
 	}
 }
-
-// Uses is [Store.Validities] for the ends alone.
-func (s *Store) Uses() map[string]func() time.Time {
-	ends := map[string]func() time.Time{}
-	for use, validity := range s.Validities() {
-		ends[use] = func() time.Time { return validity().NotAfter }
-	}
-	return ends
-}

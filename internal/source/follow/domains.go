@@ -26,8 +26,6 @@ type vote struct {
 	round int
 	// heardAt has the last round in which each member had a lease or gave a sign of life.
 	heardAt map[string]int
-	// older has the members whose last response was that of v0.9.0, which votes on all domains together.
-	older map[string]bool
 	// unheldSince has the round from which no member was seen to have a domain of the log.
 	unheldSince map[string]int
 
@@ -87,23 +85,6 @@ func (v *vote) isDue(now pollInputs) bool {
 	return true
 }
 
-// hasOlder reports whether a member of v0.9.0 follows files. Such a member would undo a change that most members lack.
-func (v *vote) hasOlder(answers map[string]answer, silent []string) bool {
-	older := map[string]bool{}
-	for id, a := range answers {
-		if a.Path != "" && a.Domains == nil {
-			older[id] = true
-		}
-	}
-	for _, id := range silent {
-		if v.older[id] {
-			older[id] = true
-		}
-	}
-	v.older = older
-	return len(older) > 0
-}
-
 // followDomains is the rest of a round of a stateless node whose files differ from the log.
 func (f *Follower) followDomains(ctx context.Context, st *state.State) {
 	table := f.cfg.Store.Table()
@@ -122,23 +103,14 @@ func (f *Follower) followDomains(ctx context.Context, st *state.State) {
 func (f *Follower) poll(ctx context.Context, st *state.State) {
 	answers, silent := f.ask(ctx, nil)
 	silent = slices.DeleteFunc(silent, f.vote.isGone)
-	all, digest := count(answers, silent, f.idle), f.now.good.digest
+	all := count(answers, silent, f.idle)
 	f.noteOtherServices(answers)
 	f.now.waiting, f.retryIn = "", 0 // the pauses between polls are the back-off
-	switch hasOlder := f.vote.hasOlder(answers, silent); {
-	case lags(st, answers):
+	if lags(st, answers) {
 		f.now.waiting = waitForLog
-	case !hasOlder:
-		if agreed := f.agreedDomains(st, all, answers); len(agreed.docs) > 0 {
-			agreed.postponeRollouts(st)
-			f.propose(ctx, st, &agreed, "files of the nodes that have these domains")
-		}
-	case !all.agreesOn(digest):
-		f.now.waiting, f.now.outvoted = all.disagreement(), true
-	case len(f.diff.emptied) == 0 || f.files.Steady >= emptyRounds:
-		f.propose(ctx, st, f.diff, all.reason(digest))
-	default:
-		f.now.outvoted = true
+	} else if agreed := f.agreedDomains(st, all, answers); len(agreed.docs) > 0 {
+		agreed.postponeRollouts(st)
+		f.propose(ctx, st, &agreed, "files of the nodes that have these domains")
 	}
 }
 

@@ -147,7 +147,6 @@ func TestANodeDoesNotWaitForADomainThatItCannotAdd(t *testing.T) {
 		cause  func(*world)
 		rounds int
 	}{
-		"a member of v0.9.0 runs": {func(w *world) { w.nodes[0].isOlder = true }, 1},
 		"the cluster refuses it":  {func(w *world) { w.refuse = errInvalid }, 1},
 		"the log takes no change": {func(w *world) { w.refuse = errAway }, patienceRounds},
 	} {
@@ -182,23 +181,6 @@ func TestASlowMemberCountsAgainstAChange(t *testing.T) {
 	w.kill(slow)
 	w.wantAfter(goneRounds-1, "blog=1 shop=1 store=1")
 	w.wantAfter(rollbackRounds-goneRounds, "shop=2 store=1")
-}
-
-func TestWholeFilesDecideWhileAnOlderMemberRuns(t *testing.T) {
-	w := newStatelessWorld(t, 2)
-	older := w.nodes[0]
-	older.isOlder = true
-	added := w.deploy(2, release{"store": 1})
-	w.want(1, "shop=1")
-	older.away = errAway
-	w.want(1, "shop=1")
-	older.away = nil
-	added = append(added, w.deploy(1, release{"store": 1})...)
-	w.want(2, "store=1")
-	w.leave(added[1:]...) // a rollback
-	w.want(3, "shop=1")
-	w.leave(older)
-	w.want(4, "shop=1 store=1")
 }
 
 func TestMembersWithOtherDomainsSeldomPoll(t *testing.T) {

@@ -50,8 +50,6 @@ type member struct {
 	away error // what a question to it ends in
 	// dead is set if its lease has ended, and it responds to no ping.
 	dead bool
-	// isOlder makes it respond as a stateless node of v0.9.0 does, and propose nothing.
-	isOlder bool
 }
 
 // newWorld returns n nodes that follow the domain shop at rate 1, which is in force.
@@ -163,9 +161,6 @@ func (w *world) Gather(ctx context.Context, _ string, question []byte) (map[stri
 		}
 		a, err := m.Answer(ctx, question)
 		w.must(err)
-		if m.isOlder {
-			a = bytes.Replace(a, []byte(`"domains"`), []byte(`"unknown"`), 1)
-		}
 		answers[m.cfg.NodeID] = a
 	}
 	return answers, failed
@@ -180,7 +175,7 @@ func (w *world) rounds(n int) {
 	for range n {
 		for _, m := range w.nodes {
 			switch {
-			case m.away != nil, m.isOlder:
+			case m.away != nil:
 			case m.cfg.Follow:
 				m.follow(w.t.Context())
 			default:
@@ -308,7 +303,7 @@ func TestRatesOnlyRiseWhileFilesArriveInAnyOrder(t *testing.T) {
 func TestMembersThatDoNotFollowHaveNoSay(t *testing.T) {
 	w := newWorld(t, 3)
 	w.start(1, false)
-	w.nodes[2].away = status.Error(codes.Unimplemented, "a node of 6bfe06e")
+	w.nodes[2].away = status.Error(codes.Unimplemented, "unknown topic")
 	w.write(0, "shop.yaml", doc("shop", 2))
 	w.want(2, "shop=2")
 	if err := w.nodes[1].Check(t.Context(), []string{"api", "shop"}); !strings.Contains(fmt.Sprint(err), "domain shop follows") {

@@ -31,7 +31,7 @@ type answer struct {
 	Digest   string               `json:"digest,omitempty"`   // of their documents; "" = they are invalid or changing
 	Version  bucket.PolicyVersion `json:"version"`            // the newest in its log
 	Followed string               `json:"followed,omitempty"` // the first domain of the question that it follows
-	// Domains has a digest for each domain in the last valid files of a stateless node. Nodes of v0.9.0 leave it out.
+	// Domains has a digest for each domain in the last valid files of a stateless node.
 	Domains map[string]string `json:"domains,omitempty"`
 }
 
@@ -64,8 +64,8 @@ func (f *Follower) answer(domains []string) answer {
 	return a
 }
 
-// ask returns the answers of the members by id, and the members that gave none. One of a release that cannot
-// follow files answers that it follows none.
+// ask returns the answers of the members by id, and the members that gave none. A member that does not serve the topic
+// yet counts as following no files.
 func (f *Follower) ask(ctx context.Context, domains []string) (answers map[string]answer, silent []string) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()

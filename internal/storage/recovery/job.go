@@ -74,30 +74,8 @@ func (j *Job) Run(now int64) {
 		j.err = load(merge.Base, j.base)
 	}
 	if j.err == nil {
-		j.buckets, j.err = mergeInto(j.store, now, p, merge)
+		j.buckets, j.err = j.store.Merge(now, p, merge)
 	}
-}
-
-// A merger is a Store that can take a newer copy after an older one. Merge is no method of Store, which programs
-// written against v0.3.0 may implement.
-type merger interface {
-	Merge(now int64, partition int, m bucket.Merge) (buckets int, err error)
-}
-
-var _ merger = (*bucket.Store)(nil)
-
-// mergeInto merges a copy. In a store that is no merger, each bucket keeps the first copy that has it.
-func mergeInto(s Store, now int64, partition int, m bucket.Merge) (buckets int, err error) {
-	if s, ok := s.(merger); ok {
-		return s.Merge(now, partition, m)
-	}
-	switch {
-	case !cold(s.Header(now, partition)):
-		return 0, nil
-	case m.Provisional != 0 || cold(m.From.Header(now, partition)):
-		return s.Resume(now, partition, m.From)
-	}
-	return s.Replay(now, partition, m.From)
 }
 
 // load makes a copy the partition of a store.

@@ -27,8 +27,7 @@ const (
 type Store interface {
 	Header(now int64, partition int) bucket.Header
 	Export(now int64, partition int) [][]byte
-	Replay(now int64, partition int, from *bucket.Store) (buckets int, err error)
-	Resume(now int64, partition int, from *bucket.Store) (buckets int, err error)
+	Merge(now int64, partition int, m bucket.Merge) (buckets int, err error)
 }
 
 // Options describe the node that a Machine works for.

@@ -149,7 +149,7 @@ func (m *Machine) advance(now event.Time) {
 	m.busy = m.busy || len(m.awaited) > 0
 }
 
-// countAnswers updates absent and allAnswered. Members of an earlier release have nothing to say.
+// countAnswers updates absent and allAnswered.
 func (m *Machine) countAnswers() {
 	m.absent, m.allAnswered = nil, m.peers[0].rows
 	for _, p := range m.peers[1:] {

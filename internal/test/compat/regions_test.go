@@ -121,7 +121,7 @@ func countTogether(a, b *server, user string, before uint64) {
 // and the counts outlast the upgrade of the old region.
 func TestRegionsOfTwoReleases(t *testing.T) {
 	t.Parallel()
-	forReleases(t, "regions", func(t *testing.T, r release) {
+	forLastRelease(t, func(t *testing.T, r release) {
 		for _, inviter := range []string{"old", "new"} {
 			t.Run(inviter+" invites", func(t *testing.T) {
 				t.Parallel()

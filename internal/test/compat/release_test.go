@@ -113,6 +113,13 @@ func forReleases(t *testing.T, word string, test func(t *testing.T, r release)) 
 	}
 }
 
+// forLastRelease runs a subtest for the last release, whose nodes and regions alone may run beside those of this tree.
+func forLastRelease(t *testing.T, test func(t *testing.T, r release)) {
+	t.Helper()
+	r := lastRelease(t)
+	t.Run(string(r), func(t *testing.T) { test(t, r) })
+}
+
 // testdata returns the path of a file that was recorded of the release.
 func (r release) testdata(name string) string { return filepath.Join("testdata", string(r), name) }
 

@@ -32,7 +32,7 @@ func (c repeatedCheck) send(through *server, r *weirv1.CheckRequest) {
 // Attempts go through random nodes at each stage of an upgrade, and on both sides of each restart.
 func TestRepeatsDuringAnUpgrade(t *testing.T) {
 	t.Parallel()
-	forReleases(t, "repeats", func(t *testing.T, r release) {
+	forLastRelease(t, func(t *testing.T, r release) {
 		old, present := r.binary(t), thisTree.binary(t)
 		nodes, random := newCluster(t, volume.InMemory(t), 3), rand.New(rand.NewPCG(1, 2))
 		start(old, nodes...)

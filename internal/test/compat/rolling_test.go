@@ -22,20 +22,20 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-// Three nodes of a release are replaced one by one under load, and then replaced by that release again. No
-// check fails, every count is exact, and each node takes a change after each step. If the release has quotas, the load
-// is metered and its ledger is exact too, and a reservation and a report that one binary took count once at the other.
-// If it has plans, the same holds for grants and for reservations that are cancelled by their ids.
+// Three nodes of the last release are replaced one by one under load, and then replaced by that release again. No
+// check fails, every count is exact, and each node takes a change after each step. The load is metered and its ledger is exact
+// too, and a reservation and a report that one binary took count once at the other. The same holds for grants and for
+// reservations that are cancelled by their ids.
 func TestRollingUpgrade(t *testing.T) {
 	t.Parallel()
-	forReleases(t, "rolling", func(t *testing.T, r release) { roll(t, r, false) })
+	forLastRelease(t, func(t *testing.T, r release) { roll(t, r, false) })
 }
 
 // The same holds with TLS, gossip keys, auth and a data key. After each step the gossip key is rotated, and all nodes
 // honour new API keys. In the end every node has one audit chain, which both binaries accept.
 func TestSecuredRollingUpgrade(t *testing.T) {
 	t.Parallel()
-	forReleases(t, "secured", func(t *testing.T, r release) { roll(t, r, true) })
+	forLastRelease(t, func(t *testing.T, r release) { roll(t, r, true) })
 }
 
 func roll(t *testing.T, r release, secured bool) {
@@ -49,15 +49,9 @@ func roll(t *testing.T, r release, secured bool) {
 	if secured {
 		nodes[0].bootstrap()
 	}
-	metered, policies := r.has("quotas"), slowQuota
-	if metered {
-		policies += "    meter: true\n"
-		nodes[0].apply(change{Domain: "llm", Text: budgets})
-	}
-	if r.has("plans") {
-		nodes[0].apply(change{Domain: "api", Text: plans})
-	}
-	nodes[0].apply(change{Domain: "shop", Text: policies})
+	nodes[0].apply(change{Domain: "llm", Text: budgets})
+	nodes[0].apply(change{Domain: "api", Text: plans})
+	nodes[0].apply(change{Domain: "shop", Text: slowQuota + "    meter: true\n"})
 	settle(t, nodes)
 	l := startLoad(t, nodes)
 	_, audited := auditLog(t, nodes[0].Dir)
@@ -65,13 +59,8 @@ func roll(t *testing.T, r release, secured bool) {
 	changes := 0
 	for _, binary := range []string{present, old} {
 		for _, p := range nodes {
-			finishCalls, finishTopUp := func() {}, func() {}
-			if r.has("plans") {
-				finishTopUp = beginTopUp(p, nodes, old, fmt.Sprint("client-", changes))
-			}
-			if metered {
-				finishCalls = beginCalls(p, nodes, fmt.Sprint("client-", changes))
-			}
+			finishTopUp := beginTopUp(p, nodes, old, fmt.Sprint("client-", changes))
+			finishCalls := beginCalls(p, nodes, fmt.Sprint("client-", changes))
 			process.Stop(syscall.SIGTERM, p)
 			start(binary, p)
 			for _, through := range nodes {
@@ -85,31 +74,21 @@ func roll(t *testing.T, r release, secured bool) {
 			if secured {
 				changeKeys(t, p, nodes, fmt.Sprint("service-", changes))
 			}
-			if r.has("copies") {
-				awaitStatisticsOfAll(t, nodes)
-			}
-			if r == "v0.2.0" && binary == present {
-				colonsWaitForAll(t, p, p == nodes[len(nodes)-1])
-				freshWaitsForAll(t, p, p == nodes[len(nodes)-1])
-			}
+			awaitStatisticsOfAll(t, nodes)
 		}
 	}
 
 	l.stop()
 	for _, p := range nodes {
 		poll.Eventually(t, "exact counts at "+p.ID, func() error { return l.countedBy(p) })
-		if metered {
-			poll.Eventually(t, "an exact ledger at "+p.ID, func() error { return l.bookedBy(p) })
-		}
+		poll.Eventually(t, "an exact ledger at "+p.ID, func() error { return l.bookedBy(p) })
 		got, err := p.admin().GetPolicies(t.Context(), &weirv1.GetPoliciesRequest{Domain: "search"})
 		must(t, err)
 		if want := document("search", fmt.Sprint(changes, "/1s")); got.GetDocuments()[0].GetText() != want {
 			t.Errorf("%s has %v, want the last change", p.ID, got)
 		}
-		if r.has("secured") {
-			p.caller.awaitAuditChain(t, old, p.GRPC, p.Dir, audited)
-			p.caller.awaitAuditChain(t, present, p.GRPC, p.Dir, audited)
-		}
+		p.caller.awaitAuditChain(t, old, p.GRPC, p.Dir, audited)
+		p.caller.awaitAuditChain(t, present, p.GRPC, p.Dir, audited)
 	}
 	t.Logf("%d checks, %d of them degraded", l.checks.Load(), l.degraded.Load())
 }
@@ -172,33 +151,6 @@ func awaitStatisticsOfAll(t *testing.T, nodes []*server) {
 			})
 		}
 	}
-}
-
-// colonsWaitForAll checks that a new node takes a document which v0.2.0 would misread only if all nodes are new.
-func colonsWaitForAll(t *testing.T, p *server, all bool) {
-	const text = "domain: web\npolicies:\n  - {name: a, match: {a:b: c}, key: [], limits: [{algorithm: token_bucket, rate: 1/s}]}\n"
-	poll.Eventually(t, "a document with a colon in a name", func() error {
-		_, err := p.admin().ApplyPolicies(t.Context(), &weirv1.ApplyPoliciesRequest{Documents: []*weirv1.Document{{Text: text}}, DryRun: true})
-		if refused := err != nil && strings.Contains(err.Error(), "quote it"); all && err != nil || !all && !refused {
-			return fmt.Errorf("all nodes are new: %t; the error is %w", all, err)
-		}
-		return nil
-	})
-}
-
-// freshWaitsForAll checks that a new node takes cold_start fresh, and ends the cold state, only if all nodes are
-// new. The old release then opens a log that has such an end.
-func freshWaitsForAll(t *testing.T, p *server, all bool) {
-	const text = "domain: web\npolicies: [{name: a, key: [], cold_start: fresh, limits: unlimited}]\n"
-	poll.Eventually(t, "cold_start fresh, and the end of the cold state", func() error {
-		_, fresh := p.admin().ApplyPolicies(t.Context(), &weirv1.ApplyPoliciesRequest{Documents: []*weirv1.Document{{Text: text}}, DryRun: true})
-		_, warm := p.admin().Warm(t.Context(), &weirv1.WarmRequest{All: true})
-		refused := strings.Contains(fmt.Sprint(fresh), "leave it out") && warm != nil
-		if err := errors.Join(fresh, warm); all && err != nil || !all && !refused {
-			return fmt.Errorf("all nodes are new: %t; the errors are %w", all, err)
-		}
-		return nil
-	})
 }
 
 // slowQuota gives each user a quota of which nothing comes back during a test.

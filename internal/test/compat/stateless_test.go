@@ -20,7 +20,7 @@ import (
 // fails, and every count is exact. So both releases derive the same certificates from the gossip key.
 func TestStatelessRollingUpgrade(t *testing.T) {
 	t.Parallel()
-	forReleases(t, "stateless", func(t *testing.T, r release) {
+	forLastRelease(t, func(t *testing.T, r release) {
 		keys := filepath.Join(t.TempDir(), "gossip.keys")
 		must(t, os.WriteFile(keys, keyring.Text(keyring.New()), 0o600))
 		rollStateless(t, r.binary(t), thisTree.binary(t),
@@ -31,7 +31,7 @@ func TestStatelessRollingUpgrade(t *testing.T) {
 // The same holds for embedded nodes, which derive the gossip key from their secret.
 func TestEmbeddedRollingUpgrade(t *testing.T) {
 	t.Parallel()
-	forReleases(t, "stateless", func(t *testing.T, r release) {
+	forLastRelease(t, func(t *testing.T, r release) {
 		rollStateless(t, r.program(t, "embeddednode"), thisTree.program(t, "embeddednode"))
 	})
 }

@@ -22,27 +22,6 @@ policies:
   - {name: pair, key: [user, method], limits: [{name: year, algorithm: token_bucket, rate: 100/366d}]}
 `
 
-// The form that release v0.4.0 had on a key's page still changes the limits of the key's client, and nothing else.
-func TestOverrideOfAKey(t *testing.T) { bubble.Run(t, testOverrideOfAKey) }
-
-func testOverrideOfAKey(t *testing.T) {
-	c := nodetest.Start(t, 1)
-	c.Apply(c.Nodes[0], strings.ReplaceAll(customersShop, "api_key", "client"))
-	s := keysSite{t, c.Nodes[0]}
-	s.next(keysOK, "client=acme")
-	const override = "/ui/keys/one/override?domain=shop&policy=quota&key.client=acme"
-	s.page(override, url.Values{"limit.year": {"9/366d"}, "why": {"a deal"}}, http.StatusBadRequest, "first record of the domain")
-	s.page(override, url.Values{"limit.year": {"8/366d"}, "why": {"a deal"}, "first": {"on"}}, http.StatusOK, "were saved", "1 of 8")
-	s.page("/ui/customers/change?domain=shop&value=acme", formOf("what=tier&tier=gold"), http.StatusOK)
-	s.page(override, url.Values{"limit.year": {"9/366d"}}, http.StatusBadRequest)
-	s.page(override, url.Values{"limit.year": {"lots"}, "why": {"a deal"}}, http.StatusBadRequest)
-	s.page(override, url.Values{"limit.year": {"9/366d"}, "why": {"a deal"}}, http.StatusOK, "1 of 9", "tier gold")
-	for range 2 {
-		s.page(override, url.Values{"why": {"it is over"}}, http.StatusOK, "1 of 4", "tier gold")
-	}
-	s.page("/ui/keys/one/override?domain=shop&policy=pair&key.user=a&key.method=GET", url.Values{"why": {"a deal"}}, http.StatusConflict)
-}
-
 func TestCustomers(t *testing.T) { bubble.Run(t, testCustomers) }
 
 func testCustomers(t *testing.T) {

@@ -68,10 +68,8 @@ func TestOnlyAStatelessClusterWarnsOfManualChanges(t *testing.T) {
 		for what, page := range map[string]string{
 			"the page after a block":    blocked,
 			"the page after an unblock": s.page(s.action(blocked, "unblock"), unblock, http.StatusOK, "was ended"),
-			"the page after an override": s.page(strings.Replace(s.action(key, "reset"), "reset", "override", 1),
-				url.Values{"limit.pace": {"5/h"}, "why": {"a test"}, "first": {"on"}}, http.StatusOK, "were saved"),
 			"the customer's page after a change": s.page("/ui/customers/change?domain=shop&value=7",
-				url.Values{"what": {"block"}, "why": {"a test"}}, http.StatusOK, "was changed"),
+				url.Values{"what": {"block"}, "why": {"a test"}, "first": {"on"}}, http.StatusOK, "was changed"),
 			"the plan of an edit":      s.page("/ui/policies/shop/~edit", planForm, http.StatusOK, `data-test="apply"`),
 			"the response to /v1/warm": warm,
 		} {

@@ -70,18 +70,12 @@ func promisesOf(name string) (places []int) {
 
 // promises returns the state of each promise. missing are the members that have not answered.
 func (r *round) promises(problems, pending []*weirv1.ClusterProblem, missing []string) []*weirv1.ClusterPromise {
-	silent := slices.Clone(missing)
-	for _, id := range slices.Sorted(maps.Keys(r.readings)) {
-		if r.notes[id] == nil { // it runs an earlier release
-			silent = append(silent, id)
-		}
-	}
 	all := make([]*weirv1.ClusterPromise, len(promises))
 	for i, p := range promises {
 		all[i] = &weirv1.ClusterPromise{Text: p.text, State: Holds}
 		switch {
-		case len(silent) > 0:
-			all[i].State, all[i].Note = Unknown, "not reported by "+strings.Join(silent, ", ")
+		case len(missing) > 0:
+			all[i].State, all[i].Note = Unknown, "not reported by "+strings.Join(missing, ", ")
 		case p.needs.eval != nil && len(p.needs.eval(r)) == 0:
 			all[i].State, all[i].Note = Skipped, p.otherwise
 		}
@@ -108,7 +102,7 @@ type Notes struct {
 	Leader         string              `json:"leader,omitempty"`    // the one that it knows
 	Troubles       []condition.Trouble `json:"troubles,omitempty"`
 	UnknownDomains []string            `json:"unknown_domains,omitempty"` // some that checks have named lately
-	// Harmless has the troubles that are notes. A node of v0.7.0 would take them for problems if they were in Troubles.
+	// Harmless has the troubles that are notes.
 	Harmless []condition.Trouble `json:"harmless,omitempty"`
 	// Settings has the settings in which the nodes must agree. A value that may be secret is "set", and one that is not
 	// set is "".

@@ -86,11 +86,10 @@ var queries = func() (all []query) {
 
 // What several rules read.
 var (
-	policyVersion   = metric("weir_policy_version")
-	membersUp       = metric("weir_members", "state=up")
-	certificateLeft = metric("weir_certificate_not_after_seconds").min(instance, "use").fromNow()
-	versions        = metric("weir_build_info").sum("version").then(countOldNodes)
-	// Nodes of v0.3.0 report no lifetime, and so have no share.
+	policyVersion    = metric("weir_policy_version")
+	membersUp        = metric("weir_members", "state=up")
+	certificateLeft  = metric("weir_certificate_not_after_seconds").min(instance, "use").fromNow()
+	versions         = metric("weir_build_info").sum("version")
 	certificateShare = certificateLeft.per(metric("weir_certificate_lifetime_seconds").min(instance, "use"))
 )
 
@@ -113,18 +112,6 @@ func nodesDown(r *round) vector {
 	v := vector{}
 	for _, id := range r.down {
 		v[label(instance, id)] = 0
-	}
-	return v
-}
-
-// countOldNodes adds the nodes that answer and report no version, since they do not know that query.
-func countOldNodes(r *round, v vector) vector {
-	known := 0.0
-	for _, nodes := range v {
-		known += nodes
-	}
-	if old := float64(len(r.readings)) - known; old > 0 {
-		v[label("version", "v0.4.0 or earlier")] = old
 	}
 	return v
 }

@@ -20,7 +20,7 @@ type round struct {
 	// stateless is [Config.Stateless].
 	stateless bool
 
-	// facts, notes and receivers are set only for a diagnosis. Nodes of v0.5.0 and earlier have no notes.
+	// facts, notes and receivers are set only for a diagnosis.
 	notes     map[string]*Notes
 	facts     Facts
 	receivers []notify.Status

@@ -22,7 +22,7 @@ type question struct {
 	Asker string `json:"asker"`
 	Leads bool   `json:"leads"` // the asker is the leader
 	Has   uint64 `json:"has"`   // the serial of its state
-	// Fresh asks for readings as of now, and for no state. Nodes of v0.4.0 ignore it.
+	// Fresh asks for readings as of now, and for no state.
 	Fresh bool `json:"fresh,omitempty"`
 }
 

@@ -82,7 +82,7 @@ func (s *Series) answerGaps(context.Context, *weirv1.GetStatsRequest) (*weirv1.G
 	return out, nil
 }
 
-// Gaps returns the spans within a window of which members have lost their counts. Nodes of v0.9.0 and earlier report none.
+// Gaps returns the spans within a window of which members have lost their counts.
 func (s *Series) Gaps(ctx context.Context, w watch.Window) (found []*weirv1.StatsGap) {
 	answers, _ := watch.Ask(ctx, s.asker, gapsTopic, &weirv1.GetStatsRequest{}) // an empty message can be encoded
 	start := s.now() - int64(w.Length/time.Second)

@@ -2572,7 +2572,7 @@ type GetHistoryRequest struct {
 	Before uint64 `protobuf:"varint,3,opt,name=before,proto3" json:"before,omitempty"`
 	// At most so many, 1 to 1000; 0 = 100.
 	Limit uint32 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
-	// Leave out the changes of clients and lists. Nodes of v0.5.0 and earlier ignore this field.
+	// Leave out the changes of clients and lists.
 	WithoutRecords bool `protobuf:"varint,5,opt,name=without_records,json=withoutRecords,proto3" json:"without_records,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -2822,7 +2822,7 @@ type RollbackRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The domain.
 	Domain string `protobuf:"bytes,1,opt,name=domain,proto3" json:"domain,omitempty"`
-	// The version at which it had the document; 0 = its previous document, which nodes of v0.9.0 and earlier refuse.
+	// The version at which it had the document; 0 = its previous document.
 	To uint64 `protobuf:"varint,2,opt,name=to,proto3" json:"to,omitempty"`
 	// Plan only.
 	DryRun bool `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`

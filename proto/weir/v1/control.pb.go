@@ -776,7 +776,7 @@ type Renew struct {
 	Epoch uint64 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	// The sender has a lease already.
 	Leased bool `protobuf:"varint,3,opt,name=leased,proto3" json:"leased,omitempty"`
-	// Peers that keep missing the sender's checks. Up to v0.6.0, those whose circuit breaker is open.
+	// Peers that keep missing the sender's checks.
 	Slow []*NodeBoot `protobuf:"bytes,4,rep,name=slow,proto3" json:"slow,omitempty"`
 	// Replicas and targets of the sender's rows that have been out of sync for 5 s.
 	Lagging []*NodeBoot `protobuf:"bytes,5,rep,name=lagging,proto3" json:"lagging,omitempty"`

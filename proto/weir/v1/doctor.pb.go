@@ -70,11 +70,11 @@ type DiagnoseResponse struct {
 	Missing []string `protobuf:"bytes,3,rep,name=missing,proto3" json:"missing,omitempty"`
 	// The id of the leader; empty if no node that answered knows one.
 	Leader string `protobuf:"bytes,4,opt,name=leader,proto3" json:"leader,omitempty"`
-	// What holds in a healthy cluster, and whether it was seen to hold. Nodes of v0.5.0 send none.
+	// What holds in a healthy cluster, and whether it was seen to hold.
 	Promises []*ClusterPromise `protobuf:"bytes,40,rep,name=promises,proto3" json:"promises,omitempty"`
-	// The id of the asked node. Nodes of v0.6.0 send none.
+	// The id of the asked node.
 	NodeId string `protobuf:"bytes,41,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
-	// States that harm no check now. Their severity is note. Nodes of v0.7.0 send none.
+	// States that harm no check now. Their severity is note.
 	Notes         []*ClusterProblem `protobuf:"bytes,42,rep,name=notes,proto3" json:"notes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

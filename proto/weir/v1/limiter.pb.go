@@ -381,31 +381,30 @@ type CheckRequest struct {
 	// The same for the requests that it has denied.
 	DeniedLocally uint32 `protobuf:"varint,11,opt,name=denied_locally,json=deniedLocally,proto3" json:"denied_locally,omitempty"`
 	// With reserve: a name of at most 255 bytes that no other reservation has. The same request with refund as well
-	// cancels that reservation once, also if it arrives first. Nodes of v0.4.0 and earlier refuse that request.
+	// cancels that reservation once, also if it arrives first.
 	ReservationId string `protobuf:"bytes,12,opt,name=reservation_id,json=reservationId,proto3" json:"reservation_id,omitempty"`
 	// Have the verdict on a check or a peek carry a description of the policies that applied.
 	Describe bool `protobuf:"varint,13,opt,name=describe,proto3" json:"describe,omitempty"`
 	// Makes the request a late report of hits that happened so many seconds ago, at most 7 days. They are booked on their
 	// day, count in the windows that are still open, and put no token or leaky bucket in debt. It needs an idempotency_key.
-	// Leave report unset: nodes of v0.4.0 and v0.5.0 then refuse the request instead of ignoring its age.
-	// With refund: gives back hits of that time, under the plan of that time. Nodes of v0.7.0 and earlier refuse that.
+	// With refund: gives back hits of that time, under the plan of that time.
 	Age float64 `protobuf:"fixed64,14,opt,name=age,proto3" json:"age,omitempty"`
 	// With report, refund or age: for how many requests with these attributes the call stands. Fixed costs and those of
 	// attributes count so many times. hits is then the sum for all requests, and 0 means 0.
 	Requests uint32 `protobuf:"varint,15,opt,name=requests,proto3" json:"requests,omitempty"`
 	// Seconds that the caller would wait; more than 600 count as 600. The token and leaky buckets of one policy then
-	// book a turn, and the verdict's wait is the time until it. Nodes of v0.5.0 and earlier ignore this field.
+	// book a turn, and the verdict's wait is the time until it.
 	MaxWait float64 `protobuf:"fixed64,17,opt,name=max_wait,json=maxWait,proto3" json:"max_wait,omitempty"`
 	// With age: the shares of quotas that the hits reach count as told, so no notice is sent.
 	Quiet bool `protobuf:"varint,18,opt,name=quiet,proto3" json:"quiet,omitempty"`
 	// A random number that is the same in all attempts of one check, and in its late report. They then count once. An end
-	// user must not be able to choose it. Nodes of v0.6.0 and earlier ignore this field.
+	// user must not be able to choose it.
 	// A request with another domain, other hits or other attributes is another check, whatever its id.
 	CheckId uint64 `protobuf:"fixed64,19,opt,name=check_id,json=checkId,proto3" json:"check_id,omitempty"`
 	// With check_id, in a repeat: the seconds since the first attempt was sent. A late report says that by its age.
 	CheckAge float64 `protobuf:"fixed64,20,opt,name=check_age,json=checkAge,proto3" json:"check_age,omitempty"`
 	// With an idempotency_key: reports what one client has used in its period before weir counted. Only its longest quota or
-	// balance in each unit counts that. With peek: shows those limits. Nodes of v0.6.0 and earlier ignore this field.
+	// balance in each unit counts that. With peek: shows those limits.
 	Imported      bool `protobuf:"varint,21,opt,name=imported,proto3" json:"imported,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -597,8 +596,7 @@ type InlineLimit struct {
 	Period float64 `protobuf:"fixed64,5,opt,name=period,proto3" json:"period,omitempty"`
 	// The most hits at once, of token and leaky buckets; 0 means count.
 	Burst uint64 `protobuf:"varint,6,opt,name=burst,proto3" json:"burst,omitempty"`
-	// first_hit makes the limit a fixed window that begins with the key's first hit. Leave algorithm unset then. Nodes of
-	// v0.8.0 and earlier ignore this field, and so refuse the limit for its missing algorithm.
+	// first_hit makes the limit a fixed window that begins with the key's first hit. Leave algorithm unset then.
 	Anchor        string `protobuf:"bytes,7,opt,name=anchor,proto3" json:"anchor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -731,7 +729,7 @@ type CheckResponse struct {
 	By string `protobuf:"bytes,19,opt,name=by,proto3" json:"by,omitempty"`
 	// The HTTP response that the denying policy sets; unset for the usual one.
 	Response *Response `protobuf:"bytes,20,opt,name=response,proto3" json:"response,omitempty"`
-	// Set if the request has describe and no inline limit. Nodes of v0.5.0 and earlier never set it.
+	// Set if the request has describe and no inline limit.
 	Description *Description `protobuf:"bytes,21,opt,name=description,proto3" json:"description,omitempty"`
 	// Set if the request had max_wait and took hits. If the caller does not use its turn, it settles this in place of a
 	// reservation, with 0 hits. Opaque, at most 2 KiB.
@@ -739,7 +737,6 @@ type CheckResponse struct {
 	// The request is allowed beyond one of its limits, because a cap had room to spare.
 	Borrowed bool `protobuf:"varint,30,opt,name=borrowed,proto3" json:"borrowed,omitempty"`
 	// Set if the request has the attributes path and weir.raw_path, and was counted under each reading of that path.
-	// Nodes of v0.8.0 and earlier never set it.
 	PathReadings bool `protobuf:"varint,40,opt,name=path_readings,json=pathReadings,proto3" json:"path_readings,omitempty"`
 	// A limit knew the request's idempotency_key or reservation_id, so the call had no effect on it.
 	Repeated bool `protobuf:"varint,41,opt,name=repeated,proto3" json:"repeated,omitempty"`
@@ -1760,8 +1757,7 @@ type CheckStreamRequest struct {
 	Requests []*CheckRequest `protobuf:"bytes,2,rep,name=requests,proto3" json:"requests,omitempty"`
 	// As in CheckBatchRequest.
 	Together bool `protobuf:"varint,3,opt,name=together,proto3" json:"together,omitempty"`
-	// Have the answer carry node and hints. A batch without requests asks only for node. Nodes of v0.7.0 and earlier
-	// ignore this field.
+	// Have the answer carry node and hints. A batch without requests asks only for node.
 	Hints         bool `protobuf:"varint,4,opt,name=hints,proto3" json:"hints,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2471,8 +2467,7 @@ type SettleRequest struct {
 	Hits uint32 `protobuf:"varint,2,opt,name=hits,proto3" json:"hits,omitempty"`
 	// A number for each cost, in place of reservation and hits.
 	Costs *SettleCosts `protobuf:"bytes,3,opt,name=costs,proto3" json:"costs,omitempty"`
-	// In place of all other fields, for a settlement that may have been sent before. It is refused
-	// if it could be applied twice, because a node of v0.3.0 or earlier has a part in it.
+	// The same as costs, in place of all other fields. Any settlement may be sent again, and counts once.
 	Repeat        *SettleCosts `protobuf:"bytes,4,opt,name=repeat,proto3" json:"repeat,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2547,7 +2542,7 @@ type SettleCosts struct {
 	// was reserved. The name "=" alone, with 0, settles all costs as they were reserved.
 	Hits map[string]uint32 `protobuf:"bytes,2,rep,name=hits,proto3" json:"hits,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// Costs with decimals, by the same names. One that is in both maps is taken from here. Only the
-	// cost of each limit is rounded up. Nodes of v0.4.0 and earlier ignore this field.
+	// cost of each limit is rounded up.
 	Decimals      map[string]float64 `protobuf:"bytes,3,rep,name=decimals,proto3" json:"decimals,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"fixed64,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -427,7 +427,7 @@ type HelloRequest struct {
 	Sender *NodeBoot `protobuf:"bytes,1,opt,name=sender,proto3" json:"sender,omitempty"`
 	// The caller's cluster; empty when it has none yet.
 	ClusterId string `protobuf:"bytes,2,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
-	// The oldest version of the peer protocol that the caller speaks. Release 6bfe06e refuses any but 3.
+	// The oldest version of the peer protocol that the caller speaks.
 	Protocol uint32 `protobuf:"varint,3,opt,name=protocol,proto3" json:"protocol,omitempty"`
 	// Hash of the ring settings.
 	RingHash uint64 `protobuf:"varint,4,opt,name=ring_hash,json=ringHash,proto3" json:"ring_hash,omitempty"`
@@ -680,7 +680,7 @@ type PingResponse struct {
 	Cold *uint32 `protobuf:"varint,37,opt,name=cold,proto3,oneof" json:"cold,omitempty"`
 	// Calls of its clients have to wait for their turn, so its answers may be late.
 	Overloaded bool `protobuf:"varint,38,opt,name=overloaded,proto3" json:"overloaded,omitempty"`
-	// It holds a lease; unset up to v0.6.0.
+	// It holds a lease.
 	Leased        *bool `protobuf:"varint,39,opt,name=leased,proto3,oneof" json:"leased,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1549,8 +1549,7 @@ type ItemCharge struct {
 	CheckId uint64 `protobuf:"fixed64,26,opt,name=check_id,json=checkId,proto3" json:"check_id,omitempty"`
 	// With check_id: how long ago the first attempt of the check was sent; 0 if this is that attempt.
 	CheckAgeMicros uint64 `protobuf:"varint,27,opt,name=check_age_micros,json=checkAgeMicros,proto3" json:"check_age_micros,omitempty"`
-	// With check_id: a hash of the check's request. Charges with different digests share no hits. Nodes of v0.7.0
-	// neither send nor read it.
+	// With check_id: a hash of the check's request. Charges with different digests share no hits.
 	CheckDigest   uint32 `protobuf:"varint,28,opt,name=check_digest,json=checkDigest,proto3" json:"check_digest,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -113,7 +113,6 @@ type GetStatsResponse struct {
 	// The policies that met checks: the most denying first, then the busiest.
 	Policies []*PolicyCounts `protobuf:"bytes,7,rep,name=policies,proto3" json:"policies,omitempty"`
 	// How exact the decisions for sampled keys were, over all domains. Only callers with the scope * get it.
-	// Older nodes do not say.
 	Accuracy *Accuracy `protobuf:"bytes,8,opt,name=accuracy,proto3" json:"accuracy,omitempty"`
 	// The spans within the window of which members have lost counts in a crash.
 	Gaps          []*StatsGap `protobuf:"bytes,9,rep,name=gaps,proto3" json:"gaps,omitempty"`

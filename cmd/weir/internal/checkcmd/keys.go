@@ -56,8 +56,6 @@ func (c *inspectCmd) Run(ctx context.Context, s *console.Streams) error {
 	switch name := r.GetCustomer(); {
 	case err != nil:
 		return nodes.Misasked(err)
-	case name == "" && c.Customer != "":
-		return input.ErrNoCustomers
 	case name != "" && !s.JSON:
 		s.Note("customer %s", name)
 	}

@@ -15,7 +15,6 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
-	"github.com/weir-io/weir/cmd/weir/internal/input"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
 	"github.com/weir-io/weir/internal/policy"
 	"github.com/weir-io/weir/internal/policy/document"
@@ -28,9 +27,6 @@ func AskWhy(ctx context.Context, n *nodes.Flags, in *weirv1.ExplainRequest) (*po
 	r, err := nodes.Call(ctx, n, nodes.Service.Explain, in)
 	if err != nil {
 		return nil, nil, nodes.Misasked(err)
-	}
-	if in.GetCustomer() != "" && r.GetClient() == nil {
-		return nil, nil, input.ErrNoCustomers
 	}
 	verdict, version := r.GetVerdict(), r.GetPolicyVersion()
 	r.Verdict, r.PolicyVersion = nil, 0 // JSON of the protocol spells them otherwise

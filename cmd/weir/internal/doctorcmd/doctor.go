@@ -85,7 +85,7 @@ func (c *Doctor) diagnose(ctx context.Context) (found *weirv1.DiagnoseResponse, 
 	}
 	asking.Wait()
 	if cluster := largestCluster(answers); len(cluster) > 0 {
-		found, via = c.merge(answers, cluster), &each[cluster[0]]
+		found, via = merge(answers, cluster), &each[cluster[0]]
 		found.Problems = append(found.Problems, unreached(errs, found)...)
 		for i, answer := range answers {
 			if answer != nil && !slices.Contains(cluster, i) {
@@ -95,12 +95,8 @@ func (c *Doctor) diagnose(ctx context.Context) (found *weirv1.DiagnoseResponse, 
 		return found, via, nil
 	}
 	all := errors.Join(errs...)
-	for i, err := range errs {
+	for _, err := range errs {
 		code := status.Code(err)
-		if code == codes.Unimplemented {
-			return nil, nil, fmt.Errorf("%s has no doctor: it runs release v0.4.0 or earlier, or is not the gRPC address of "+
-				"a node; give a newer node with --addr, or use weir alerts and weir cluster members", c.Addr[i])
-		}
 		if nodes.Refused(err) || code != codes.Unavailable && code != codes.DeadlineExceeded {
 			return nil, nil, all
 		}
@@ -145,12 +141,9 @@ func knows(answer, other *weirv1.DiagnoseResponse) bool {
 }
 
 // merge returns what the answers at some places say together.
-func (c *Doctor) merge(answers []*weirv1.DiagnoseResponse, places []int) *weirv1.DiagnoseResponse {
+func merge(answers []*weirv1.DiagnoseResponse, places []int) *weirv1.DiagnoseResponse {
 	var views []*weirv1.DiagnoseResponse
 	for _, i := range places {
-		if view := answers[i]; view.GetNodeId() == "" && len(view.GetNodes()) > 0 { // it runs an earlier release
-			view.NodeId = c.Addr[i]
-		}
 		views = append(views, answers[i])
 	}
 	return alert.Merge(views...)
@@ -160,7 +153,7 @@ func (c *Doctor) merge(answers []*weirv1.DiagnoseResponse, places []int) *weirv1
 // all. Members ask each other at their peer addresses, so they do not notice that clients cannot reach one of them.
 func unreached(errs []error, found *weirv1.DiagnoseResponse) (problems []*weirv1.ClusterProblem) {
 	for _, err := range errs {
-		if err != nil && status.Code(err) != codes.Unimplemented { // a node of an earlier release has answered
+		if err != nil {
 			problems = append(problems, &weirv1.ClusterProblem{
 				Name: "WeirNodeDown", Severity: "warning", Cause: err.Error(),
 				Effect: "Clients that know only this address may get no verdicts.",

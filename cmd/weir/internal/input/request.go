@@ -1,7 +1,6 @@
 package input
 
 import (
-	"errors"
 	"strings"
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
@@ -20,9 +19,6 @@ type Request struct {
 type OfCustomer struct {
 	Customer string `placeholder:"NAME" help:"Add the id of the client whose record has this name, label, id or hash."`
 }
-
-// ErrNoCustomers is returned if a node has ignored --customer.
-var ErrNoCustomers = errors.New("the node is of an earlier release, and does not know --customer: give the client's attribute")
 
 // Read returns the domain and the attributes.
 func (r *Request) Read() (domain string, attributes []*weirv1.Attribute, err error) {

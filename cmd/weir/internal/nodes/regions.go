@@ -130,7 +130,7 @@ func (r *Region) overlaps(other Region) bool {
 func (r *Region) CheckListed(ctx context.Context, all []Region) (checked bool, _ error) {
 	known, err := Call(ctx, &r.Flags, Service.ListRegions, &weirv1.ListRegionsRequest{})
 	switch code := status.Code(err); {
-	case code == codes.PermissionDenied || code == codes.Unimplemented:
+	case code == codes.PermissionDenied:
 		return false, nil
 	case err != nil:
 		return false, fmt.Errorf("ask for its regions: %w", err)

@@ -13,7 +13,7 @@ import (
 )
 
 type testCmd struct {
-	Policies []string `short:"f" name:"file" aliases:"policies" placeholder:"FILE" help:"Policy documents, or folders of them."`
+	Policies []string `short:"f" name:"file" placeholder:"FILE" help:"Policy documents, or folders of them."`
 	input.Records
 	input.Geo
 	Tests []string `arg:"" placeholder:"TESTS" help:"Test files, or - for standard input."`

@@ -17,7 +17,7 @@ import (
 // fileArgs name documents, as arguments or with -f.
 type fileArgs struct {
 	Files    []string `arg:"" optional:"" placeholder:"FILE" help:"Documents, folders of them, or - for standard input."`
-	Policies []string `short:"f" name:"file" aliases:"policies" placeholder:"FILE" help:"Documents, as an alternative to the arguments."`
+	Policies []string `short:"f" name:"file" placeholder:"FILE" help:"Documents, as an alternative to the arguments."`
 }
 
 func (f *fileArgs) all() []string { return slices.Concat(f.Policies, f.Files) }

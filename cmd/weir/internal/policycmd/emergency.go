@@ -42,7 +42,7 @@ func startEmergency(ctx context.Context, s *console.Streams, flags *nodes.Flags,
 type emergencyStartCmd struct {
 	nodes.EachRegion
 	Name     string        `arg:"" help:"A name for the emergency."`
-	Policies []string      `short:"f" name:"file" aliases:"policies" required:"" placeholder:"FILE" help:"Documents with the policies to add."`
+	Policies []string      `short:"f" name:"file" required:"" placeholder:"FILE" help:"Documents with the policies to add."`
 	For      time.Duration `required:"" placeholder:"TIME" help:"How long, 1s to 7d."`
 	Reason   string        `placeholder:"TEXT" help:"Description of the emergency, recorded in the history."`
 }

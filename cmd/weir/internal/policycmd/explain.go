@@ -30,7 +30,7 @@ type explainCmd struct {
 	input.Geo
 	Hits     uint32   `default:"1" help:"What the request costs."`
 	At       string   `placeholder:"INSTANT" help:"Time of the request, such as 2027-03-01T08:00:00Z; default: now."`
-	Policies []string `short:"f" name:"file" aliases:"policies" placeholder:"FILE" help:"Documents to use instead of the active ones for their domains."`
+	Policies []string `short:"f" name:"file" placeholder:"FILE" help:"Documents to use instead of the active ones for their domains."`
 	Version  uint64   `placeholder:"N" help:"Look at the domain as it was at this policy version."`
 	Offline  bool     `help:"Do not contact a node: use only the documents of -f and the records of --clients and --lists."`
 }

@@ -22,12 +22,8 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-const (
-	// importedAtOnce is how many clients one call has.
-	importedAtOnce = 1000
-	// importAge makes an import a late report at a node of release v0.6.0, which knows no imports. It is in seconds.
-	importAge = 0.001
-)
+// importedAtOnce is how many clients one call has.
+const importedAtOnce = 1000
 
 // A useImport reports what the clients of a spreadsheet have used so far, and marks their records. It leaves out a client
 // that is marked. It also leaves out one of whose quotas weir has counted something, since an import may have been
@@ -182,7 +178,7 @@ func (im *useImport) report(ctx context.Context, clients []sheetClient) error {
 		default:
 			clients[i].addUnusedCosts(before[i].GetDescription())
 			for part, r := range im.requestsOf(&clients[i]) {
-				r.Age, r.Quiet, r.Requests = importAge, true, 1
+				r.Quiet, r.Requests = true, 1
 				// Two commands that run at once see the same version of the record, and so count once.
 				r.IdempotencyKey = fmt.Sprint("import ", im.records[clients[i].at].Version, " ", part)
 				reports.Requests = append(reports.Requests, r)

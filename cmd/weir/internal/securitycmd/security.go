@@ -3,12 +3,8 @@ package securitycmd
 import (
 	"context"
 	"encoding/json"
-	"fmt"
-	"strings"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
@@ -33,10 +29,6 @@ func ask[Req, Resp any](
 	ctx context.Context, f *nodes.Flags, method func(nodes.Service, context.Context, *Req, ...grpc.CallOption) (*Resp, error), req *Req,
 ) (*Resp, error) {
 	r, err := nodes.Call(ctx, f, method, req)
-	if status.Code(err) == codes.Unimplemented {
-		return nil, fmt.Errorf("%s does not know incidents: it runs an earlier release of weir, or is not the gRPC address of a node; "+
-			"upgrade it, or give a newer node with --addr", strings.Join(f.Addr, ", "))
-	}
 	return r, nodes.Misasked(err)
 }
 

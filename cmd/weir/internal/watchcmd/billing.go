@@ -170,7 +170,7 @@ func (c *Billing) readTotals(
 }
 
 // waitUntil returns once the clock of a cluster has reached the time at which a period closes. The clock of this machine
-// may differ from it. If the cluster does not tell its time, as with nodes of v0.5.0, it waits as long as closing can take.
+// may differ from it. If the cluster does not tell its time, it waits as long as closing can take.
 func (c *Billing) waitUntil(ctx context.Context, cluster *nodes.Flags, closes time.Time) error {
 	for began := time.Now(); time.Since(began) < terms.CloseTime; {
 		select {

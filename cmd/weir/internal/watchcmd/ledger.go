@@ -81,7 +81,7 @@ func explainMarks(s *console.Streams, all *weirv1.GetLedgerResponse) {
 			render.Losses(losses))
 	}
 	for _, w := range markWarnings {
-		if slices.ContainsFunc(all.GetRows(), func(r *weirv1.LedgerRow) bool { return slices.Contains(ledger.Marks(r), w[0]) }) {
+		if slices.ContainsFunc(all.GetRows(), func(r *weirv1.LedgerRow) bool { return slices.Contains(r.GetMarks(), w[0]) }) {
 			s.Warn("%s", w[1])
 		}
 	}
@@ -161,7 +161,7 @@ func printLedgerRows(s *console.Streams, all *weirv1.GetLedgerResponse) error {
 			key += " (" + keyText(r.GetClient()) + ")"
 		}
 		t.Add(r.GetPeriod(), r.GetPolicy(), r.GetLimitName(), console.Grouped(r.GetUsed()), r.GetUnit(), console.Grouped(r.GetUnsettled()),
-			console.Grouped(r.GetDenied()), cmp.Or(strings.Join(ledger.Marks(r), ","), "-"), key)
+			console.Grouped(r.GetDenied()), cmp.Or(strings.Join(r.GetMarks(), ","), "-"), key)
 	}
 	if len(all.GetRows()) > 0 {
 		t.Print(s.Out, "")

@@ -2,12 +2,9 @@ package watchcmd
 
 import (
 	"context"
-	"errors"
 	"strings"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
@@ -53,14 +50,11 @@ func (c *Silence) Run(ctx context.Context, s *console.Streams) error {
 		return console.Usage("give --for, --until or --end")
 	}
 	r, err := nodes.Call(ctx, &c.Flags, nodes.Service.PutSilence, in)
-	if status.Code(err) == codes.Unimplemented {
-		return errors.New("the node does not know silences: upgrade it, or give a newer node with --addr")
-	} else if err != nil {
+	if err != nil {
 		return nodes.Misasked(err)
 	}
 	if missing := r.GetMissing(); len(missing) > 0 {
-		s.Warn("no response from %s: members learn of the change when they return, but v0.3.0 ignores silences",
-			strings.Join(missing, ", "))
+		s.Warn("no response from %s: members learn of the change when they return", strings.Join(missing, ", "))
 	}
 	switch {
 	case s.JSON:

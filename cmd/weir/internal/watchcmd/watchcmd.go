@@ -14,8 +14,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -30,24 +28,8 @@ func ask[Req, Resp any](
 	ctx context.Context, f *nodes.Flags, method func(nodes.Service, context.Context, *Req, ...grpc.CallOption) (*Resp, error), req *Req,
 ) (*Resp, error) {
 	r, err := nodes.Call(ctx, f, method, req)
-	if status.Code(err) == codes.Unimplemented {
-		return nil, &tooOld{strings.Join(f.Addr, ", "), err}
-	}
 	return r, nodes.Misasked(err)
 }
-
-// tooOld is the error of a node that lacks the service.
-type tooOld struct {
-	addr  string
-	cause error
-}
-
-func (e *tooOld) Error() string {
-	return e.addr + " does not know usage, violations and alerts: it runs an earlier release of weir, or is not the gRPC address of a node; " +
-		"upgrade it, or give a newer node with --addr"
-}
-
-func (e *tooOld) Unwrap() error { return e.cause }
 
 // printJSON prints an answer as the HTTP API has it.
 func printJSON(s *console.Streams, m proto.Message) error {
@@ -55,7 +37,7 @@ func printJSON(s *console.Streams, m proto.Message) error {
 }
 
 // whyMissing are the reasons for which a member gives no answer.
-const whyMissing = "down, out of reach, of an earlier release, or run with --watch=false"
+const whyMissing = "down, out of reach, or run with --watch=false"
 
 // warnMissing names the members that did not answer.
 func warnMissing(s *console.Streams, missing []string) {

@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/membership/roster"
 	"github.com/weir-io/weir/ring"
 )
@@ -62,9 +61,6 @@ func (m *Member) tendLedger(ctx context.Context, metered bool) {
 	since := m.watchAbsences(now)
 	if since != 0 && metered && awaitedLeft {
 		m.announceLoss(ctx, since)
-	}
-	if since == 0 && m.Cluster.GreetedProtocol() < format.Quotas { // such a member books nothing
-		since = now
 	}
 	if since != 0 && metered {
 		m.Buckets.SuspectLoss(now, since)

@@ -123,8 +123,7 @@ func (r *replacer) fetch(ctx context.Context) {
 	r.adopt(best)
 }
 
-// send gives the roster to all members, and returns the nodes that may leave the table. There are none beside a member of
-// v0.7.0 or earlier, which would count their hits as lost at once.
+// send gives the roster to all members, and returns the nodes that may leave the table.
 func (r *replacer) send(ctx context.Context, members ring.Epoch) (due []string) {
 	state, _ := r.state()
 	if len(state.Absences) == 0 && r.toldEmpty == members {
@@ -137,7 +136,7 @@ func (r *replacer) send(ctx context.Context, members ring.Epoch) (due []string) 
 	if len(state.Absences) == 0 && len(answers.Silent) == 0 {
 		r.toldEmpty = members
 	}
-	if err != nil || len(answers.Unsupported) > 0 {
+	if err != nil {
 		return nil
 	}
 	for _, a := range state.Absences {

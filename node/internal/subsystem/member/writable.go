@@ -7,8 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/emptypb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
@@ -78,8 +76,7 @@ func (m *Member) watchAuditLog(ctx context.Context) {
 	})
 }
 
-// successors returns the other voters that can write their audit logs. If there are none, it returns those of v0.8.0 or
-// earlier, which cannot tell. Those never transfer the lead for this reason, so it cannot circle among failing nodes.
+// successors returns the other voters that can write their audit logs.
 //
 // It returns none unless most voters can write raft's log. An election would then fail, and checks need a leader.
 func (m *Member) successors(ctx context.Context) []ring.Server {
@@ -88,33 +85,27 @@ func (m *Member) successors(ctx context.Context) []ring.Server {
 		return nil
 	}
 	voters := slices.DeleteFunc(servers, func(s ring.Server) bool { return !s.Voter })
-	var writable, unknown []ring.Server
+	var writable []ring.Server
 	canVote := 0
 	for _, s := range voters {
 		call, cancel := context.WithTimeout(ctx, transferTimeout)
 		hasAuditLog, err := writableTopic.Ask(call, m.Cluster, s.ID, &emptypb.Empty{})
 		cancel()
-		isOld := status.Code(err) == codes.Unimplemented
-		if err != nil && !isOld {
+		if err != nil {
 			continue
 		}
 		canVote++
 		switch {
 		case s.ID == m.Self.ID:
 		case m.Cluster.Table().Owned(s.ID) == 0: // it is drained or unhealthy, and might give the lead up again
-		case isOld:
-			unknown = append(unknown, s)
 		case hasAuditLog.GetValue():
 			writable = append(writable, s)
 		}
 	}
-	switch {
-	case 2*canVote <= len(voters):
+	if 2*canVote <= len(voters) {
 		return nil
-	case len(writable) > 0:
-		return writable
 	}
-	return unknown
+	return writable
 }
 
 func (m *Member) transferLead(ctx context.Context, to ring.Server) {

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/weir-io/weir/internal/base/condition"
@@ -15,7 +13,6 @@ import (
 	"github.com/weir-io/weir/internal/policy/statelessdoc"
 	"github.com/weir-io/weir/internal/source/follow"
 	"github.com/weir-io/weir/policystore"
-	"github.com/weir-io/weir/policystore/active"
 )
 
 // How often documents that are to seed the cluster are offered to it, and how long one
@@ -89,29 +86,17 @@ func checkFirstFiles(cfg *Config) error {
 	return nil
 }
 
-// seedPatience is how long a seed that old nodes cannot read is offered again. A new cluster refuses it until
-// its leader has listed and greeted the members.
-const seedPatience = 15 * time.Second
-
-func needsNewNodes(d policystore.Document) bool {
-	doc, err := document.Parse(d.File, []byte(d.Text))
-	return err == nil && (doc.CheckNewFields() != nil || doc.CheckShortForms() != nil || active.CheckRoutes(doc) != nil || active.CheckOldNodes(doc) != nil)
-}
-
 // seed gives an empty cluster its first documents. It tries until the log says whether it
 // took them; each try waits for a leader by itself.
 func (s *Sources) seed(ctx context.Context, docs []policystore.Document, warnings []string) {
 	retry := time.NewTicker(seedRetry)
 	defer retry.Stop()
-	gated := sync.OnceValue(func() bool { return slices.ContainsFunc(docs, needsNewNodes) })
-	patience := int(seedPatience / seedRetry) // refusals that are tried again
 	for {
 		try, cancel := context.WithTimeout(ctx, seedTimeout)
 		res, err := s.member.Store.Apply(try, policystore.Change{
 			Origin: policystore.Origin{Actor: s.member.Self.ID, Reason: "seed of an empty cluster"}, Documents: docs, Seed: true,
 		})
 		cancel()
-		early := errors.Is(err, policystore.ErrInvalid) && gated()
 		switch {
 		case err == nil:
 			s.cfg.Log.Info("empty cluster seeded with policies", "documents", len(docs), "policy_version", res.PolicyVersion)
@@ -120,12 +105,10 @@ func (s *Sources) seed(ctx context.Context, docs []policystore.Document, warning
 			}
 			s.seeded.Store(true)
 			return
-		case errors.Is(err, policystore.ErrSeeded), early && s.member.Store.State().Version > 0:
+		case errors.Is(err, policystore.ErrSeeded):
 			s.cfg.Log.Info("seed policies ignored: the cluster already has policies")
 			s.seeded.Store(true)
 			return
-		case early && patience > 0:
-			patience--
 		case errors.Is(err, policystore.ErrInvalid):
 			s.cfg.Log.Error("the cluster refuses the policies that were to seed it", "err", err,
 				condition.While(func() bool { return s.member.Store.State().Version == 0 }))

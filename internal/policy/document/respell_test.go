@@ -8,7 +8,7 @@ import (
 	"github.com/weir-io/weir/internal/policy/document"
 )
 
-// Each policy is written with the first spelling, which nodes of 6bfe06e refuse, and with the second.
+// Each policy is written with the first spelling, and with the second.
 func TestOtherSpellings(t *testing.T) {
 	limit := func(fields string) string { return "limits: [{algorithm: " + fields + "}]" }
 	for _, tt := range []struct{ fields, written, usual string }{
@@ -41,13 +41,6 @@ func TestOtherSpellings(t *testing.T) {
 		if plan := document.Diff(usual, written); len(plan) > 0 {
 			t.Errorf("%s differs from %s: %v", tt.written, tt.usual, plan)
 		}
-		if err := usual.CheckOldNodes(); err != nil {
-			t.Errorf("%s beside old nodes: %v", tt.usual, err)
-		}
-		got := fmt.Sprint(written.CheckOldNodes())
-		if !strings.HasPrefix(got, "test.yaml:3:") || !strings.HasSuffix(got, fmt.Sprintf("write %q", tt.usual)) {
-			t.Errorf("%s beside old nodes: %s; want the line and %s", tt.written, got, tt.usual)
-		}
 	}
 }
 
@@ -70,17 +63,7 @@ func TestCaseThatMeansSomething(t *testing.T) {
 	}
 }
 
-func TestOldNodesAreToldOfEverySpelling(t *testing.T) {
-	err := parse(t, doc("d", "name: a, mode: Off, cold_start: Fresh", "name: b, match: {a:b: c}",
-		"name: c, match: {masked_remote_address: 10.0.0.0/8}", "name: d, match: {client_ip: 10.0.0.0/8}")).CheckOldNodes()
-	for _, want := range []string{`write "off"`, "leave it out", "quote it", "as a string"} {
-		if strings.Count(fmt.Sprint(err), want) != 1 {
-			t.Errorf("got %v, want %q once", err, want)
-		}
-	}
-}
-
-// Every node reads the limits of a client, so they are stored in the one spelling of 6bfe06e.
+// The limits of a client are stored and read in one spelling.
 func TestOverridesHaveOneSpelling(t *testing.T) {
 	l := &parse(t, doc("d", "name: a")).Policies[0].Limits[0]
 	for name, text := range map[string]string{"rate": "5/S", "block": "1H"} {
