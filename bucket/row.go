@@ -89,15 +89,6 @@ func (s *Store) SetHeader(partition int, h Header) {
 	p.RaiseEarliest(limit.Clamp(h.Time))
 }
 
-// SetOldPeers says whether partitions may be handed to nodes of release v0.2.0. These know neither
-// [ColdFresh] nor WarmSince, and keep all neutral buckets of a cold partition. The store then does so
-// too, or their digests would differ.
-func (s *Store) SetOldPeers(some bool) { s.commons.OldPeers.Store(some) }
-
-// SetPeersWithoutSpans says whether partitions may be handed to nodes of release v0.5.0 or earlier. These free the bucket
-// of a month at its end. The store then does so too, or their digests would differ.
-func (s *Store) SetPeersWithoutSpans(some bool) { s.commons.PeersWithoutSpans.Store(some) }
-
 // SetOffset makes the partition's time the caller's plus offset. The offset shrinks by
 // half a millisecond a second, so the partition's time never stands still.
 func (s *Store) SetOffset(now int64, partition int, offset time.Duration) {

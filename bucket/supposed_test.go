@@ -116,11 +116,6 @@ func TestNeutralFreshBucketIsForgotten(t *testing.T) {
 	if n, _ := s.Digest(nearRow, later); n != 0 {
 		t.Errorf("%d buckets are kept, want none", n)
 	}
-	s.SetOldPeers(true)
-	if n, _ := s.Digest(nearRow, later); n != 1 {
-		t.Errorf("beside old nodes %d buckets are kept, want 1 as they do", n)
-	}
-	s.SetOldPeers(false)
 	replayInto(t, s, before, later)
 	wantKey(t, "replayed", s, later, 1, r, 50, false)
 }

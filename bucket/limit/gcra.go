@@ -1,6 +1,9 @@
 package limit
 
-import "time"
+import (
+	"math"
+	"time"
+)
 
 // A State is what one bucket remembers, read by its limit's algorithm. The zero
 // state is a fresh key's, for every algorithm.
@@ -63,6 +66,20 @@ func (l *Limit) arrival(st *State) int64 {
 // late reports whether a request that joins a queue of ns nanoseconds would wait too long.
 func (l *Limit) late(ns int64) bool {
 	return l.Algorithm == LeakyBucket && l.MaxWait >= 0 && ns > int64(l.MaxWait)
+}
+
+// InTime returns how many single hits can join the queue of a leaky bucket before one would wait longer than MaxWait. The
+// queue lasts for reset, which is rounded up to the microsecond. Other limits have no such bound.
+func (l *Limit) InTime(reset time.Duration) int64 {
+	if l.Algorithm != LeakyBucket || l.MaxWait < 0 {
+		return math.MaxInt64
+	}
+	spare := l.MaxWait - max(reset-time.Microsecond+1, 0)
+	if spare < 0 {
+		return 0
+	}
+	further, _ := mul(uint64(spare), uint64(l.Count)).div(uint64(l.Period))
+	return int64(min(further, MaxCount)) + 1
 }
 
 // stepGCRA takes n hits of a token or leaky bucket if they conform. Its durations

@@ -128,10 +128,14 @@ type LimitStatus struct {
 	Hits   int64       // asked for
 	Shadow bool
 
+	tooLate  int64   // hits that the burst has room for, and that would wait longer than max_wait
 	borrowed bool    // it had no room, and was not charged
 	day      int32   // of its charge
 	issuer   *issuer // signs its permit; nil = the permit is unsigned
 }
+
+// Room returns the hits that the count or the burst has left. That is Remaining, except in a leaky bucket with max_wait.
+func (s *LimitStatus) Room() int64 { return s.Remaining + s.tooLate }
 
 // Window returns how long it takes, as of at, until as many hits as the limit has come
 // back: the length of its window, or the time from empty to full; 0 for permits.
@@ -202,23 +206,17 @@ type Batch struct {
 	choice   policy.Choice
 	limits   []LimitStatus // of all verdicts, one for each charge of decision
 	decision charge.Batch
-	split    bool // a request met a rollout
-	permits  bool // a request met a concurrency limit
-	borrows  bool // a request met a limit that may borrow
-	// namedCalls is set if a report or a refund has an idempotency key, or if a reservation is cancelled by its id.
-	namedCalls bool
-	borrowing  borrowing
-	compared   comparisons
-	checked    checked
-	load       load
-	tally      tally
-	lazy       *lazyDeadline
+	features features
+
+	borrowing borrowing
+	compared  comparisons
+	checked   checked
+	load      load
+	tally     tally
+	lazy      *lazyDeadline
 
 	day        calendarDay
 	reader     policy.Reader
-	unnamed    bool         // a bucket may want its name
-	elsewhere  bool         // a request tells of others that its client has decided
-	scheduled  bool         // a request met a policy that schedules may end
 	lastInline *inlineLimit // of the last request with one: the next mostly has the same
 }
 
@@ -252,9 +250,7 @@ func (b *Batch) Reset() {
 
 // begin makes room for the verdicts of the requests.
 func (b *Batch) begin(version bucket.PolicyVersion, at int64) {
-	b.Version, b.At, b.split, b.permits = version, at, false, false
-	b.day, b.unnamed, b.elsewhere = calendarDay{}, false, false
-	b.namedCalls = false
+	b.Version, b.At, b.features, b.day = version, at, 0, calendarDay{}
 	b.beginLoad()
 	if n := len(b.Requests); cap(b.Verdicts) < n { // slices.Grow allocates twice under the race detector
 		b.Verdicts = make([]Verdict, n, max(n, min(2*cap(b.Verdicts), bounds.MaxItems)))
@@ -262,5 +258,5 @@ func (b *Batch) begin(version bucket.PolicyVersion, at int64) {
 	b.Verdicts = b.Verdicts[:len(b.Requests)]
 	b.limits = b.limits[:0]
 	b.decision.Items, b.decision.Charges = b.decision.Items[:0], b.decision.Charges[:0]
-	b.checked, b.lastInline, b.scheduled, b.borrows = checked{}, nil, false, false
+	b.checked, b.lastInline = checked{}, nil
 }

@@ -69,7 +69,7 @@ func (o *otherLimit) permitsFit(v *Verdict) bool {
 	held := int64(0)
 	for i := range v.Limits {
 		if s := &v.Limits[i]; o.sameBucket(s) && s.Limit.Rule.Limit.Algorithm == bucket.Concurrency {
-			if held = s.Status.Limit - s.Remaining; s.HasPermit() {
+			if held = s.Status.Limit - s.Room(); s.HasPermit() {
 				held -= s.Hits
 			}
 		}
@@ -110,7 +110,8 @@ func (cs *comparisons) add(t *policy.Trial, r *Request, i int) {
 // noteTrials notes the rollouts that the i-th request met in b.choice.
 func (b *Batch) noteTrials(i int) {
 	r := &b.Requests[i]
-	b.Verdicts[i].version, b.split = b.choice.Trials[0].Deciding(), true
+	b.Verdicts[i].version = b.choice.Trials[0].Deciding()
+	b.features |= rollouts
 	for j := range b.choice.Trials {
 		if t := &b.choice.Trials[j]; t.Candidate != nil && !t.Incomparable && !r.Peek {
 			b.compared.add(t, r, i)

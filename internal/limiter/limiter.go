@@ -147,50 +147,52 @@ func (l *Limiter) facts(now int64) policy.Facts {
 // CheckTimeout if ctx has none. Once b is warm it allocates nothing, unless owners
 // elsewhere are to be asked.
 func (l *Limiter) Check(ctx context.Context, b *Batch) {
-	began := l.clock.Now()
 	snapshot := l.policies()
-	limited := auth.CallerOf(ctx).Limited()
-	if limited {
-		b.confine(auth.CallerOf(ctx))
+	l.choose(ctx, b, snapshot)
+	if b.Shed != nil && !b.Partial {
+		return // not counted, like a message without memory: it may be decided yet
+	}
+	forwarded := l.decide(ctx, b, snapshot)
+	l.respond(ctx, b, snapshot, forwarded)
+}
+
+// choose finds the limits of each request, and the charges for them.
+func (l *Limiter) choose(ctx context.Context, b *Batch, snapshot *policy.Snapshot) {
+	began := l.clock.Now()
+	if caller := auth.CallerOf(ctx); caller.Limited() {
+		b.confine(caller)
 	}
 	b.begin(snapshot.Version, began)
 	b.facts, b.choice.Stopwatch = l.facts(began), l.now
 	b.choice.SetFacts(b.facts)
-	if b.chooseAll(l, snapshot); b.load.counting || len(b.limits) > smallAnswer {
+	b.chooseAll(l, snapshot)
+	if b.load.counting || len(b.limits) > smallAnswer {
 		b.admit(l, snapshot)
 	}
-	if b.Shed != nil && !b.Partial {
-		return // not counted, like a message without memory: it may be decided yet
-	}
+}
+
+// decide asks the owners of the charges, and composes the verdicts. It reports whether any owner was another node.
+func (l *Limiter) decide(ctx context.Context, b *Batch, snapshot *policy.Snapshot) (forwarded bool) {
 	bounded := b.bound(ctx, l.checkTimeout()) // all steps that ask owners share one deadline
-	if b.namedCalls {
+	if b.features.has(namedCalls) {
 		b.finishNamedCalls(bounded, l, snapshot)
 	}
 	if len(b.decision.Items) > 0 {
 		b.decideBounded(bounded, l)
 	}
-	if b.scheduled {
-		for i := range b.Verdicts {
-			v := &b.Verdicts[i]
-			b.heedSchedules(snapshot, &b.Requests[i], b.limits[v.first:v.end])
-		}
-	}
-	if b.facts.Records != nil {
-		b.heedAllRecords(snapshot)
-	}
-	forwarded := b.compose()
-	if b.unnamed && l.namer != nil {
-		b.sendNames(ctx, bounded, l, snapshot)
-	}
-	if b.permits {
-		b.signPermits(snapshot)
-	}
-	if b.split {
-		b.compare(bounded, l, snapshot)
+	if b.features != 0 || b.facts.Records != nil {
+		forwarded = b.composeWithFeatures(ctx, bounded, l, snapshot)
+	} else {
+		forwarded = b.compose()
 	}
 	b.unbound()
+	return forwarded
+}
+
+// respond shows the verdicts to metrics, traces and the observer.
+func (l *Limiter) respond(ctx context.Context, b *Batch, snapshot *policy.Snapshot, forwarded bool) {
 	l.metrics.add(snapshot, b)
-	took := time.Duration(l.clock.Now() - began)
+	took := time.Duration(l.clock.Now() - b.At)
 	l.metrics.observe(took, forwarded)
 	if l.tracer != nil {
 		l.tracer.Decided(ctx, b)
@@ -198,7 +200,7 @@ func (l *Limiter) Check(ctx context.Context, b *Batch) {
 	if l.observer != nil {
 		call := Call{Policies: snapshot, Facts: b.facts, Took: took, Forwarded: forwarded}
 		l.observer.Observe(b, call)
-		if b.elsewhere {
+		if b.features.has(decidedElsewhere) {
 			l.showElsewhere(b, call)
 		}
 	}
@@ -280,7 +282,7 @@ func (b *Batch) choose(l *Limiter, snapshot *policy.Snapshot, i int, join bool) 
 		v.issuer = issuer{snapshot: snapshot, request: r}
 		v.Err = b.adjustable(&v.issuer)
 	}
-	b.elsewhere = b.elsewhere || r.Elsewhere != Elsewhere{}
+	b.features.add(decidedElsewhere, r.Elsewhere != Elsewhere{})
 	if v.Err == nil {
 		v.Allowed, v.Reason = true, NoPolicy
 		v.By = b.choice.By
@@ -319,20 +321,18 @@ func (b *Batch) charge(r *Request, extra *bucket.Extra, check checkID, peek, joi
 	first, asked, allEventual := len(b.limits), r.hits(), true
 	for i := range b.choice.Winners {
 		w := &b.choice.Winners[i]
-		if w.Policy.Scheduled() {
-			b.scheduled = true
-		}
-		if w.Policy.Borrows() {
-			b.borrows = true
-		}
+		b.features.add(schedules, w.Policy.Scheduled())
+		b.features.add(borrows, w.Policy.Borrows())
 		eventual := w.Policy.Eventual()
 		for j := range w.Limits {
-			if countsPermits(&w.Limits[j]) {
+			traits := w.Limits[j].Rule.Traits()
+			if traits&bucket.TraitPermits != 0 {
 				if r.Intent != bucket.Ask {
 					continue // a report or refund leaves permits alone
 				}
-				b.permits = true
+				b.features |= permits
 			}
+			b.features.add(queues, traits&bucket.TraitPaced != 0)
 			hits := asked
 			if l := &w.Limits[j]; l.Cost != (document.Cost{}) {
 				var err error
@@ -345,9 +345,10 @@ func (b *Batch) charge(r *Request, extra *bucket.Extra, check checkID, peek, joi
 			s, c := &b.limits[len(b.limits)-1], &b.decision.Charges[len(b.decision.Charges)-1]
 			s.Policy, s.Limit, s.Hash, s.Hits, s.Shadow = w.Policy, &w.Limits[j], w.Hash, hits, w.Shadow
 			c.Hash, c.Rule, c.Hits, c.Shadow, c.Intent = w.Hash, s.Limit.Rule, hits, w.Shadow, r.Intent
-			s.day, s.borrowed = 0, false
-			if c.Rule.Meter.Days != 0 {
-				s.day, b.unnamed = b.dayOf(r, s.Limit.Zone), b.unnamed || r.Reserve
+			s.day, s.borrowed, s.tooLate = 0, false, 0
+			if traits&bucket.TraitMetered != 0 {
+				s.day = b.dayOf(r, s.Limit.Zone)
+				b.features.add(unnamedBuckets, r.Reserve)
 			}
 			c.Day, c.Extra, c.Leave = s.day, extra, w.Leave
 			c.CheckID, c.CheckAge, c.CheckDigest = check.id, check.age, check.digest
@@ -399,7 +400,7 @@ func (b *Batch) decideBounded(ctx context.Context, l *Limiter) {
 		b.decision.Statuses = make([]bucket.Status, n, cap(b.decision.Charges))
 	}
 	b.decision.Statuses = b.decision.Statuses[:n]
-	if b.borrows {
+	if b.features.has(borrows) {
 		b.decideBorrowing(ctx, l.decider)
 	} else {
 		l.decider.Decide(ctx, &b.decision)
@@ -410,7 +411,7 @@ func (b *Batch) decideBounded(ctx context.Context, l *Limiter) {
 		if s.Status = b.decision.Statuses[i]; s.Cold && s.Degraded == 0 {
 			s.Degraded = bucket.Cold
 		}
-		b.unnamed = b.unnamed || s.Unnamed
+		b.features.add(unnamedBuckets, s.Unnamed)
 		if behind && s.Degraded == 0 && s.Limit.Rule.Global {
 			s.Degraded = bucket.Region
 		}

@@ -150,6 +150,21 @@ policies:
 	}
 }
 
+func TestRemainingCountsTheRequestsThatWouldNotWaitTooLong(t *testing.T) {
+	for _, rate := range []string{"10/s", "3/s", "7/3s"} {
+		w := newWorld(t, "domain: d\npolicies: [{name: a, key: [k], limits: [{algorithm: leaky_bucket, rate: "+rate+", burst: 50, max_wait: 2s}]}]")
+		var said []int64
+		for v := w.check(t, request("d", "k", "1")); v.Allowed; v = w.check(t, request("d", "k", "1")) {
+			said = append(said, v.Limits[0].Remaining)
+		}
+		for i, got := range said {
+			if want := int64(len(said) - 1 - i); got != want {
+				t.Errorf("%s: request %d was told that %d remain, and %d more passed", rate, i, got, want)
+			}
+		}
+	}
+}
+
 func TestClientIPIsBroughtToOneSpelling(t *testing.T) {
 	w := newWorld(t, "domain: d\npolicies:\n  - {name: a, key: [client_ip], limits: [{algorithm: fixed_window, rate: 2/day}]}\n")
 	for i, spelling := range []string{"::ffff:10.0.0.1", "10.0.0.1", "::ffff:a00:1"} {

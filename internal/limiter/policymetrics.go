@@ -19,7 +19,7 @@ const (
 func asks(r *Request) bool { return !r.Peek && r.Intent == bucket.Ask }
 
 // near reports whether less than a fifth of the limit is left.
-func (s *LimitStatus) near() bool { return s.Remaining <= (s.Status.Limit-1)/5 && s.Status.Limit > 0 }
+func (s *LimitStatus) near() bool { return s.Room() <= (s.Status.Limit-1)/5 && s.Status.Limit > 0 }
 
 // addShadows counts a verdict once for each shadow policy that would have denied it.
 func (s *series) addShadows(snapshot *policy.Snapshot, v *Verdict, t *tally) {

@@ -45,7 +45,7 @@ func (b *Batch) chooseServed(snapshot *policy.Snapshot, r *Request) {
 	if r.Imported {
 		b.choice.KeepForImport(b.At)
 	}
-	b.namedCalls = b.namedCalls || r.IdempotencyKey != "" || r.ReservationID != ""
+	b.features.add(namedCalls, r.IdempotencyKey != "" || r.ReservationID != "")
 }
 
 // chooseUnblocked sets b.choice as if no block applied. A blocked client's request may have been served without a verdict,

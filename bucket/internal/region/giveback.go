@@ -22,7 +22,7 @@ const (
 	backlogRounds = 4
 	// backlogTime is for how long after its loss a region says that it awaits them.
 	backlogTime = int64(time.Minute)
-	// noLoss is what a region says that has lost nothing. One of release v0.4.0 says 0, and cannot read what is sent back.
+	// noLoss is what a region says that has lost nothing.
 	noLoss = 1
 	// copyTime is for how long after a loss a copy of the partition may come.
 	copyTime = int64(time.Hour)

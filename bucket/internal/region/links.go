@@ -132,7 +132,7 @@ type link struct {
 
 	// lost is when the region has lost counts, by the series that it sends, or 0.
 	lost int64
-	// takesBack is set if the sender of that series can read what is sent back.
+	// takesBack is set once a series of the region has said whether it has lost counts.
 	takesBack bool
 	// owed has the buckets that are to be sent back to the region.
 	owed []rules.Hash

@@ -86,7 +86,7 @@ func appendRule(b []byte, r *Rule, algorithm limit.Algorithm) []byte {
 	if r.Yields {
 		b = appendNumber(b, fieldYields, 1)
 	}
-	if r.Limit.FirstHit { // release 6bfe06e skips it, and begins the next window on its grid
+	if r.Limit.FirstHit {
 		b = appendNumber(b, fieldFirstHit, 1)
 	}
 	if r.Limit.Drain {
@@ -148,7 +148,7 @@ func appendCommon(b []byte, r *Rule, algorithm limit.Algorithm) []byte {
 	number(fieldVersion, uint64(r.Version))
 	number(fieldFailMode, uint64(r.FailMode))
 	number(fieldPartitionMode, uint64(r.PartitionMode))
-	number(fieldColdStart, uint64(min(r.ColdStart, ColdReplay))) // release 6bfe06e refuses a higher number
+	number(fieldColdStart, uint64(min(r.ColdStart, ColdReplay))) // ColdFresh has a field of its own
 	number(fieldBlock, uint64(l.Block))
 	number(fieldAnchor, uint64(l.Anchor))
 	number(fieldCarry, uint64(r.Carry))

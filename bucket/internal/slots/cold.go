@@ -150,11 +150,8 @@ func (t *Table) keepsNeutral(s *Slot, rule *rules.Rule, now int64) bool {
 	if t.cold.Since == 0 {
 		return false
 	}
-	if rule.Limit.Count == 0 { // release v0.5.0 frees these, and both must agree on the digest of a hand-over
+	if rule.Limit.Count == 0 {
 		return t.cold.Affects(rule, now) && t.cold.Assumed(rule).Spent > 0
-	}
-	if t.commons.OldPeers.Load() {
-		return rules.Remembers(rule, t.cold.LostFor(rule), now)
 	}
 	return t.cold.Affects(rule, now) && (!s.BeganCold() || rules.ColdHits(rule) > 0 || t.cold.Assumed(rule).Spent > 0)
 }

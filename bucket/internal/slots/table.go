@@ -52,12 +52,6 @@ type Commons struct {
 	Short atomic.Bool
 	// TwoWindows is set while a peer reads large sliding windows only as two windows.
 	TwoWindows atomic.Bool
-	// OldPeers is set if partitions may be handed to nodes of release v0.2.0, which keep all neutral buckets of a cold
-	// partition.
-	OldPeers atomic.Bool
-	// PeersWithoutSpans is set if partitions may be handed to nodes of release v0.5.0 or earlier, which free the bucket of a
-	// month at its end.
-	PeersWithoutSpans atomic.Bool
 	// Checkpoints returns the newest checkpoints of balances. nil stands for none.
 	Checkpoints atomic.Pointer[func() *spending.Table]
 

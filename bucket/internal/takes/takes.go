@@ -30,7 +30,7 @@ const (
 type Key struct {
 	// id is a hash of the bucket and the check's id. It selects the set, and is never 0.
 	id uint64
-	// Digest tells apart the checks that have the same id. It is 0 if the attempt came through a node of release v0.7.0.
+	// Digest tells apart the checks that have the same id. It is 0 if that is not known.
 	Digest uint32
 	// Hits is what the check costs the bucket. It is compared only if a digest is missing, because an edit of the policy
 	// can change the cost between two attempts.

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -16,6 +17,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/internal/test/process"
 	"github.com/weir-io/weir/internal/test/volume"
@@ -51,6 +53,7 @@ func roll(t *testing.T, r release, secured bool) {
 	}
 	nodes[0].apply(change{Domain: "llm", Text: budgets})
 	nodes[0].apply(change{Domain: "api", Text: plans})
+	nodes[0].apply(change{Domain: "windows", Text: windows})
 	nodes[0].apply(change{Domain: "shop", Text: slowQuota + "    meter: true\n"})
 	settle(t, nodes)
 	l := startLoad(t, nodes)
@@ -58,10 +61,14 @@ func roll(t *testing.T, r release, secured bool) {
 
 	changes := 0
 	for _, binary := range []string{present, old} {
-		for _, p := range nodes {
+		for i, p := range nodes {
+			finishWindows := beginWindows(p, fmt.Sprint("client-", changes))
 			finishTopUp := beginTopUp(p, nodes, old, fmt.Sprint("client-", changes))
 			finishCalls := beginCalls(p, nodes, fmt.Sprint("client-", changes))
 			process.Stop(syscall.SIGTERM, p)
+			if binary == old && i == 0 { // as upgrading.md says
+				must(t, os.Remove(filepath.Join(p.Dir, "counts")))
+			}
 			start(binary, p)
 			for _, through := range nodes {
 				changes++
@@ -71,8 +78,17 @@ func roll(t *testing.T, r release, secured bool) {
 			l.await(200)
 			finishCalls()
 			finishTopUp()
+			finishWindows()
 			if secured {
 				changeKeys(t, p, nodes, fmt.Sprint("service-", changes))
+			} else {
+				version := format.CountsOfTwoWindows
+				if binary == present && i == len(nodes)-1 {
+					version = format.Counts
+				}
+				for _, each := range nodes {
+					each.awaitCountsFormat(version)
+				}
 			}
 			awaitStatisticsOfAll(t, nodes)
 		}

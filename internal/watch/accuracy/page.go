@@ -45,7 +45,7 @@ func (p *page) check(v *tap.View, i int, s *limiter.LimitStatus, checks int64) {
 		n.Permit = uint64(s.Receipt)
 	case b.Repeated(&b.Verdicts[i]): // it tells nothing new about the bucket
 	case n.Kind <= refused && (p.state.Kind != state || p.state.Send == n.Send): // the last word of the first batch
-		p.state = note{Kind: state, Send: n.Send, Recv: n.Recv, Hits: p.most - s.Remaining, One: int64(s.Reset)}
+		p.state = note{Kind: state, Send: n.Send, Recv: n.Recv, Hits: p.most - s.Room(), One: int64(s.Reset)}
 	}
 	p.addLocked(&n)
 }

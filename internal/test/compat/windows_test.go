@@ -1,0 +1,65 @@
+//go:build slow
+
+package compat
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/weir-io/weir/internal/test/poll"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+)
+
+// windows has the default algorithm, whose form changes with the last node of an upgrade.
+const windows = `domain: windows
+policies:
+  - {name: tokens, key: [client], limits: [{rate: 1000/366d, cost: {attribute: tokens}}]}
+`
+
+// beginWindows reserves a part of a sliding window through a node, for several clients so that every node owns some. The
+// function that it returns uses each window, settles its reservation, and checks what is left.
+func beginWindows(p *server, prefix string) (finish func()) {
+	request := func(client string, tokens int) *weirv1.CheckRequest {
+		r := spending(client, tokens)
+		r.Domain = "windows"
+		return r
+	}
+	reservations := map[string][]byte{}
+	for i := 0; len(reservations) < 8; i++ {
+		client := fmt.Sprint(prefix, "-", i)
+		r := request(client, 300)
+		r.Reserve = true
+		p.awaitExact(r)
+		if v := p.check(r); !v.GetDegraded() {
+			reservations[client] = v.GetReservation()
+		}
+	}
+	return func() {
+		for client, reservation := range reservations {
+			p.check(request(client, 7))
+			p.settle(reservation, 100, false)
+			peek := request(client, 1)
+			peek.Peek = true
+			poll.Eventually(p.t, "the window to count 107 tokens", func() error {
+				if v := p.check(peek); v.GetRemaining() != 1000-107 {
+					return fmt.Errorf("%s has %v", client, v)
+				}
+				return nil
+			})
+		}
+	}
+}
+
+// awaitCountsFormat waits until the local copy of a node without a data key has a version.
+func (p *server) awaitCountsFormat(version int) {
+	p.t.Helper()
+	poll.Eventually(p.t, fmt.Sprintf("counts of format %d at %s", version, p.ID), func() error {
+		content, err := os.ReadFile(filepath.Join(p.Dir, "counts"))
+		if err == nil && !bytes.HasPrefix(content, fmt.Appendf(nil, "weir counts %d ", version)) {
+			return fmt.Errorf("the file begins with %.14q", content)
+		}
+		return err
+	})
+}
