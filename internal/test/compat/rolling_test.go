@@ -62,11 +62,15 @@ func roll(t *testing.T, r release, secured bool) {
 	changes := 0
 	for _, binary := range []string{present, old} {
 		for i, p := range nodes {
-			finishWindows := beginWindows(p, fmt.Sprint("client-", changes))
+			goesBack := binary == old && i == 0 // upgrading.md says what that step needs and loses
+			finishWindows := func() {}
+			if !goesBack {
+				finishWindows = beginWindows(p, fmt.Sprint("client-", changes))
+			}
 			finishTopUp := beginTopUp(p, nodes, old, fmt.Sprint("client-", changes))
 			finishCalls := beginCalls(p, nodes, fmt.Sprint("client-", changes))
 			process.Stop(syscall.SIGTERM, p)
-			if binary == old && i == 0 { // as upgrading.md says
+			if goesBack {
 				must(t, os.Remove(filepath.Join(p.Dir, "counts")))
 			}
 			start(binary, p)
@@ -300,7 +304,7 @@ func (l *load) bookedBy(p *server) error {
 	}
 	used, denied := map[string]uint64{}, map[string]uint64{}
 	for _, row := range rows {
-		if row.GetLimit() != "quota" {
+		if row.GetLimitName() != "quota" {
 			continue
 		}
 		if strings.Contains(row.GetMark(), "lost") {
