@@ -2,7 +2,6 @@ package policystore
 
 import (
 	"context"
-	"strings"
 
 	"github.com/weir-io/weir/internal/security/audit/chain"
 	"github.com/weir-io/weir/policystore/state"
@@ -11,15 +10,12 @@ import (
 // ErrFollowed is returned for a change by hand of a domain that follows files.
 var ErrFollowed = state.ErrFollowed
 
-// filesActor begins the actor of a change that followed files made. The path comes after it.
-const filesActor = "files:"
-
 // ByFiles reports whether an actor stands for followed files.
-func ByFiles(actor string) bool { return strings.HasPrefix(actor, filesActor) }
+func ByFiles(actor string) bool { return state.ByFiles(actor) }
 
 // ApplyFiles is Apply for the documents of the followed files at a path, which become the actor.
 func (s *Store) ApplyFiles(ctx context.Context, path string, change Change) (Result, error) {
-	change.Actor = filesActor + chain.Cut(path, maxName/2)
+	change.Actor = state.FilesActor + chain.Cut(path, maxName/2)
 	return s.apply(ctx, change)
 }
 
@@ -27,13 +23,13 @@ func (s *Store) ApplyFiles(ctx context.Context, path string, change Change) (Res
 func (s *Store) checkByHand(c *Change) Result {
 	if len(c.Documents) > 0 && ByFiles(c.Actor) {
 		return s.applied.Load().Refuse(ErrInvalid,
-			"an actor that begins with %q stands for followed files: give another", filesActor)
+			"an actor that begins with %q stands for followed files: give another", state.FilesActor)
 	}
 	return Result{}
 }
 
 // checkFollowed refuses a change by hand of a domain that follows files. The documents must name their domains.
-// A forced change of balances passes, because files cannot force one.
+// A change that needs force passes with it, because files cannot force one.
 func (s *Store) checkFollowed(ctx context.Context, c *Change) Result {
 	if s.cfg.Followed == nil || len(c.Documents) == 0 || c.Seed || c.Force || ByFiles(c.Actor) {
 		return Result{}

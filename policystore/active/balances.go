@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/weir-io/weir/internal/billing/spending"
@@ -158,11 +157,6 @@ func spentOf(snapshot *policy.Snapshot, st *state.State, domain string, e *balan
 		}
 	}
 	return 0
-}
-
-// balanceRefusal returns the message that refuses a change of balances which is not forced.
-func balanceRefusal(lines []string) string {
-	return strings.Join(lines, "; ") + ": if that is meant, repeat the change with force, as weir policy apply --force"
 }
 
 // repeatedGrants warns of the balances of a document whose grants can be spent more than once.

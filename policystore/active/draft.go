@@ -183,11 +183,11 @@ func (cp *Compiler) Plan(was *Set, st *state.State, change state.Change) (plan [
 			warnings = append(warnings, fmt.Sprintf("policy %s/%s: cold_start replay needs snapshots, which this node does not keep: set snapshot, or keys start as with half", doc.Domain, doc.Policies[i].Name))
 		}
 	}
-	balances := d.changedBalances(was, was.Newest(st), change.Time)
-	if len(balances) > 0 && !change.Force {
-		balances = []string{"the change will be refused: " + balanceRefusal(balances)}
+	forced := d.needsForce(was, was.Newest(st), &change)
+	if len(forced) > 0 && !change.Force {
+		forced = []string{"the change will be refused: " + forceRefusal(forced)}
 	}
-	warnings = append(warnings, balances...)
+	warnings = append(warnings, forced...)
 	if change.IfVersion != nil || len(st.Running()) > 0 {
 		if err := st.Check(&change).Err(); err != nil && !errors.Is(err, state.ErrIdentity) { // the log may not be read yet
 			return nil, nil, fmt.Errorf("plan: %w", err)
@@ -242,13 +242,13 @@ func (cp *Compiler) DryRun(was *Set, st *state.State, change *state.Change) stat
 			change.Rollout.Canary = cmp.Or(change.Rollout.GetCanary(), cp.cfg.NodeID)
 		}
 	}
-	balances := d.changedBalances(was, st, change.Time)
-	change.Plan = append(history.Summary(d.plan(was)), balances...)
+	forced := d.needsForce(was, st, change)
+	change.Plan = append(history.Summary(d.plan(was)), forced...)
 	res := st.Check(change)
-	if res.Err() == nil && len(balances) > 0 && !change.Force {
-		return st.Refuse(state.ErrInvalid, "%s", balanceRefusal(balances))
+	if res.Err() == nil && len(forced) > 0 && !change.Force {
+		return st.Refuse(state.ErrInvalid, "%s", forceRefusal(forced))
 	}
-	change.Force = len(balances) > 0 // only a change that needs force may pass followed files
+	change.Force = len(forced) > 0 // only a change that needs force may pass followed files
 	if res.Err() == nil {
 		cp.drafts.put(d.changed, nil, nil)
 	}

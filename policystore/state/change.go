@@ -3,6 +3,7 @@ package state
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -37,7 +38,7 @@ type Change struct {
 	Seed       bool                 // refused with ErrSeeded unless the cluster never had policies
 	RollbackTo bucket.PolicyVersion // the version whose documents these are, 0 if they are new
 	Usage      bucket.Carry         // what becomes of the counts of limits whose numbers change
-	Force      bool                 // the change may change what clients have left of prepaid balances
+	Force      bool                 // the change may move counts, refill quotas, or change what clients have left of prepaid balances
 
 	// Records, in place of documents, change clients or lists.
 	Records []*weirv1.RecordChange
@@ -199,3 +200,9 @@ func encode(c *weirv1.Command) ([]byte, error) {
 	}
 	return b, nil
 }
+
+// FilesActor begins the actor of a change that followed files made. The path comes after it.
+const FilesActor = "files:"
+
+// ByFiles reports whether an actor stands for followed files.
+func ByFiles(actor string) bool { return strings.HasPrefix(actor, FilesActor) }

@@ -886,7 +886,7 @@ components:
     id: {name: id, in: path, required: true, schema: {type: string}, description: The id of the client.}
     name: {name: name, in: path, required: true, schema: {type: string}, description: The name of the list or emergency.}
     version: {name: version, in: query, schema: {type: integer, format: int64, minimum: 0}, description: An earlier policy version.}
-    force: {name: force, in: query, schema: {type: boolean}, description: Make the change even if it changes what clients have left of prepaid balances.}
+    force: {name: force, in: query, schema: {type: boolean}, description: Make the change even if it moves counts to another limit or refills a quota or changes what is left of prepaid balances.}
     dry_run: {name: dry_run, in: query, schema: {type: boolean}, description: Only plan the change.}
     if_version:
       name: if_version
@@ -1739,7 +1739,7 @@ components:
         dry_run: {type: boolean, description: Only plan the change.}
         if_version: {type: integer, format: int64, minimum: 0, description: Refuse the change if one of its domains has changed after this version.}
         usage: {$ref: "#/components/schemas/Usage"}
-        force: {type: boolean, description: Make the change even if it changes what clients have left of prepaid balances.}
+        force: {type: boolean, description: Make the change even if it moves counts to another limit or refills a quota or changes what is left of prepaid balances.}
         actor: {type: string, description: "Author of the change, for the history."}
         change_reason: {type: string, description: "Reason for the change, for the history."}
     Rollback:
@@ -1751,7 +1751,7 @@ components:
         dry_run: {type: boolean, description: Only plan the change.}
         if_version: {type: integer, format: int64, minimum: 0, description: Refuse the change if one of its domains has changed after this version.}
         usage: {$ref: "#/components/schemas/Usage"}
-        force: {type: boolean, description: Make the change even if it changes what clients have left of prepaid balances.}
+        force: {type: boolean, description: Make the change even if it moves counts to another limit or refills a quota or changes what is left of prepaid balances.}
         actor: {type: string, description: "Author of the change, for the history."}
         change_reason: {type: string, description: "Reason for the change, for the history. Required unless dry_run is set."}
     Plan:
@@ -1945,7 +1945,7 @@ components:
         dry_run: {type: boolean, description: Only plan the change.}
         if_version: {type: integer, format: int64, minimum: 0, description: Refuse the change if one of its domains has changed after this version.}
         usage: {$ref: "#/components/schemas/Usage"}
-        force: {type: boolean, description: Make the change even if it changes what clients have left of prepaid balances.}
+        force: {type: boolean, description: Make the change even if it moves counts to another limit or refills a quota or changes what is left of prepaid balances.}
         actor: {type: string, description: "Author of the change, for the history."}
         change_reason: {type: string, description: "Reason for the change, for the history. Required unless dry_run is set."}
     Origin:

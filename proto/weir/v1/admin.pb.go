@@ -504,7 +504,7 @@ type ApplyPoliciesRequest struct {
 	// How the counts of limits are converted if their numbers change: additive (what was used
 	// stays used), proportional, as_is (what is left stays left) or reset. Empty: additive.
 	Usage string `protobuf:"bytes,12,opt,name=usage,proto3" json:"usage,omitempty"`
-	// Make the change even if it changes what clients have left of prepaid balances.
+	// Make the change even if it moves counts to another limit, refills a quota, or changes what is left of prepaid balances.
 	Force         bool `protobuf:"varint,50,opt,name=force,proto3" json:"force,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -761,7 +761,7 @@ type StartRolloutRequest struct {
 	DryRun bool `protobuf:"varint,10,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	// As in ApplyPoliciesRequest.
 	IfVersion *uint64 `protobuf:"varint,11,opt,name=if_version,json=ifVersion,proto3,oneof" json:"if_version,omitempty"`
-	// Make the change even if it changes what clients have left of prepaid balances.
+	// Make the change even if it moves counts to another limit, refills a quota, or changes what is left of prepaid balances.
 	Force         bool `protobuf:"varint,50,opt,name=force,proto3" json:"force,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2834,7 +2834,7 @@ type RollbackRequest struct {
 	ChangeReason string `protobuf:"bytes,6,opt,name=change_reason,json=changeReason,proto3" json:"change_reason,omitempty"`
 	// As in ApplyPoliciesRequest.
 	Usage string `protobuf:"bytes,12,opt,name=usage,proto3" json:"usage,omitempty"`
-	// Make the change even if it changes what clients have left of prepaid balances.
+	// Make the change even if it moves counts to another limit, refills a quota, or changes what is left of prepaid balances.
 	Force         bool `protobuf:"varint,50,opt,name=force,proto3" json:"force,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -102,7 +102,7 @@ type usageFlag struct {
 
 // forceFlag is the flag of commands that can change prepaid balances.
 type forceFlag struct {
-	Force bool `help:"Make the change even if it changes what clients have left of prepaid balances."`
+	Force bool `help:"Make the change even if it moves counts to another limit, refills a quota, or changes what is left of prepaid balances."`
 }
 
 type applyCmd struct {

@@ -1,0 +1,80 @@
+package active
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/policy"
+	"github.com/weir-io/weir/internal/policy/document"
+	"github.com/weir-io/weir/policystore/state"
+)
+
+// maxMovesNamed is how many moved limits the refusal of a change names.
+const maxMovesNamed = 10
+
+// needsForce returns a line for each effect of the draft that a change has only with force.
+func (d *draft) needsForce(was *Set, st *state.State, change *state.Change) []string {
+	return append(d.changedBalances(was, st, change.Time), d.movedLimits(was, st, change)...)
+}
+
+// forceRefusal returns the message that refuses a change for the lines of needsForce.
+func forceRefusal(lines []string) string {
+	return strings.Join(lines, "; ") + ": if that is meant, repeat the change with force, as weir policy apply --force"
+}
+
+// movedLimits returns a line for each limit that would get the counts of another one, lose its clients' own numbers, or
+// refill although it is a quota.
+func (d *draft) movedLimits(was *Set, st *state.State, change *state.Change) (lines []string) {
+	resets := change.Usage == bucket.Afresh
+	for _, doc := range d.changed {
+		old := documentIn(was.Docs, doc.Domain)
+		if old == nil {
+			continue
+		}
+		moves := document.Moves(old, doc)
+		if len(moves) == 0 {
+			continue
+		}
+		own := clientsWithOwnNumbers(st, doc.Domain)
+		for _, m := range moves {
+			clients := max(own[m.Policy.ID+"/"+m.Limit.Name], own[m.Policy.Name+"/"+m.Limit.Name])
+			meant := resets || (m.Named && state.ByFiles(change.Actor)) // files have no other way to start a quota again
+			losesCounts := (m.Crosses && !resets) || (m.IsQuota() && !meant)
+			if !losesCounts && clients == 0 {
+				continue
+			}
+			if len(lines) == maxMovesNamed {
+				return append(lines, "further limits move too")
+			}
+			line := fmt.Sprintf("limit %s/%s", doc.Domain, &m)
+			if clients > 0 {
+				line += fmt.Sprintf(" (clients with their own numbers or grants for it: %d)", clients)
+			}
+			lines = append(lines, line)
+		}
+	}
+	return lines
+}
+
+// clientsWithOwnNumbers counts the clients of a domain that have numbers, overrides or grants for a limit, by POLICY/LIMIT.
+func clientsWithOwnNumbers(st *state.State, domain string) map[string]int {
+	clients, limits := map[string]int{}, map[string]bool{}
+	for c := range st.Records.ClientsWithLimits(domain) {
+		clear(limits)
+		for _, own := range []policy.ClientLimits{c.Limits, c.Overrides} {
+			for name, ofPolicy := range own {
+				for limit := range ofPolicy {
+					limits[name+"/"+limit] = true
+				}
+			}
+		}
+		for _, g := range c.Grants {
+			limits[g.Limit] = true
+		}
+		for limit := range limits {
+			clients[limit]++
+		}
+	}
+	return clients
+}
