@@ -165,7 +165,7 @@ test("only safe calls are repeated", async () => {
   await setFaults("breaks", "", "", "breaks");
   await weir.report(budget, { hits: 4, idempotencyKey: "a" });
   await (await weir.reserve(budget, { hits: 50 })).settle(8);
-  assert.deepEqual((await calls()).slice(-2).map((call) => call.repeat), [undefined, true]);
+  assert.deepEqual((await calls()).slice(-2).map((call) => call.hits), [8, 8]);
   assert.equal((await weir.peek(budget)).remaining, 100 - 1 - 4 - 8);
 });
 
@@ -196,11 +196,6 @@ test("permits are released after an error or an abort", async () => {
   caller.abort();
   await assert.rejects(call, { name: "AbortError" });
   await eventually(async () => (await calls()).some((sent) => sent.permits) && (await weir.peek(slot)).allowed);
-});
-
-test("an older node gets no reservation_id", async () => {
-  await setFaults("older");
-  assert.equal((await connect(relay).reserve(newBudget(), { hits: 10 })).verdict.remaining, 90);
 });
 
 test("a reservation that is not answered in time costs what is settled", async () => {

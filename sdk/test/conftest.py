@@ -98,15 +98,9 @@ class Relay(BaseHTTPRequestHandler):
         calls, place = self.server.calls, len(self.server.calls)
         fault = self.server.faults.pop(0) if self.server.faults else ""
         if fault == "overloaded":
-            return self.answer(503, b'{"detail":"overloaded: too many calls wait"}')
-        if fault == "older":
-            return self.answer(400, b'{"field":"reservation_id","detail":"is not a field of a check"}')
-        if fault == "no turns":
-            return self.answer(400, b'{"field":"max_wait","detail":"is not a field of a check"}')
-        if fault == "no route":
-            return self.answer(404, b'{"detail":"there is nothing at %s: see the paths"}' % self.path.encode())
-        if fault in ("no describe", "no age", "no check_id"):
-            return self.answer(400, b'{"field":"%s","detail":"is not a field of a check"}' % fault[3:].encode())
+            return self.answer(503, b'{"detail":"overloaded: too many calls wait","reason":"overloaded"}')
+        if fault == "no age":
+            return self.answer(400, b'{"field":"age","detail":"is not a field of a check","reason":"unknown_field"}')
         if fault == "drips":
             return self.answer(200, b" " * 7000, 0.02)
         if fault in ("foreign", "cut off"):

@@ -159,7 +159,7 @@ def test_only_safe_calls_are_repeated(connect, node, relay, budget):
     weir = connect(relay.url)
     weir.report(budget, 4, idempotency_key="a")
     weir.reserve(budget, 50).settle(8)
-    assert [call.get("repeat") for call in relay.calls[-2:]] == [None, True]
+    assert [call.get("hits") for call in relay.calls[-2:]] == [8, 8]
     assert weir.peek(budget).remaining == 100 - 1 - 4 - 8
 
 
@@ -178,15 +178,6 @@ def test_a_silent_node_is_skipped_and_found_again(connect, relay, budget):
     assert "pass without a limit" in str(weir.errors[0])
     relay.faults = []
     eventually(lambda: weir.check(budget).reason, "ok")
-
-
-def test_an_older_node_gets_no_reservation_id(connect, relay, budget):
-    relay.faults = ["older"]
-    weir = connect(relay.url)
-    for _ in range(2):
-        weir.reserve(budget, 10)
-    assert ["reservation_id" in call for call in relay.calls] == [True, False, False]
-    assert weir.peek(budget).remaining == 80
 
 
 @pytest.mark.parametrize("fault", ["late", "breaks"])

@@ -14,7 +14,6 @@ import urllib.request
 from collections.abc import Callable, Iterator
 from concurrent.futures import Future
 from functools import partial
-from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -386,13 +385,3 @@ def conformance_runs(request: pytest.FixtureRequest) -> Iterator[dict[str, Futur
 def test_conformance(conformance_runs: dict[str, Future[None]], request: pytest.FixtureRequest,
                      case: Callable[[Scene], None], front: str) -> None:
     conformance_runs[request.node.name].result()
-
-
-@pytest.mark.parametrize("front", [front for front in LIBRARIES if front not in USES_GRPC])
-def test_older_node_gets_no_ids(relay: Any, front: str) -> None:
-    relay.faults = ["no check_id"]
-    with contextlib.ExitStack() as stack:
-        address: Any = SimpleNamespace(address=relay.url.removeprefix("http://"))
-        caller = Caller(adapter_of(front, stack), [address], "closed", TIMEOUT)
-        assert [caller.start("check", attributes={"client": "ann"}).passed() for _ in range(2)] == [1, 1]
-    assert ["check_id" in call for call in relay.calls] == [True, False, False]

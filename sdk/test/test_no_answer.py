@@ -248,15 +248,15 @@ def test_a_window_may_begin_with_the_first_hit(stage):
     weir.close()
 
 
-def test_an_older_node_that_becomes_overloaded(relay):
+def test_a_late_report_waits_for_an_upgrade(relay):
     weir = Client(relay.url, domain="site", timeout=10, no_answer="local", on_error=lambda _: None)
     budget = {"user": os.urandom(8).hex(), "path": "/budget"}
-    relay.faults = ["no describe", "", "overloaded", "no age"]
+    relay.faults = ["", "overloaded", "no age"]
     left = weir.check(budget).remaining
     verdict = weir.check(budget)
     assert (verdict.local, verdict.remaining) == (True, left - 1)
-    eventually(lambda: len(relay.calls), 5)  # the late report is kept until the node knows it
-    assert ["describe" in call for call in relay.calls] == [True, False, False, False, False]
+    eventually(lambda: len(relay.calls), 4)  # the late report is kept until the node knows it
+    assert ["describe" in call for call in relay.calls] == [True, True, False, False]
     eventually(lambda: weir.peek(budget).remaining, left - 1)
 
 

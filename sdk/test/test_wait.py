@@ -92,19 +92,6 @@ def test_a_wait_repeats_failed_calls_and_books_a_missed_turn_again(relay, weir, 
     assert weir.peek({"payer": key}).remaining == 99
 
 
-def test_wait_at_older_nodes(relay, key):
-    relay.faults = ["no turns"]
-    with Client(relay.url, domain="out", timeout=10) as weir:
-        assert weir.wait({"slow": key})
-    assert ["max_wait" in call for call in relay.calls] == [True, False]
-
-
-def test_pause_at_an_older_node_fails_at_once(relay, key):
-    relay.faults = ["no route"]
-    with Client(relay.url, domain="out", timeout=10) as weir, pytest.raises(BadRequest, match="finish the upgrade"):
-        weir.pause({"slow": key}, "slow", 1)
-
-
 def test_send_reads_responses(weir):
     date = format_datetime(datetime.now(timezone.utc) + timedelta(minutes=10), usegmt=True)
     for status, field, least, most in [(200, "60", 0, 0), (503, None, 0, 0), (429, "nan", 0, 1), (429, "60", 30, 60),

@@ -33,17 +33,12 @@ test("a pause reaches a sleeper", async () => {
   await budgetBecomes(weir, key, 99);
 });
 
-test("wait fails instead of passing, and works at older nodes", async () => {
+test("wait fails instead of passing", async () => {
   const subject = { slow: randomUUID() };
   await assert.rejects(connect(dead).wait(subject), Unavailable);
   await assert.rejects(connect().wait(subject, { hits: 11 }), Denied);
   await assert.rejects(connect().wait(subject, { timeout: -1 }), BadRequest);
   await assert.rejects(connect().pause(subject, "none", 1), BadRequest);
-  await (await fetch(relay, { method: "PUT", body: '["no turns"]' })).text();
-  assert((await connect(relay).wait(subject)).allowed);
-  assert.deepEqual((await (await fetch(relay)).json()).map((call) => "max_wait" in call), [true, false]);
-  await (await fetch(relay, { method: "PUT", body: '["no route"]' })).text();
-  await assert.rejects(connect(relay).pause(subject, "slow", 1), /finish the upgrade/);
 });
 
 test("a wait repeats failed calls, and books a missed turn again", async () => {

@@ -23,8 +23,8 @@ function costJson(cost: Cost): Json {
 /** Returns the call that settles a cost, or corrects the previous one. */
 export function settlement(reservation: string, cost: Cost, revision = 0, previous?: Cost): Call {
   const correction = previous === undefined ? {} : { revision, previous: costJson(previous) };
-  const body = { reservation, ...costJson(cost), ...correction };
-  return { route: "POST /v1/settle", body: JSON.stringify(body), again: JSON.stringify({ ...body, repeat: true }) };
+  const body = JSON.stringify({ reservation, ...costJson(cost), ...correction });
+  return { route: "POST /v1/settle", body, repeatable: true };
 }
 
 /** Returns the check that reserves no hits. It is a copy, since a substring of a request keeps its whole string. */
@@ -69,7 +69,7 @@ export class Account implements Delivery {
   }
 
   size(): number {
-    return sizeOf(this.check, this.reservation, this.pending?.call.body, this.pending?.call.again);
+    return sizeOf(this.check, this.reservation, this.pending?.call.body);
   }
 
   /** Sends costs until the latest one is counted. */
@@ -96,6 +96,6 @@ export class Account implements Delivery {
   /** Returns a reservation for a request that was served without one. It has taken no hits. */
   private async reserveNothing(send: Send): Promise<string> {
     const body = this.check;
-    return (await send({ route: "POST /v1/check", body, again: body, expect: "allowed" })).reservation ?? "";
+    return (await send({ route: "POST /v1/check", body, repeatable: true, expect: "allowed" })).reservation ?? "";
   }
 }

@@ -109,7 +109,7 @@ export class Batcher {
     const join = (parts: string[]) => (parts.length === 1 ? parts[0] : `{"together":${together},"requests":[${parts.join()}]}`);
     const [body, at] = [join(checks), performance.now() / 1000];
     const call: Call = !this.repeatable ? { route, body, expect } :
-      { route, body, expect, again: body, together, early, identified: (age) => join(withIds(checks, ids, age)) };
+      { route, body, expect, repeatable: true, together, early, identified: (age) => join(withIds(checks, ids, age)) };
     let items: Json[];
     try {
       const answer = this.cluster.call(call, deadline);

@@ -8,7 +8,7 @@ import type { Json } from "./verdict.js";
 export interface Call {
   route: string;
   body: string;
-  again?: string; // the body once the call may have arrived; undefined if it is not safe to repeat
+  repeatable?: boolean; // whether it may be sent again after it may have arrived
   expect?: string; // a field that the answer must have
   sent?: boolean;
   late?: (data: Json) => void; // gets an answer that comes after the call has timed out
@@ -21,17 +21,12 @@ export interface Call {
 
 const ERRORS: Record<number, typeof WeirError> =
   { 400: BadRequest, 413: BadRequest, 401: Refused, 403: Refused, 409: WeirError };
-const NEWER_ROUTES = /^there is nothing at \/v1\/(pause|renew):/; // as older nodes refuse them
 
 /** Returns the JSON of an answer. It throws a plain Error if another node may do better. */
 export function read({ status, body }: Reply, expect?: string): Json {
   const data: Json | undefined = body.startsWith("{") ? JSON.parse(body) : undefined;
   if (data && status === 200 && (!expect || expect in data)) return data;
   if (!data?.detail) throw new Error(`status ${status}, and the answer is not a node's`);
-  if (NEWER_ROUTES.test(data.detail)) {
-    const detail = "the node runs v0.5.0 or earlier, which does not know this: finish the upgrade first";
-    throw errorOf(BadRequest, { detail });
-  }
   throw errorOf(ERRORS[status] ?? Error, data);
 }
 

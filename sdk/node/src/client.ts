@@ -9,7 +9,6 @@ import { askOf } from "./known.js";
 import { Local } from "./local.js";
 import { Credentials, Node, sleep } from "./node.js";
 import { Delivery, deliveryOf, Outbox } from "./outbox.js";
-import { needsUpgrade } from "./reason.js";
 import { Renewer, weakly } from "./renewal.js";
 import {
   Attributes, Cost, encode, Limit, MAX_HITS, namedCosts, newId, sentAttributes, Subject, Value,
@@ -24,7 +23,6 @@ const FIRST_CHECKS = 20; // if no policy applies to any of them, that is reporte
 const MAX_JOBS = 10_000; // in the background; further ones are not retried
 const MAX_RETRYING = 16; // settlements and cancels with retries of their own; further ones wait in the outbox
 const MAX_ADMISSIONS = 1_000_000; // that close ends
-const UNNAMED_TIME = 60_000; // milliseconds for which reservations get no id after a node has refused one
 
 export interface BaseOptions extends Credentials {
   /** URLs of the nodes' HTTP ports, as a list or separated by commas. */
@@ -126,7 +124,6 @@ export class BaseClient {
   /** @internal */
   readonly local?: Local;
   private unmatched = 0;
-  private unnamedUntil = 0;
   /** @internal How many limiters were made at each place in the code. */
   readonly places = new Map<string, number>();
   /** @internal Whether one of them has had a request. */
@@ -290,7 +287,7 @@ export class BaseClient {
     for (const permit of permits) this.local?.memory.release(permit);
     if (verdict.local) return; // no node knows its permits
     const body = JSON.stringify({ permits });
-    const call = { route: "POST /v1/release", body, again: body };
+    const call = { route: "POST /v1/release", body, repeatable: true };
     await this.detach(this.retry(call), "a permit was not released", verdict);
   }
 
@@ -320,7 +317,7 @@ export class BaseClient {
     do {
       const route = `GET /v1/ledger?${new URLSearchParams(Object.entries(query).filter(([, value]) => value))}`;
       const deadline = performance.now() + 30_000;
-      const page = await abortable(signal, () => this.cluster.call({ route, body: "", again: "" }, deadline));
+      const page = await abortable(signal, () => this.cluster.call({ route, body: "", repeatable: true }, deadline));
       usage.rows.push(...(page.rows ?? []).map(readRow));
       usage.lossy ||= Boolean(page.lossy);
       query.cursor = page.next_cursor;
@@ -333,7 +330,7 @@ export class BaseClient {
     if (!client) throw new BadRequest("give the id of a client");
     const route = `PATCH /v1/clients/${encodeURIComponent(this.domain)}/${encodeURIComponent(client)}`;
     const [body, deadline] = [JSON.stringify(fields), performance.now() + 30_000];
-    const answer = await abortable(options.signal, () => this.cluster.call({ route, body, again: body }, deadline));
+    const answer = await abortable(options.signal, () => this.cluster.call({ route, body, repeatable: true }, deadline));
     const { created = false, changes = [], warnings = [], period, available } = answer;
     return { created, changes, warnings, ...(period && { period }), ...(available && { available }) };
   }
@@ -488,7 +485,7 @@ export class BaseClient {
     }
     const sent = Object.fromEntries(sentAttributes(attributes));
     const body = JSON.stringify({ domain: this.domain, attributes: sent, policy, seconds });
-    return { route: "POST /v1/pause", body, again: body, expect: "paused" };
+    return { route: "POST /v1/pause", body, repeatable: true, expect: "paused" };
   }
 
   private retry(call: Call): Promise<Json> {
@@ -505,22 +502,19 @@ export class BaseClient {
   /** Decides subjects together. Reservations get an id, by which they are cancelled if no answer comes. */
   private async ask(subjects: Subject[], hits: number | undefined, flags: Json): Promise<Verdict[]> {
     const batcher = flags.reserve ? this.unrepeatable : this.repeatable;
-    const named = Boolean(flags.reserve) && performance.now() >= this.unnamedUntil;
-    const own = subjects.map(() => (named ? { ...flags, reservation_id: newId() } : flags));
+    const own = subjects.map(() => (flags.reserve ? { ...flags, reservation_id: newId() } : flags));
     const checks = subjects.map((subject, i) => encode(this.domain, subject, hits, own[i]));
     try {
       return checks.length === 1 ? [await batcher.check(checks[0])] : (await batcher.send(checks, true)).map(verdictOf);
     } catch (error) {
-      if (named && error instanceof UnknownOutcome) checks.forEach((check) => this.cancel(check));
-      if (!named || !needsUpgrade(error, "reservation_id")) throw error;
-      this.unnamedUntil = performance.now() + UNNAMED_TIME; // the node runs v0.4.0 or earlier
-      return this.ask(subjects, hits, flags);
+      if (flags.reserve && error instanceof UnknownOutcome) checks.forEach((check) => this.cancel(check));
+      throw error;
     }
   }
 
   private cancel(check: string): void {
     const body = JSON.stringify({ ...JSON.parse(check), refund: true });
-    const call = { route: "POST /v1/check", body, again: body, expect: "allowed" };
+    const call = { route: "POST /v1/check", body, repeatable: true, expect: "allowed" };
     const failure = "a reservation without an answer was not cancelled";
     void this.deliver(deliveryOf(call), { degradedReason: "no_answer" }, failure);
   }
@@ -550,7 +544,7 @@ export class BaseClient {
       const own = { [kind]: true, idempotency_key: idempotencyKey || undefined, age };
       const body = encode(this.domain, subject, hits, own);
       if (!idempotencyKey) return this.unrepeatable.check(body);
-      const call = { route: "POST /v1/check", body, again: body, expect: "allowed" };
+      const call = { route: "POST /v1/check", body, repeatable: true, expect: "allowed" };
       return readVerdict(await this.cluster.persist(call, signal));
     });
   }

@@ -4,14 +4,13 @@ import { Call, combined, denies, itemsOf, read } from "./call.js";
 import { messageOf, Refused, Unavailable, UnknownOutcome, WeirError } from "./errors.js";
 import { Name } from "./name.js";
 import { after, checkedKey, Credentials, Link, Node, NotSent, Reply, sleep, TIMED_OUT } from "./node.js";
-import { needsUpgrade, OVERLOADED, reasonIn, reasonOf } from "./reason.js";
+import { OVERLOADED, reasonIn, reasonOf } from "./reason.js";
 import type { Json } from "./verdict.js";
 
 const PAUSE = 100; // mean milliseconds for which an overloaded node gets no call
 const MAX_TIMEOUTS = 3; // in a row, after which a node is skipped for a second even if it answers probes
 const MAX_PROBES = 30; // after which calls try the node again
 export const REPEAT_TIME = 15_000; // milliseconds of retries, which cover the replacement of a crashed owner
-const NO_IDS_TIME = 60_000; // milliseconds for which a node of v0.6.0 or earlier gets no ids of checks
 const LOOKUP_SHARE = 0.1; // the part of the timeout for which a call may wait for the addresses of a name
 const ONLY_LOOKUP_SHARE = 0.5; // the same if the name is the only node, so that the call would have to look it up anyway
 const REBALANCE_TIME = 10_000; // milliseconds for which the client stays at a node before it probes better ones
@@ -217,7 +216,7 @@ class Failover {
   /** Reports whether the call moves on when the patience of its open attempt ends. */
   private mayRepeat(): boolean {
     const silent = this.open.length === 1 && this.open[0].node.heard <= this.open[0].asked;
-    return silent && this.untried.length > 0 && this.call.again !== undefined;
+    return silent && this.untried.length > 0 && Boolean(this.call.repeatable);
   }
 
   private movesOn(): boolean {
@@ -238,11 +237,11 @@ class Failover {
     let link: Link;
     try {
       link = kept ?? await node.connect(patience);
-      if (call.again === undefined && !last) await node.reach(patience); // such a call cannot move on once it is sent
+      if (!call.repeatable && !last) await node.reach(patience); // such a call cannot move on once it is sent
     } catch (error) {
       return this.blame(node, error);
     }
-    const body = this.bodyFor(node);
+    const body = this.body();
     const late = call.late && ((reply: Reply) => call.late?.(read(reply, call.expect)));
     const attempt: Attempt = { node, kept: Boolean(kept), asked, patience };
     this.open.push(attempt);
@@ -259,10 +258,10 @@ class Failover {
     });
   }
 
-  private bodyFor(node: Node): string {
+  private body(): string {
     const { call } = this;
+    if (!call.identified) return call.body;
     const now = performance.now();
-    if (!call.identified || now < node.noIdsUntil) return (this.arrived > 0 && call.again) || call.body;
     return call.identified(call.unanswered || this.open.length > 0 ? Math.max(now - this.began, 1) / 1000 : 0);
   }
 
@@ -286,12 +285,6 @@ class Failover {
       if (!reply) throw attempt.error;
       data = read(reply, this.call.expect);
     } catch (error) {
-      if (needsUpgrade(error, "check_id")) {
-        node.noIdsUntil = performance.now() + NO_IDS_TIME;
-        this.arrived--;
-        this.untried.unshift(node);
-        return undefined;
-      }
       if (error instanceof WeirError) { // no node would mend it, but the other attempt may bring a verdict
         this.refusal = error;
         this.untried = [];
@@ -317,7 +310,7 @@ class Failover {
 
   /** Decides how the call goes on after an attempt has failed. */
   private failed({ node, kept, reply }: Attempt, error: unknown): void {
-    const repeatable = this.call.again !== undefined;
+    const repeatable = Boolean(this.call.repeatable);
     if (kept && repeatable && !reply && error !== TIMED_OUT) {
       this.untried.unshift(node);
       return;

@@ -6,7 +6,6 @@ import { BadRequest, WeirError } from "./errors.js";
 import { addressKey, addressOf, folded, hostOf, pathOf, PRIVATE, rawPathOf } from "./normalise.js";
 import type { Origin } from "./place.js";
 import { PathWatch } from "./paths.js";
-import { needsUpgrade } from "./reason.js";
 import { Attributes, entriesOf, Limit, parseRate, Subject, toText, Value } from "./request.js";
 import { malformed, readVerdict, Verdict } from "./verdict.js";
 import { KeyWatch } from "./watch.js";
@@ -161,11 +160,7 @@ export class Gate<A extends unknown[]> {
 
   private async decide(subjects: Subject[], hits: number, reserve: boolean, signal?: AbortSignal): Promise<Verdict[]> {
     if (hits !== 0) return this.client.together(subjects, { hits, signal }, { reserve });
-    return this.client.together(subjects, { signal }, { reserve, free: true }).catch((error) => {
-      if (!needsUpgrade(error)) throw error;
-      this.warn("a cost of 0 counts as 1 at nodes of v0.4.0 and earlier: upgrade them");
-      return this.decide(subjects, 1, reserve, signal);
-    });
+    return this.client.together(subjects, { signal }, { reserve, free: true });
   }
 
   private async limits(args: A, visit: Visit, seen: Seen, route: string): Promise<Limit[]> {

@@ -109,7 +109,7 @@ export class KnownPolicy {
   readonly partial: boolean;
   readonly dependsOn: string[];
   readonly access: string;
-  /** Whether an older node gave the verdict. */
+  /** Whether the verdict had no description. */
   readonly undescribed: boolean;
   /** That of its last denial. */
   response?: Verdict["response"];
@@ -222,7 +222,7 @@ export function policyOfLimit(domain: string, limit: Limit): KnownPolicy {
   return new KnownPolicy(`${domain} ${known.name} ${toText("the key", limit.key)}`, { name: "_inline" }, [known]);
 }
 
-/** Stands in for the description that an older node does not give: a limit holds for exactly these attributes. */
+/** Stands in for a description that the node has omitted: a limit holds for exactly these attributes. */
 export function describeByItself(ask: Ask, verdict: Verdict): Json[] {
   const key = [...ask.attributes.keys()];
   return [verdict, ...verdict.others].flatMap(({ policy, limitName: name, algorithm, limit, window, mode }, place) => {

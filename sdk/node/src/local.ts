@@ -8,12 +8,10 @@ import type { Count } from "./count.js";
 import { WeirError } from "./errors.js";
 import type { Ask, KnownPolicy } from "./known.js";
 import { Charge, Memory } from "./memory.js";
-import { needsUpgrade } from "./reason.js";
 import { Json, readStatus, readVerdict, Verdict } from "./verdict.js";
 
 const MARKED = { degraded: true, degraded_reason: "no_answer" };
 const UNAVAILABLE: Json = { allowed: false, reason: "unavailable" };
-const UNDESCRIBED_TIME = 60; // seconds for which checks ask for no description after a node has refused that
 
 /** Sends requests with further flags. */
 type Send = (more: Json) => Promise<Result[]>;
@@ -95,7 +93,6 @@ function byCounts(charges: Charge[], waits: number[], permits: string[], now: nu
 /** The memory and the backlog of one client. */
 export class Local {
   readonly memory = new Memory();
-  private undescribedUntil = 0;
 
   /** With startsClosed, the requests of a domain are denied until it has had a verdict. */
   constructor(
@@ -130,20 +127,11 @@ export class Local {
     const resumed = this.backlog.resume();
     if (resumed) await resumed;
     const asked = seconds();
-    const results = await this.described(send);
+    const results = await send({ describe: true });
     results.forEach((result, i) => {
       if (!(result instanceof WeirError)) this.memory.learn(asks[i], result, asked, seconds());
     });
     return results;
-  }
-
-  private async described(send: Send): Promise<Result[]> {
-    if (seconds() < this.undescribedUntil) return send({});
-    return send({ describe: true }).catch((error) => {
-      if (!needsUpgrade(error, "describe")) throw error;
-      this.undescribedUntil = seconds() + UNDESCRIBED_TIME; // the node runs v0.5.0 or earlier
-      return send({});
-    });
   }
 
   /** Takes the hits of all requests or of none. */

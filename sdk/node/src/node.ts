@@ -69,7 +69,6 @@ export abstract class Node {
   pausedUntil = 0; // after it has refused a call for overload
   timeouts = 0; // in a row
   heard = 0; // when it last answered a call
-  noIdsUntil = 0; // after it has refused the id of a check
   skippedUntil = 0;
   probedUntil = 0; // a probe renews it, so that it runs out if the runtime ends the probe
   readonly rank = Math.random(); // the client prefers the address of a name that has the lowest

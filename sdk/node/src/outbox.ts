@@ -29,7 +29,7 @@ export function sizeOf(...strings: (string | undefined)[]): number {
 }
 
 export function deliveryOf(call: Call): Delivery {
-  return { run: (send) => send(call), size: () => sizeOf(call.body, call.again) };
+  return { run: (send) => send(call), size: () => sizeOf(call.body) };
 }
 
 interface Kept {

@@ -70,7 +70,7 @@ export class Renewer {
     let ttl = 1000 * (this.local?.renew(renewal.permits) ?? 0);
     try {
       const deadline = Math.min(asked + this.cluster.timeout, renewal.expires);
-      const call = { route: "POST /v1/renew", body, again: body, expect: "ttl" };
+      const call = { route: "POST /v1/renew", body, repeatable: true, expect: "ttl" };
       if (!renewal.permits[0].startsWith(LOCAL_PREFIX)) ttl = 1000 * (await this.cluster.call(call, deadline)).ttl;
     } catch (error) {
       renewal.failure = messageOf(error);

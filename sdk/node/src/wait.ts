@@ -3,7 +3,6 @@
 import { REPEAT_TIME } from "./cluster.js";
 import { BadRequest, Denied, Unavailable } from "./errors.js";
 import { sleep } from "./node.js";
-import { needsUpgrade } from "./reason.js";
 import { Json, Verdict } from "./verdict.js";
 
 // These times are in milliseconds.
@@ -28,27 +27,18 @@ export interface Steps {
 export async function waitForTurn(steps: Steps, timeout: number, signal?: AbortSignal): Promise<Verdict> {
   if (typeof timeout !== "number" || !(timeout >= 0)) throw new BadRequest("give a time to wait from 0 milliseconds on");
   const deadline = performance.now() + timeout;
-  let [poll, books] = [LEAST_SLEEP, true];
+  let poll = LEAST_SLEEP;
   const maxWait = () => Math.min(Math.max(deadline - performance.now(), 0.001), LONGEST_TURN) / 1000;
-  const book = () => steps.ask(books ? { max_wait: maxWait() } : {});
+  const book = () => steps.ask({ max_wait: maxWait() });
   let verdict: Verdict | undefined;
   for (;;) {
-    try {
-      verdict = await (verdict ? repeat(book, deadline, signal) : book());
-    } catch (error) {
-      if (!books || !needsUpgrade(error, "max_wait")) throw error;
-      books = false; // a node runs v0.5.0 or earlier
-      continue;
-    }
+    verdict = await (verdict ? repeat(book, deadline, signal) : book());
     if (!verdict.allowed) {
       await sleep(timeToRetry(verdict, poll, deadline), signal);
       poll = Math.min(2 * poll, LONGEST_POLL);
-    } else if (!books && verdict.wait > maxWait()) {
-      await steps.giveBack(verdict);
-      throw new Denied(verdict);
     } else {
       await steps.awaitTurn(verdict);
-      if (verdict.wait <= 0 || !books || await isUsable(steps, verdict, deadline, signal)) return verdict;
+      if (verdict.wait <= 0 || await isUsable(steps, verdict, deadline, signal)) return verdict;
     }
   }
 }

@@ -82,5 +82,5 @@ class Account:
 
     async def reserve_nothing(self, send: Send) -> str:
         """Returns a reservation for a request that was served without one. It has taken no hits."""
-        call = Call("POST /v1/check", self.check, self.check, "allowed")
+        call = Call("POST /v1/check", self.check, True, "allowed")
         return str((await send(call)).get("reservation", ""))

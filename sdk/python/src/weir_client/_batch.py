@@ -83,10 +83,10 @@ async def decide(cluster: Cluster, io: IO, checks: Sequence[str], repeatable: bo
     body, began = join(checks), time.monotonic()
     if repeatable:
         own = new_ids(len(checks)) if ids is None else ids
-        call = Call(route, body, body, expect, together=together, shared=batch is not None and len(checks) > 1,
+        call = Call(route, body, True, expect, together=together, shared=batch is not None and len(checks) > 1,
                     identified=lambda age: join(with_ids(checks, own, age)))
     else:
-        own, call = [], Call(route, body, None, expect, together=together)
+        own, call = [], Call(route, body, False, expect, together=together)
     if abandon and (not repeatable or BOOKS in body):
         call.late = late_handler(call, abandon)
     try:

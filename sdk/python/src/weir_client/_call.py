@@ -10,14 +10,12 @@ from ._io import Job
 from ._reason import error_of
 from ._verdict import Json
 
-NEWER_ROUTES = ("there is nothing at /v1/pause:", "there is nothing at /v1/renew:")  # as older nodes refuse them
-
 
 @dataclass
 class Call:
     route: str
     body: str
-    again: str | None  # the body once the call may have arrived; None if it is not safe to repeat
+    repeatable: bool  # whether it may be sent again after it may have arrived
     expect: str = ""  # a field that the answer must have
     sent: bool = False
     late: Callable[[Json], Job] | None = None  # gets an answer that comes after the call has timed out
@@ -40,9 +38,6 @@ def read(answer: Answer, expect: str) -> Json:
     if isinstance(data, dict):
         if answer.status == 200 and (not expect or expect in data):
             return data
-        if str(data.get("detail")).startswith(NEWER_ROUTES):
-            raise error_of(BadRequest, {
-                "detail": "the node runs v0.5.0 or earlier, which does not know this: finish the upgrade first"})
         if "detail" in data:
             kinds = {400: BadRequest, 413: BadRequest, 401: Refused, 403: Refused, 409: WeirError}
             raise error_of(kinds.get(answer.status, OSError), data)

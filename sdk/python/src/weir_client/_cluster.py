@@ -14,7 +14,7 @@ from ._http import Answer, Node
 from ._io import IO, MAX_WATCHES, Connection, Job
 from ._key import KeyFunction, present
 from ._name import Name, has_name
-from ._reason import OVERLOADED, needs_upgrade, reason_in, reason_of
+from ._reason import OVERLOADED, reason_in, reason_of
 from ._verdict import Json
 
 PAUSE = 0.1  # mean seconds for which an overloaded node gets no call
@@ -29,7 +29,6 @@ FIRST_HOLD, LONGEST_HOLD = 20, 320  # seconds between two moves to one node; the
 PATIENCE = 0.6  # the part of the time left for which a node may be silent before a call moves on
 LOOKUP_SHARE = 0.1  # the part of the timeout for which a call may wait for the addresses of a name
 ONLY_LOOKUP_SHARE = 0.5  # the same if the name is the only node, so that the call would have to look it up anyway
-NO_IDS_TIME = 60  # seconds for which a node of v0.6.0 or earlier gets no ids of checks
 SLICE = 0.005  # seconds for which each of two open attempts is read in turn
 CUT_OFF = {"unleased", "replica", "own_right", "open", "closed"}  # degraded reasons that another node may not have
 
@@ -247,7 +246,7 @@ class Failover:
     def may_repeat(self) -> bool:
         """Reports whether the call moves on when the patience of its open attempt ends."""
         silent = len(self.open) == 1 and self.open[0].node.heard <= self.open[0].asked
-        return silent and bool(self.untried) and self.call.again is not None
+        return silent and bool(self.untried) and self.call.repeatable
 
     def moves_on(self) -> bool:
         return not self.open or (self.may_repeat() and time.monotonic() >= self.open[0].patience)
@@ -263,8 +262,8 @@ class Failover:
             attempt = Attempt(node, kept or await self.io.connect(node, patience), bool(kept), now, patience)
         except OSError as error:
             return self.blame(node, error)
-        body = call.again if self.arrived and call.again else call.body
-        if call.identified and now >= node.no_ids_until:
+        body = call.body
+        if call.identified:
             body = call.identified(max(time.monotonic() - self.began, 0.001) if call.unanswered or self.open else 0)
         self.open.append(attempt)
         self.arrived += 1
@@ -298,7 +297,7 @@ class Failover:
         try:
             data = read(answer, self.call.expect)
         except WeirError as error:
-            self.refused(node, error)
+            self.refused(error)
             return None
         except OSError as error:
             self.call.unanswered |= answer.status != 503  # with that status, nodes refuse a call
@@ -315,15 +314,10 @@ class Failover:
                 return None
         return data if self.denial is None else combined(self.call, data, self.denial)
 
-    def refused(self, node: Node, error: WeirError) -> None:
+    def refused(self, error: WeirError) -> None:
         """Ends the call with an error that no node would mend, unless its other attempt brings a verdict."""
-        if needs_upgrade(error, "check_id"):
-            node.no_ids_until = time.monotonic() + NO_IDS_TIME
-            self.arrived -= 1
-            self.untried.appendleft(node)
-        else:
-            self.refusal = error
-            self.untried.clear()
+        self.refusal = error
+        self.untried.clear()
 
     def broke(self, attempt: Attempt, error: OSError) -> None:
         """Ends an attempt whose connection has failed, or whose time is over."""
@@ -337,7 +331,7 @@ class Failover:
         self.io.disconnect(node)  # its other connections are probably broken too
         if self.denial is not None:
             return
-        if attempt.kept and call.again is not None and isinstance(error, ConnectionError):
+        if attempt.kept and call.repeatable and isinstance(error, ConnectionError):
             self.untried.appendleft(node)
         else:
             self.failed(node, error)
@@ -349,7 +343,7 @@ class Failover:
             self.arrived -= 1
             if not self.cluster.back_off(node):  # only one call moves on, so that the load does not multiply
                 self.untried.clear()
-        elif self.call.again is None:
+        elif not self.call.repeatable:
             raise UnknownOutcome(f"the call may have arrived and is not repeated: {self.failures[-1]}") from error
 
     def blame(self, node: Node, error: OSError) -> None:

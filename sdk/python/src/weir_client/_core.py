@@ -20,7 +20,6 @@ from ._io import IO, Blocking, Job, Looping
 from ._known import ask_of
 from ._local import Local
 from ._outbox import Outbox
-from ._reason import needs_upgrade
 from ._renewal import Renewer
 from ._request import COST, MAX_HITS, Limit, Request, Subject, encode, to_json
 from ._verdict import Json, LimitStatus, RecordChange, Usage, UsageRow, Verdict, read_verdict
@@ -28,7 +27,6 @@ from ._watch import CountWatch
 
 FIRST_CHECKS = 20  # if no policy applies to any of them, that is reported
 MAX_JOBS = 10_000  # in the background; further ones are not retried
-UNNAMED_TIME = 60  # seconds for which reservations get no id after a node has refused one
 
 Cost = float | Decimal | str
 Costs = Mapping[str, Cost]
@@ -39,7 +37,7 @@ def cost_number(cost: Cost) -> float:
         cost = float(cost)
     if not isinstance(cost, (int, float)) or not 0 <= cost < 2**63:
         raise BadRequest(f"a cost is {cost!r:.40}: give a number that is not negative")
-    return int(cost) if cost == int(cost) else cost  # older nodes do not read 40.0 as a whole number
+    return int(cost) if cost == int(cost) else cost  # 40.0 is sent as 40
 
 
 def settlement(hits: Cost | None, costs: Costs | None) -> Json:
@@ -52,8 +50,8 @@ def settlement(hits: Cost | None, costs: Costs | None) -> Json:
 
 
 def settle_call(reservation: str, cost: Json, repeat: bool = False) -> Call:
-    body = {"reservation": reservation, **cost}
-    return Call("POST /v1/settle", to_json(body), to_json({**body, "repeat": True}), sent=repeat)
+    body = to_json({"reservation": reservation, **cost})
+    return Call("POST /v1/settle", body, True, sent=repeat)
 
 
 def verdict_of(result: Result) -> Verdict:
@@ -70,7 +68,7 @@ class Core:
         self.own_local = Local(Backlog(cluster, report), starts_closed) if falls_back else None
         self.batchers: dict[asyncio.AbstractEventLoop | None, Batcher] = {}
         self.renewer = Renewer(cluster, report, self.renew_locally)
-        self.unmatched, self.unnamed_until = 0, 0.0
+        self.unmatched = 0
         self.places: dict[str, int] = {}  # how many limiters were made at each place in the code
         self.serving = False  # whether one of them has had a request
         self.counts = CountWatch(report)
@@ -109,12 +107,11 @@ class Core:
     async def ask(self, subjects: Sequence[Subject], hits: int, flags: Json) -> list[Verdict]:
         """Decides subjects together. Reservations get an id, by which they are cancelled if no answer comes."""
         repeatable = not flags.get("reserve")
-        named = not repeatable and time.monotonic() >= self.unnamed_until
-        parts = [(one, flags | {"reservation_id": os.urandom(16).hex()} if named else flags) for one in subjects]
+        parts = [(one, flags if repeatable else flags | {"reservation_id": os.urandom(16).hex()}) for one in subjects]
         checks = [encode(self.domain, subject, hits, own) for subject, own in parts]
 
         def cancel_by_id() -> None:
-            for subject, own in parts if named and len(self.io.jobs) < MAX_JOBS else ():
+            for subject, own in parts if not repeatable and len(self.io.jobs) < MAX_JOBS else ():
                 self.io.start(self.cancel(encode(self.domain, subject, hits, own | {"refund": True})))
 
         # The id refunds hits, whose time a later turn may have. So a cancelled wait gives back its answer's turn.
@@ -130,11 +127,6 @@ class Core:
             if not books:
                 cancel_by_id()
             raise
-        except BadRequest as error:
-            if not named or not needs_upgrade(error, "reservation_id"):
-                raise
-        self.unnamed_until = time.monotonic() + UNNAMED_TIME  # the node runs v0.4.0 or earlier
-        return await self.ask(subjects, hits, flags)
 
     async def book(self, subject: Subject, hits: int, flags: Json) -> Verdict:
         """Has a node decide a request that waits. The mode "local" remembers the verdict, but never gives one."""
@@ -149,7 +141,7 @@ class Core:
         return verdict
 
     async def cancel(self, body: str) -> None:
-        call = Call("POST /v1/check", body, body, "allowed")
+        call = Call("POST /v1/check", body, True, "allowed")
         failure = "a reservation without an answer was not cancelled"
         await self.outbox.deliver_call(call, failure, time.monotonic())
 
@@ -242,7 +234,7 @@ class Core:
         if not idempotency_key:
             return await self.batcher().check(encode(self.domain, subject, hits, own), False)
         body = encode(self.domain, subject, hits, own | {"idempotency_key": idempotency_key})
-        call = Call("POST /v1/check", body, body, "allowed")
+        call = Call("POST /v1/check", body, True, "allowed")
         return read_verdict(await self.cluster.persist(self.io, call, time.monotonic()))
 
     async def reset(self, limit: Limit) -> None:
@@ -271,7 +263,7 @@ class Core:
             try:
                 if verdict.permits:
                     body = to_json({"permits": verdict.permits})
-                    await self.cluster.persist(self.io, Call("POST /v1/release", body, body), since)
+                    await self.cluster.persist(self.io, Call("POST /v1/release", body, True), since)
             except WeirError as error:
                 self.report(type(error)(f"a permit was not released: {error}"))
             if cost and verdict.reservation:
@@ -302,7 +294,7 @@ class Core:
         usage, query = Usage([], False), {"domain": self.domain, "key": customer, "period": period, "by": by}
         while True:
             route = "GET /v1/ledger?" + urlencode({name: value for name, value in query.items() if value})
-            page = await self.cluster.call(self.io, Call(route, "", ""), time.monotonic() + 30)
+            page = await self.cluster.call(self.io, Call(route, "", True), time.monotonic() + 30)
             usage.rows += map(UsageRow.from_json, page.get("rows", ()))
             usage.lossy |= page.get("lossy", False)
             query["cursor"] = page.get("next_cursor", "")
@@ -314,7 +306,7 @@ class Core:
             raise BadRequest("give the id of a client")
         route = f"PATCH /v1/clients/{quote(self.domain, safe='')}/{quote(client, safe='')}"
         body = json.dumps(fields, default=moment)
-        answer = await self.cluster.call(self.io, Call(route, body, body, "policy_version"), time.monotonic() + 30)
+        answer = await self.cluster.call(self.io, Call(route, body, True, "policy_version"), time.monotonic() + 30)
         return RecordChange.from_json(answer)
 
     async def grant(self, client: str, limit: str, amount: int, id: str, until: datetime | None) -> RecordChange:

@@ -16,7 +16,6 @@ from ._batch import decide
 from ._client import BaseClient
 from ._errors import BadRequest, WeirError
 from ._key import resolved
-from ._reason import needs_upgrade
 from ._request import Attributes, Limit, Subject, Value, encode, parse_rate, to_bytes
 from ._verdict import Verdict
 from ._watch import KeyWatch
@@ -246,13 +245,8 @@ class Gate(Generic[R]):
 
     async def decide(self, subjects: Sequence[Subject], hits: int) -> list[Verdict]:
         if hits == 0:
-            try:
-                return await self.core.together(subjects, 1, reserve=self.reserve, free=True)
-            except BadRequest as error:
-                if not needs_upgrade(error):
-                    raise
-                self.core.report(WeirError("a cost of 0 counts as 1 at nodes of v0.4.0 and earlier: upgrade them"))
-        return await self.core.together(subjects, hits or 1, reserve=self.reserve)
+            return await self.core.together(subjects, 1, reserve=self.reserve, free=True)
+        return await self.core.together(subjects, hits, reserve=self.reserve)
 
     def counted(self, status: int, raised: bool) -> bool:
         """A limiter that counts only failures, as of logins, also counts an exception that ends in status 500."""

@@ -31,7 +31,6 @@ class Node:
         self.paused_until = 0.0  # after it has refused a call for overload
         self.timeouts = 0  # in a row
         self.heard = 0.0  # when it last answered a call
-        self.no_ids_until = 0.0  # after it has refused the id of a check
         self.skipped_until = 0.0
         self.probed_until = 0.0  # a probe renews it, so that it runs out in a forked child
         self.held_until, self.hold = 0.0, 0.0  # the client does not move here before, and the length of that hold

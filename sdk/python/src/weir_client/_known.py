@@ -106,7 +106,7 @@ class KnownPolicy:
         self.partial: bool = described.get("partial", False) and not described.get("exact", False)
         self.depends_on: list[str] = described.get("depends_on", [])
         self.access: str = described.get("access", "")
-        self.undescribed: bool = described.get("undescribed", False)  # an older node gave the verdict
+        self.undescribed: bool = described.get("undescribed", False)  # the verdict had no description
         self.steps = {name: words.split(", ") for name, words in described.get("steps", {}).items()}
         self.optional = False  # a verdict on a request that fits it has had no policy of its group
         self.response: Json | None = None  # of its last denial
@@ -190,7 +190,7 @@ def policy_of_limit(domain: str, limit: Limit) -> KnownPolicy:
 
 
 def describe_by_itself(ask: Ask, verdict: Verdict) -> list[Json]:
-    """Stands in for the description that an older node does not give: a limit holds for exactly these attributes."""
+    """Stands in for a description that the node has omitted: a limit holds for exactly these attributes."""
     names = list(ask.attributes)
     return [{"name": s.policy, "group": f"{s.policy}/{s.limit_name}", "key": names, "partial": True,
              "depends_on": names, "undescribed": True,

@@ -14,10 +14,8 @@ from ._errors import BadRequest, Refused, Unavailable
 from ._io import IO
 from ._known import Ask, KnownPolicy
 from ._memory import Charge, Memory
-from ._reason import needs_upgrade
 from ._verdict import Json, LimitStatus, Verdict
 
-UNDESCRIBED_TIME = 60  # seconds for which checks ask for no description after a node has refused that
 MARKED: Json = {"degraded": True, "degraded_reason": "no_answer"}
 
 Send = Callable[[Json], Awaitable[Sequence[Result]]]  # it sends requests with further flags
@@ -90,7 +88,6 @@ class Local:
         self.pid, self.memory, self.backlog = os.getpid(), memory or Memory(), backlog
         self.starts_closed = starts_closed  # the requests of a domain are denied until it has had a verdict
         self.lock = threading.Lock()  # guards the memory
-        self.undescribed_until = 0.0
 
     def forked(self) -> "Local":
         """Returns that of a child process, which keeps policies and counts. Reports and permits stay the parent's."""
@@ -117,22 +114,12 @@ class Local:
     async def remembered(self, asks: Sequence[Ask], send: Send) -> Sequence[Result]:
         """Has nodes decide requests, and remembers their verdicts."""
         asked = time.monotonic()
-        results = await self.described(send)
+        results = await send({"describe": True})
         with self.lock:
             for ask, result in zip(asks, results):
                 if isinstance(result, Verdict):
                     self.memory.learn(ask, result, asked, time.monotonic())
         return results
-
-    async def described(self, send: Send) -> Sequence[Result]:
-        if time.monotonic() >= self.undescribed_until:
-            try:
-                return await send({"describe": True})
-            except BadRequest as error:
-                if not needs_upgrade(error, "describe"):
-                    raise
-            self.undescribed_until = time.monotonic() + UNDESCRIBED_TIME  # the node runs v0.5.0 or earlier
-        return await send({})
 
     def forget(self, ask: Ask) -> None:
         with self.lock:

@@ -63,7 +63,7 @@ class Outbox:
                 self.retrying.release()
 
     async def deliver_call(self, call: Call, failure: str, since: float) -> None:
-        await self.deliver(lambda send: send(call), len(call.body) + len(call.again or ""), failure, since)
+        await self.deliver(lambda send: send(call), len(call.body), failure, since)
 
     def keep(self, delivery: Delivery, size: int, failure: str, retry_until: float) -> bool:
         """Reports whether there was room for the delivery."""

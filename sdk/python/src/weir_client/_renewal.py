@@ -88,7 +88,7 @@ class Renewer:
         try:
             deadline = min(asked + self.cluster.timeout, renewal.expires)
             if not renewal.permits[0].startswith(LOCAL_PREFIX):
-                answer = await self.cluster.call(renewal.io, Call("POST /v1/renew", body, body, "ttl"), deadline)
+                answer = await self.cluster.call(renewal.io, Call("POST /v1/renew", body, True, "ttl"), deadline)
         except WeirError as error:
             renewal.failure = str(error)
             renewal.due = time.monotonic() + min((renewal.expires - time.monotonic()) / 4, 1)

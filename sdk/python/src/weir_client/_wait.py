@@ -13,7 +13,6 @@ from ._cluster import REPEAT_TIME
 from ._core import Core, Cost, Costs, settlement
 from ._errors import BadRequest, Denied, Unavailable, WeirError
 from ._key import resolved
-from ._reason import needs_upgrade
 from ._request import Attributes, Limit, Subject, encode_attributes, to_json
 from ._verdict import Json, Verdict
 
@@ -42,30 +41,21 @@ async def wait(core: Core, subject: Subject, hits: int, reserve: bool, timeout: 
     """Returns the verdict that allows a request once its turn has come. Its permits are being renewed."""
     if not timeout >= 0:
         raise BadRequest(f"the time to wait is {timeout!r:.40}: give seconds from 0 on")
-    deadline, poll, books = time.monotonic() + timeout, LEAST_SLEEP, True
+    deadline, poll = time.monotonic() + timeout, LEAST_SLEEP
     verdict: Verdict | None = None
 
     def book() -> Awaitable[Verdict]:
-        max_wait = min(max(deadline - time.monotonic(), 1e-6), LONGEST_TURN) if books else 0
+        max_wait = min(max(deadline - time.monotonic(), 1e-6), LONGEST_TURN)
         return core.book(subject, hits, {"reserve": reserve, "max_wait": max_wait})
 
     while True:
-        try:
-            verdict = await (book() if verdict is None else repeat(core, book, deadline))
-        except BadRequest as error:
-            if not books or not needs_upgrade(error, "max_wait"):
-                raise
-            books = False  # a node runs v0.5.0 or earlier
-            continue
+        verdict = await (book() if verdict is None else repeat(core, book, deadline))
         if not verdict:
             await core.io.sleep(time_to_retry(verdict, poll, deadline))
             poll = min(2 * poll, LONGEST_POLL)
-        elif not books and time.monotonic() + verdict.wait > deadline and verdict.wait > 0:
-            await core.abandon(verdict)
-            raise Denied(verdict)
         else:
             await core.await_turn(verdict, on_lost)
-            if verdict.wait <= 0 or not books or await is_usable(core, subject, verdict, deadline):
+            if verdict.wait <= 0 or await is_usable(core, subject, verdict, deadline):
                 return verdict
 
 
@@ -123,7 +113,7 @@ def pause_call(core: Core, attributes: Attributes, policy: str, seconds: float) 
         raise BadRequest("a pause needs the attributes of a policy's key, and seconds from 0 on")
     body = to_json({"domain": core.domain, "attributes": encode_attributes(attributes), "policy": policy,
                     "seconds": seconds})
-    return Call("POST /v1/pause", body, body, "paused")
+    return Call("POST /v1/pause", body, True, "paused")
 
 
 async def pause(core: Core, attributes: Attributes, policy: str, seconds: float) -> float:

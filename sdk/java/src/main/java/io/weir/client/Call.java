@@ -4,7 +4,6 @@ import io.weir.client.internal.Json;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
-import org.jspecify.annotations.Nullable;
 
 /** One call to the nodes. Only the thread that makes the call uses it. */
 class Call {
@@ -14,7 +13,7 @@ class Call {
     final String expected;
 
     private final String body;
-    private final @Nullable String repeatedBody;
+    private final boolean repeatable;
 
     /** Whether an attempt may have arrived, also one of an earlier try. */
     boolean sent;
@@ -25,22 +24,22 @@ class Call {
     /** The attempts that were still open when the call ended, if it wants their late answers. */
     final List<Attempt> leftOpen = new ArrayList<>();
 
-    /** The repeated body is sent once the call may have arrived. It is null if that is not safe. */
-    Call(String route, String expected, String body, @Nullable String repeatedBody) {
+    /** A repeatable call may be sent again after it may have arrived. */
+    Call(String route, String expected, String body, boolean repeatable) {
         this.route = route;
         this.expected = expected;
         this.body = body;
-        this.repeatedBody = repeatedBody;
+        this.repeatable = repeatable;
     }
 
     /** Returns a call that can be repeated unchanged. */
     static Call idempotent(String route, String expected, String body) {
-        return new Call(route, expected, body, body);
+        return new Call(route, expected, body, true);
     }
 
-    /** Returns the bytes of its bodies in memory. */
+    /** Returns the bytes of its body in memory. */
     int size() {
-        return sizeOf(body) + (repeatedBody == null ? 0 : sizeOf(repeatedBody));
+        return sizeOf(body);
     }
 
     /** Returns the bytes of a string in memory. A string of Latin-1 takes one byte per character. */
@@ -48,13 +47,13 @@ class Call {
         return text.length() * (text.chars().allMatch(c -> c < 256) ? 1 : 2);
     }
 
-    boolean isRepeatable() {
-        return repeatedBody != null;
+    final boolean isRepeatable() {
+        return repeatable;
     }
 
     /** Returns the body of an attempt. The age is the time since an attempt that may have counted, or 0. */
-    String body(boolean withIds, double age) {
-        return sent && repeatedBody != null ? repeatedBody : body;
+    String body(double age) {
+        return body;
     }
 
     /** Reports whether an answer that comes after the deadline is still of use. */

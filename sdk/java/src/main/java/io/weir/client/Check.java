@@ -129,7 +129,6 @@ public final class Check {
 
     /**
      * Returns this limit in code as a fixed window that begins with the key's first hit, and not on the clock's grid.
-     * Nodes of v0.8.0 and earlier refuse it.
      */
     public Check anchorAtFirstHit() {
         InlineLimit old = limitFor("an anchor");

@@ -16,7 +16,6 @@ class CheckCall extends Call {
     private static final int DEADLINE_EXCEEDED = 4;
 
     private final List<Request> requests;
-    private final boolean repeatable;
     private final boolean together;
 
     /** The error of the whole call, once it has failed. */
@@ -28,9 +27,8 @@ class CheckCall extends Call {
                 requests.size() == 1 ? "POST /v1/check" : "POST /v1/check/batch",
                 requests.size() == 1 ? "allowed" : "responses",
                 "",
-                null);
+                repeatable);
         this.requests = requests;
-        this.repeatable = repeatable;
         this.together = together;
     }
 
@@ -71,19 +69,14 @@ class CheckCall extends Call {
     }
 
     @Override
-    final boolean isRepeatable() {
-        return repeatable;
-    }
-
-    @Override
-    final String body(boolean withIds, double age) {
+    final String body(double age) {
         StringBuilder body = new StringBuilder(160 * requests.size());
         boolean isBatch = requests.size() != 1;
         body.append(isBatch ? "{\"together\":" + together + ",\"requests\":[" : "");
         String separator = "{";
         for (Request request : requests) {
             body.append(separator);
-            if (withIds && !request.id().isEmpty()) {
+            if (!request.id().isEmpty()) {
                 body.append("\"check_id\":\"").append(request.id()).append("\",");
                 body.append(age > 0 ? "\"check_age\":" + Json.decimal(age) + "," : "");
             }
@@ -138,7 +131,8 @@ class CheckCall extends Call {
                 switch (code) {
                     case 3, 8 -> Kind.BAD_REQUEST;
                     case 7, 16 -> Kind.REFUSED;
-                    default -> repeatable || NodeError.isOverload(problem) ? Kind.UNAVAILABLE : Kind.UNKNOWN_OUTCOME;
+                    default ->
+                        isRepeatable() || NodeError.isOverload(problem) ? Kind.UNAVAILABLE : Kind.UNKNOWN_OUTCOME;
                 };
         boolean mayHaveCounted = unanswered || code == DEADLINE_EXCEEDED;
         return new Outcome(null, new NodeError(kind, problem), mayHaveCounted ? request.id() : "", began);

@@ -26,9 +26,6 @@ final class Failover {
     /** The part of the remaining time for which a node may be silent before the call moves on. */
     private static final double SILENT_SHARE = 0.6;
 
-    /** How long a node that has refused the id of a check gets none. */
-    private static final double NO_IDS_TIME = 60;
-
     /** The idle time after which a connection is tested before it gets a call that cannot be repeated. */
     private static final double TRUSTED_IDLE_TIME = 1;
 
@@ -140,7 +137,7 @@ final class Failover {
         }
         boolean mayHaveCounted = call.unanswered || !open.isEmpty();
         call.sent |= mayHaveCounted;
-        String body = call.body(now >= node.noIdsUntil, mayHaveCounted ? Math.max(Time.now() - began, 0.001) : 0);
+        String body = call.body(mayHaveCounted ? Math.max(Time.now() - began, 0.001) : 0);
         Attempt attempt = new Attempt(node, connection, idle != null, moveOnAt);
         open.add(attempt);
         attempt.start(cluster, call, node.request(call.route, key, body), deadline, open.size() == 1);
@@ -233,10 +230,7 @@ final class Failover {
     /** Goes on after a response that is no answer. */
     private void refused(Attempt attempt, WeirException error) {
         Node node = attempt.node;
-        if (error instanceof NodeError e && e.needsUpgrade() && e.field.matches("(.*\\.)?check_(id|age)")) {
-            node.noIdsUntil = Time.now() + NO_IDS_TIME;
-            untried.addFirst(node);
-        } else if (!error.isTemporary()) {
+        if (!error.isTemporary()) {
             // No other node would accept the call, but an open attempt may still bring a verdict.
             refusal = error;
             untried.clear();

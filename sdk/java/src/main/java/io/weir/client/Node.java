@@ -64,9 +64,6 @@ final class Node {
     volatile double pausedUntil;
     volatile double skippedUntil;
 
-    /** Until then checks get no ids, because the node has refused one. */
-    volatile double noIdsUntil;
-
     /** The client does not move to this node before then. */
     volatile double heldUntil;
 

@@ -16,11 +16,11 @@ final class NodeError extends WeirException {
     NodeError(Kind kind, Json problem) {
         super(kind, (problem.has("field") ? problem.text("field") + ": " : "") + textOf(problem));
         this.field = problem.text("field");
-        this.reason = reasonOf(problem);
+        this.reason = problem.text("reason");
     }
 
     static boolean isOverload(Json problem) {
-        return reasonOf(problem).equals("overloaded");
+        return problem.text("reason").equals("overloaded");
     }
 
     boolean isOverload() {
@@ -40,18 +40,5 @@ final class NodeError extends WeirException {
 
     private static String textOf(Json problem) {
         return problem.text(problem.has("detail") ? "detail" : "message");
-    }
-
-    /** Nodes of v0.6.0 send no reason, but these phrases. */
-    private static String reasonOf(Json problem) {
-        String text = textOf(problem);
-        if (problem.has("reason")) {
-            return problem.text("reason");
-        } else if (text.startsWith("overloaded: ")) {
-            return "overloaded";
-        } else if (text.startsWith("is not a field")) {
-            return "unknown_field";
-        }
-        return text.endsWith("finish the upgrade first") ? "upgrade_pending" : "";
     }
 }

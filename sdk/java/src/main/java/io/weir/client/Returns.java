@@ -20,7 +20,7 @@ record Returns(Cluster cluster) {
     /** Returns a settlement. It may have further fields, each of which begins with a comma. */
     static Call settlement(String token, Costs costs, String further) {
         String fields = "{\"reservation\":" + Json.quote(token) + "," + costs.fields() + further;
-        return new Call("POST /v1/settle", "", fields + "}", fields + ",\"repeat\":true}");
+        return Call.idempotent("POST /v1/settle", "", fields + "}");
     }
 
     void release(Verdict verdict, boolean mayWait) {

@@ -308,7 +308,7 @@ public final class Weir implements AutoCloseable {
         String key = idempotencyKey.isEmpty() ? "" : "\"idempotency_key\":" + Json.quote(idempotencyKey) + ",";
         String late = age.isZero() ? "" : "\"age\":" + Json.decimal(age.toMillis() / 1000.0) + ",";
         String body = "{\"" + kind + "\":true," + key + late + check.fields(domain) + "}";
-        Call call = new Call("POST /v1/check", "allowed", body, key.isEmpty() ? null : body);
+        Call call = new Call("POST /v1/check", "allowed", body, !key.isEmpty());
         return new Verdict(key.isEmpty() ? cluster.call(call) : cluster.persist(call));
     }
 

@@ -76,7 +76,7 @@ final class RequestAttributes {
         return path;
     }
 
-    /** Decodes a path that is not ambiguous. It drops parameters such as ";v=1", which older nodes would match. */
+    /** Decodes a path that is not ambiguous. It drops parameters such as ";v=1". */
     static String decode(String sent) {
         String path = sent.indexOf(';') < 0 ? sent : PARAMETERS.matcher(sent).replaceAll("");
         if (path.indexOf('%') < 0) {
