@@ -19,7 +19,7 @@
 - {name: WEIR_REGION_ADDR, value: ":7073"}
 {{- end }}
 - {name: WEIR_JOIN, value: "{{ include "weir.nodesHost" . }}:7946"}
-- name: WEIR_BOOTSTRAP_EXPECT # the key is missing after a rollback to the chart of v0.6.0
+- name: WEIR_BOOTSTRAP_EXPECT # the Job that validates the first install runs before the ConfigMap exists
   valueFrom: {configMapKeyRef: {name: {{ include "weir.name" . }}-settings, key: bootstrap_expect, optional: true}}
 - {name: WEIR_EXPECTED_MEMBERS, value: /etc/weir/settings/members}
 - {name: WEIR_VOTERS, value: "{{ .Values.voters }}"}

@@ -3,10 +3,6 @@
 {{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
 {{- $updating := ne (dig "status" "currentRevision" "" $set) (dig "status" "updateRevision" "" $set) -}}
 {{- $template := dig "spec" "template" dict $set -}}
-{{- $oldSettings := "" -}}
-{{- if or $updating (dig "metadata" "annotations" "checksum/settings" "" $template) -}}
-  {{- $oldSettings = dig "data" "weir.yaml" "" (lookup "v1" "ConfigMap" .Release.Namespace (print $name "-settings")) -}}
-{{- end -}}
 {{- $mountsPolicies := $updating -}}
 {{- range dig "spec" "volumes" list $template -}}
   {{- $mountsPolicies = or $mountsPolicies (eq (dig "configMap" "name" "" .) (print $name "-policies")) -}}
@@ -30,8 +26,6 @@ data:
     {{ $name }}-{{ . }}
     {{- end }}
   bootstrap_expect: "{{ .Values.replicas }}"
-  # Only pods of the chart of v0.6.0 read this.
-  weir.yaml: {{ $oldSettings | default (printf "bootstrap_expect: %d\n%s\n" (int .Values.replicas) (toYaml .Values.settings)) | quote }}
 {{- with $policies }}
 ---
 apiVersion: v1
