@@ -105,8 +105,8 @@ func (c *cloud) newFleet(zones string, changes ...func(*machine)) *fleet {
 
 // newMachine returns a machine with an empty disk, whose id is derived from its address.
 func (f *fleet) newMachine(place int, zone string) *machine {
-	m := &machine{Config: nodetest.Config(f.t, fmt.Sprint("ip-", place+1)), place: place}
-	m.GRPCAddr, m.PeerAddr, m.GossipAddr = addressAt(place, grpcPort), addressAt(place, peerPort), addressAt(place, gossipPort)
+	m := &machine{Config: nodetest.Config(f.t, fmt.Sprint("ip-", place+1))}
+	m.moveTo(place)
 	m.Zone, m.Join, m.BucketMemory, m.Logger = zone, f.seeds, 16<<20, f.log
 	f.t.Cleanup(func() {
 		if m.node != nil {
@@ -116,8 +116,20 @@ func (f *fleet) newMachine(place int, zone string) *machine {
 	return m
 }
 
+// moveTo gives a stopped machine the address of a place. It keeps its id and its disk.
+func (m *machine) moveTo(place int) {
+	m.place = place
+	m.GRPCAddr, m.PeerAddr, m.GossipAddr = addressAt(place, grpcPort), addressAt(place, peerPort), addressAt(place, gossipPort)
+}
+
 // add starts a new machine at a new address.
 func (f *fleet) add(zone string) *machine { return f.start(f.newMachine(f.newPlace(), zone)) }
+
+// startElsewhere starts a stopped machine at a new address, as Kubernetes starts the pod of a StatefulSet.
+func (f *fleet) startElsewhere(m *machine) *machine {
+	m.moveTo(f.newPlace())
+	return f.start(m)
+}
 
 func (f *fleet) start(m *machine) *machine {
 	if plugIn := f.unplugged[m.place]; plugIn != nil {

@@ -20,6 +20,8 @@ type Sight struct {
 	Table   *weirv1.GetTableResponse
 	// OthersServe says that another member answers this node, and is not held by its own gate.
 	OthersServe bool
+	// OthersWait says that this node hears other nodes, and that each of them waits to rejoin without a leader.
+	OthersWait bool
 }
 
 // A Gate holds a node that has just started out of service, so that whoever restarts nodes one at a time waits for
@@ -27,8 +29,11 @@ type Sight struct {
 //
 //   - nothing has been pending for [Calm]; or
 //   - no other member serves, so that a cluster that cannot settle still answers; or
-//   - the node has crashed, and answers by its last table for lack of a leader. After an orderly stop it stays held,
-//     since the next node would be restarted with whatever keeps this one from its leader.
+//   - the node has crashed, and answers by its last table for lack of a leader; or
+//   - the node was stopped in order and has no leader, and the same is true of all other nodes that it hears.
+//
+// In any other case, a node without a leader stays held after an orderly stop. Otherwise the next node would be
+// restarted with whatever keeps this one from its leader.
 //
 // The zero Gate has not been asked yet.
 type Gate struct {
@@ -76,7 +81,7 @@ func (g *Gate) waitsFor(s Sight) error {
 	switch {
 	case s.Answers != nil:
 		return s.Answers
-	case s.Members.GetLeader() == "" && s.Ready != nil && !left(s.Members):
+	case s.Members.GetLeader() == "" && s.Ready != nil && (!left(s.Members) || s.OthersWait):
 		return nil
 	case s.Ready != nil:
 		return s.Ready
@@ -90,9 +95,14 @@ func (g *Gate) waitsFor(s Sight) error {
 	return nil
 }
 
-// left reports whether the asked node's table has that node as leaving.
+// left reports whether the asked node's table has that node as leaving, or does not list it.
 func left(list *weirv1.ListMembersResponse) bool {
-	return slices.ContainsFunc(list.GetMembers(), func(m *weirv1.Member) bool {
-		return m.GetNodeId() == list.GetNodeId() && m.GetState() == weirv1.Member_STATE_LEAVING
+	return !slices.ContainsFunc(list.GetMembers(), func(m *weirv1.Member) bool {
+		return m.GetNodeId() == list.GetNodeId() && m.GetState() != weirv1.Member_STATE_LEAVING
 	})
+}
+
+// waitsToRejoin reports whether the asked node has left its table, and knows no leader that could add it again.
+func waitsToRejoin(list *weirv1.ListMembersResponse) bool {
+	return list.GetLeader() == "" && left(list)
 }

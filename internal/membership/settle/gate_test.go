@@ -35,6 +35,8 @@ func TestGate(t *testing.T) {
 		crashed  = func(s *Sight) { s.Ready, s.Members.Leader = errors.New("no leader"), "" }
 		starting = func(s *Sight) { crashed(s); s.Answers = errors.New("starting") }
 		stopped  = func(s *Sight) { crashed(s); s.Members.Members[0].State = weirv1.Member_STATE_LEAVING }
+		removed  = func(s *Sight) { crashed(s); s.Members.Members = s.Members.Members[1:] }
+		allWait  = func(s *Sight) { removed(s); s.OthersWait = true }
 	)
 	type step struct {
 		sees func(*Sight) // a second after the step before
@@ -49,6 +51,8 @@ func TestGate(t *testing.T) {
 		"holds a node that is not ready":      {{unready, "disk"}, {unready, "disk"}, {calm, just}},
 		"opens without a leader, if crashed":  {{starting, "starting"}, {crashed, open}},
 		"holds without a leader, if stopped":  {{stopped, "no leader"}, {stopped, "no leader"}},
+		"holds without a leader, if removed":  {{removed, "no leader"}, {removed, "no leader"}},
+		"opens if all others wait too":        {{removed, "no leader"}, {allWait, open}},
 	} {
 		var g Gate
 		if g.Holds() || g.Open() {

@@ -3,6 +3,7 @@ package settle
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -11,6 +12,7 @@ import (
 
 const (
 	heldTopic   = "held"                 // asks whether a node's gate holds it; an empty answer says no
+	rejoinTopic = "rejoin"               // asks whether a node waits to rejoin without a leader; an empty answer says no
 	heldTimeout = 500 * time.Millisecond // for the answers, which must come well within a probe's deadline
 )
 
@@ -18,8 +20,10 @@ const (
 type Members interface {
 	Table() *ring.Table
 	Answers(id string) (ring.Boot, bool)
+	Hears(id string) bool
 	Handle(topic string, h func(ctx context.Context, question []byte) ([]byte, error))
 	Gather(ctx context.Context, topic string, question []byte) (map[string][]byte, map[string]error)
+	AskMember(ctx context.Context, id, topic string, question []byte) ([]byte, error)
 }
 
 // A Node is the node that a probe looks at.
@@ -41,6 +45,13 @@ func Probe(n Node) func(context.Context) error {
 			return []byte(heldTopic), nil
 		}
 		return nil, nil
+	})
+	n.Members.Handle(rejoinTopic, func(ctx context.Context, _ []byte) ([]byte, error) {
+		list, err := n.Admin.ListMembers(ctx, &weirv1.ListMembersRequest{})
+		if err != nil || !waitsToRejoin(list) {
+			return nil, err
+		}
+		return []byte(rejoinTopic), nil
 	})
 	looking := make(chan struct{}, 1) // callers need no credential, so only one at a time asks the other members
 	return func(ctx context.Context) error {
@@ -70,6 +81,7 @@ func (n *Node) sight(ctx context.Context) (Sight, error) {
 	var membersErr, tableErr error
 	s.Members, membersErr = n.Admin.ListMembers(ctx, &weirv1.ListMembersRequest{})
 	s.Table, tableErr = n.Admin.GetTable(ctx, &weirv1.GetTableRequest{})
+	s.OthersWait = waitsToRejoin(s.Members) && n.othersWait(ctx, s.Members)
 	return s, errors.Join(membersErr, tableErr)
 }
 
@@ -85,4 +97,21 @@ func (n *Node) othersServe(ctx context.Context) bool {
 		}
 	}
 	return false
+}
+
+// othersWait reports whether pings or gossip show other nodes, and each of them says that it waits to rejoin. It also
+// asks the nodes that the table does not list, since those may have left before this one.
+func (n *Node) othersWait(ctx context.Context, list *weirv1.ListMembersResponse) (wait bool) {
+	ctx, cancel := context.WithTimeout(ctx, heldTimeout)
+	defer cancel()
+	for _, m := range slices.Concat(list.GetMembers(), list.GetOthers()) {
+		if m.GetNodeId() == n.ID || !n.Members.Hears(m.GetNodeId()) {
+			continue
+		}
+		if answer, _ := n.Members.AskMember(ctx, m.GetNodeId(), rejoinTopic, nil); len(answer) == 0 {
+			return false
+		}
+		wait = true
+	}
+	return wait
 }
