@@ -48,12 +48,12 @@ func TestFleetLosesEachZoneAfterRestarts(t *testing.T) {
 	inFleet(t, "abca", func(f *fleet) {
 		for _, m := range f.machines() {
 			f.stop(m)
-			f.start(m)
+			f.startAgain(m)
 			f.verify()
 		}
 		for _, zone := range zonesOf(f.running) {
 			for _, m := range f.loseZone(zone) {
-				f.start(m)
+				f.startAgain(m)
 			}
 			f.verify()
 		}
@@ -131,7 +131,7 @@ func TestFleetWithoutAQuorumFoundsNoOtherCluster(t *testing.T) {
 					}
 					f.vanish(all...)
 					for _, m := range all {
-						f.start(m)
+						f.startAgain(m)
 					}
 					time.Sleep(20 * time.Second)
 				}
@@ -182,7 +182,7 @@ func TestFleetKeepsTheMinuteUnderNewLeaders(t *testing.T) {
 		f.settle()
 		for _, m := range f.machines() { // no process has seen the minute begin, and a restart replaces nobody
 			f.stop(m)
-			f.within(time.Minute, m.NodeID+" to be ready", f.start(m).node.Ready)
+			f.within(time.Minute, m.NodeID+" to be ready", f.startAgain(m).node.Ready)
 		}
 		time.Sleep(59*time.Second - time.Since(began))
 		f.wantMembers(6)
@@ -212,7 +212,7 @@ func TestFleetKeepsAnExpectedMember(t *testing.T) {
 func (f *fleet) replaceBehindACut(cut ...*machine) (mend func()) {
 	f.unlist(cut...)
 	var hosts []netip.Addr
-	for place := range f.places + len(cut) {
+	for place := range 2 * (f.places + len(cut)) { // the others may also restart at new addresses
 		hosts = append(hosts, hostOf(place))
 	}
 	var mends []func()
@@ -307,7 +307,7 @@ func markRowsOfReplacedNode(f *fleet, end string) {
 			f.stop(m)
 		}
 		for _, m := range all {
-			f.start(m)
+			f.startAgain(m)
 		}
 		f.settle()
 		wantRow("10 [pending]")

@@ -42,6 +42,8 @@ type machine struct {
 type cloud struct {
 	t      *testing.T
 	random *rand.Rand
+	// moves draws which restarts get a new address. It is apart from random, so that it changes no seed's events.
+	moves  *rand.Rand
 	log    *slog.Logger
 	places int
 	// unplugged has, for each address that drops all packets, the function that ends this.
@@ -67,7 +69,9 @@ type fleet struct {
 func newCloud(t *testing.T, seed uint64) *cloud {
 	bubble.Network().Seed(seed)
 	log := slog.New(slog.NewTextHandler(createNodesLog(t), nil))
-	return &cloud{t: t, random: rand.New(rand.NewPCG(seed, 2)), log: log, unplugged: map[int]func(){}}
+	return &cloud{
+		t: t, random: rand.New(rand.NewPCG(seed, 2)), moves: rand.New(rand.NewPCG(seed, 3)), log: log, unplugged: map[int]func(){},
+	}
 }
 
 func (c *cloud) newPlace() int {
@@ -128,6 +132,14 @@ func (f *fleet) add(zone string) *machine { return f.start(f.newMachine(f.newPla
 // startElsewhere starts a stopped machine at a new address, as Kubernetes starts the pod of a StatefulSet.
 func (f *fleet) startElsewhere(m *machine) *machine {
 	m.moveTo(f.newPlace())
+	return f.start(m)
+}
+
+// startAgain starts a stopped machine, and draws whether it gets a new address.
+func (f *fleet) startAgain(m *machine) *machine {
+	if f.moves.IntN(2) == 0 {
+		return f.startElsewhere(m)
+	}
 	return f.start(m)
 }
 

@@ -69,7 +69,7 @@ func (f *stoppedFleet) bill(via *machine) {
 // resume starts a machine, and waits for its first verdict.
 func (f *stoppedFleet) resume(m *machine) {
 	f.t.Helper()
-	f.start(m)
+	f.startAgain(m)
 	f.within(10*time.Second, "a verdict of "+m.NodeID, func() error {
 		_, err := m.check(f.t.Context(), "counted", 0, true)
 		return err
@@ -126,7 +126,7 @@ func TestFleetLimitsWithoutItsLastNode(t *testing.T) {
 			f.wantNoPassedVote()
 			rest := slices.DeleteFunc(slices.Clone(f.stopped), func(m *machine) bool { return m.node != nil })
 			for _, i := range f.random.Perm(len(rest)) {
-				f.start(rest[i])
+				f.startAgain(rest[i])
 				time.Sleep(time.Duration(f.random.IntN(8000)) * time.Millisecond)
 			}
 			f.verify()
@@ -206,7 +206,7 @@ func TestFleetMarksRowsUntilTheNodesThatLeftReturn(t *testing.T) {
 				f.wantRows("lost rows", hasMark("lost"))
 				return
 			}
-			f.start(a)
+			f.startAgain(a)
 			if end == "one returns, and one is removed" {
 				f.settle()
 				f.wantRows("pending rows at the node that has returned", hasMark("pending"))
@@ -214,7 +214,7 @@ func TestFleetMarksRowsUntilTheNodesThatLeftReturn(t *testing.T) {
 				f.wantRows("lost rows", hasMark("lost"))
 				return
 			}
-			f.start(b)
+			f.startAgain(b)
 			f.settle()
 			if end == "one has crashed" {
 				f.wantRows("lost rows", hasMark("lost"))

@@ -111,7 +111,7 @@ func (s *fleetSwarm) restart() {
 	m := s.any()
 	s.stop(m)
 	s.pause(10)
-	s.within(time.Minute, m.NodeID+" to be ready", s.start(m).node.Ready)
+	s.within(time.Minute, m.NodeID+" to be ready", s.startAgain(m).node.Ready)
 }
 
 func (s *fleetSwarm) grow() {
@@ -132,7 +132,7 @@ func (s *fleetSwarm) crash() {
 	m := s.any()
 	s.vanish(m)
 	s.pause(15)
-	s.start(m)
+	s.startAgain(m)
 }
 
 func (s *fleetSwarm) replace() {
@@ -151,7 +151,7 @@ func (s *fleetSwarm) loseAnyZone() {
 			s.freed = append(s.freed, m.place)
 			s.launch()
 		} else {
-			s.start(m)
+			s.startAgain(m)
 		}
 	}
 }
