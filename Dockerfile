@@ -10,11 +10,10 @@ COPY --chown=65532:65532 data /keys
 COPY --chown=65532:65532 data /tmp
 USER 65532:65532
 VOLUME /data
-# State is kept in /data. Clients are answered on all addresses of the container, which
-# are reachable only through a published port or a network of Docker: hence WEIR_INSECURE.
-# The addresses for other nodes stay on loopback until they are set, as docker-compose.yml
-# does.
-ENV WEIR_DATA_DIR=/data WEIR_GRPC_ADDR=:7070 WEIR_HTTP_ADDR=:7072 WEIR_INSECURE=true
+# State is kept in /data. Clients are answered on all addresses of the container, so a node starts
+# only with TLS and credentials, or if its user waives them. The addresses for other nodes stay on
+# loopback until they are set, as docker-compose.yml does.
+ENV WEIR_DATA_DIR=/data WEIR_GRPC_ADDR=:7070 WEIR_HTTP_ADDR=:7072
 # gRPC, peers, HTTP, gossip
 EXPOSE 7070 7071 7072 7946/tcp 7946/udp
 STOPSIGNAL SIGTERM

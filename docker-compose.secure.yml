@@ -20,7 +20,7 @@ x-once: &once
 x-done: &done {condition: service_completed_successfully}
 
 x-secure: &secure
-  WEIR_INSECURE: "false" # the image sets it
+  WEIR_INSECURE: "false" # docker-compose.yml sets it
   WEIR_AUTH: "on"
   WEIR_TLS_CA: /keys/ca.crt
   WEIR_GOSSIP_KEYS: /keys/gossip.keys # writable, for weir cluster keys rotate

@@ -21,7 +21,7 @@
 #
 # (`weir` stands for the project's name: the folder's, or what -p says.)
 #
-# Nothing is encrypted (the image sets WEIR_INSECURE): ports are published on loopback and `peers`
+# Nothing is encrypted (each node sets WEIR_INSECURE): ports are published on loopback and `peers`
 # has no way out of this machine. Keep both so, or add docker-compose.secure.yml, the secure profile.
 version: "3.8"
 
@@ -73,6 +73,7 @@ services:
       WEIR_PEER_ADDR: ${WEIR_PEERS_NET:-10.30.71}.11:7071
       WEIR_GOSSIP_ADDR: ${WEIR_PEERS_NET:-10.30.71}.11:7946
       WEIR_SNAPSHOT: ${WEIR_SNAPSHOT:-}
+      WEIR_INSECURE: "true"
     networks:
       clients: {}
       peers: {ipv4_address: "${WEIR_PEERS_NET:-10.30.71}.11"}
@@ -88,6 +89,7 @@ services:
       WEIR_PEER_ADDR: ${WEIR_PEERS_NET:-10.30.71}.12:7071
       WEIR_GOSSIP_ADDR: ${WEIR_PEERS_NET:-10.30.71}.12:7946
       WEIR_SNAPSHOT: ${WEIR_SNAPSHOT:-}
+      WEIR_INSECURE: "true"
     networks:
       clients: {}
       peers: {ipv4_address: "${WEIR_PEERS_NET:-10.30.71}.12"}
@@ -103,6 +105,7 @@ services:
       WEIR_PEER_ADDR: ${WEIR_PEERS_NET:-10.30.71}.13:7071
       WEIR_GOSSIP_ADDR: ${WEIR_PEERS_NET:-10.30.71}.13:7946
       WEIR_SNAPSHOT: ${WEIR_SNAPSHOT:-}
+      WEIR_INSECURE: "true"
     networks:
       clients: {}
       peers: {ipv4_address: "${WEIR_PEERS_NET:-10.30.71}.13"}

@@ -42,7 +42,7 @@ func (c *Config) exposedWithoutKeys() (l listener, found bool) {
 }
 
 // authOn reports whether callers need credentials. Insecure alone does not turn them off for a node with
-// a certificate: the image sets it.
+// a certificate.
 func (c *Config) authOn() bool {
 	flag, _ := c.exposed()
 	if c.Stateless && c.Auth == "" { // it has no principals, so only OpenID can authenticate a caller

@@ -40,8 +40,8 @@ const (
 	// usualStatelessStart is the time in which stateless nodes look for a cluster and found one. It needs no warning.
 	usualStatelessStart = 10 * time.Second
 
-	// imageDataDir is the value of WEIR_DATA_DIR in the image.
-	imageDataDir = "/data"
+	// imageDataDir and imageGRPCAddr are the values of WEIR_DATA_DIR and WEIR_GRPC_ADDR in the image.
+	imageDataDir, imageGRPCAddr = "/data", ":7070"
 	// allPeerAddr and allGossipAddr are the default addresses of a stateless node that has seeds.
 	allPeerAddr, allGossipAddr = ":7071", ":7946"
 )
@@ -164,7 +164,7 @@ func (c *serveCmd) Run(ctx context.Context, s *console.Streams, env *environment
 			condition.UntilRestart, condition.Note)
 	}
 	if err := errors.Join(c.validateListeners(), cfg.Validate()); err != nil {
-		return &console.Exit{Code: console.ExitUsage, Err: err}
+		return &console.Exit{Code: console.ExitUsage, Err: withImageAdvice(err, cfg)}
 	}
 	if c.Check || c.CheckValues {
 		return c.checkSettings(ctx, s, cfg)
@@ -216,6 +216,22 @@ func (c *serveCmd) applyStatelessDefaults(parsed *kong.Context) {
 	if len(c.Join) > 0 && !settings.IsGiven(parsed, "gossip-addr") {
 		c.GossipAddr = allGossipAddr
 	}
+}
+
+// imageAdvice follows the error of a container that is neither secured nor has waived security.
+const imageAdvice = `for a trial, turn security off, and publish the ports on loopback only:
+  docker run -e WEIR_INSECURE=true -p 127.0.0.1:7070:7070 -p 127.0.0.1:7072:7072 IMAGE
+for production, set up TLS and credentials: https://github.com/weir-io/weir/blob/main/docs/security.md`
+
+// withImageAdvice adds imageAdvice to an error of the settings, if the node runs in the image and lacks only security.
+func withImageAdvice(err error, cfg node.Config) error {
+	inImage := os.Getenv("WEIR_DATA_DIR") == imageDataDir && os.Getenv("WEIR_GRPC_ADDR") == imageGRPCAddr
+	waived := cfg
+	waived.Insecure = true
+	if !inImage || cfg.Validate() == nil || waived.Validate() != nil {
+		return err
+	}
+	return fmt.Errorf("%w\n%s", err, imageAdvice)
 }
 
 // validateListeners refuses an empty address for gRPC or HTTP. Package node would turn that listener off. On a command

@@ -25,7 +25,7 @@ x-container: &container
 
 x-node: &node
   <<: *container
-  command: [serve, "--region-addr=:7073", --policies=/etc/weir/shop.yaml, --bucket-memory=256MiB]
+  command: [serve, --insecure, "--region-addr=:7073", --policies=/etc/weir/shop.yaml, --bucket-memory=256MiB]
 
 services:
   eu:

@@ -213,7 +213,7 @@ exact() {
 # policies in /data when the container is replaced.
 step "one container"
 one=${project}_one
-one() { docker run --detach --name "$one" --health-interval 500ms -p 127.0.0.1:7070:7070 -p 127.0.0.1:7072:7072 -v "$one:/data" "$WEIR_IMAGE" >/dev/null; }
+one() { docker run --detach --name "$one" --health-interval 500ms -e WEIR_INSECURE=true -p 127.0.0.1:7070:7070 -p 127.0.0.1:7072:7072 -v "$one:/data" "$WEIR_IMAGE" >/dev/null; }
 one_healthy() {
 	local state
 	state=$(docker inspect --format '{{.State.Status}} {{.State.Health.Status}}' "$one")

@@ -190,7 +190,7 @@ func TestDefaultsAreSecure(t *testing.T) {
 	t.Parallel()
 	pod := podOf(t, valuesOf("plain")).Spec
 	env := envOf(pod.Containers[0])
-	if env["WEIR_INSECURE"] != "false" || env["WEIR_AUTH"] != "on" || env["WEIR_TLS_CERT"] == "" || env["WEIR_GOSSIP_KEYS"] == "" {
+	if env["WEIR_INSECURE"] != "" || env["WEIR_AUTH"] != "on" || env["WEIR_TLS_CERT"] == "" || env["WEIR_GOSSIP_KEYS"] == "" {
 		t.Errorf("the environment is %v", env)
 	}
 	for _, m := range pod.Containers[0].VolumeMounts {

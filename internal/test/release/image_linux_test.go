@@ -33,7 +33,7 @@ func TestImage(t *testing.T) {
 	})
 
 	node := fmt.Sprintf("weir-release-test-%d", os.Getpid())
-	run.must(t, "docker", "run", "--detach", "--name", node, image)
+	run.must(t, "docker", "run", "--detach", "--env", "WEIR_INSECURE=true", "--name", node, image)
 	remove(t, "container", "--volumes", node)
 	poll.Eventually(t, "the container is ready", func() error {
 		return explained(run("docker", "exec", node, "/weir", "healthcheck"))

@@ -35,7 +35,6 @@
 {{- if .Values.insecure }}
 - {name: WEIR_INSECURE, value: "true"}
 {{- else }}
-- {name: WEIR_INSECURE, value: "false"} # the image sets it
 - {name: WEIR_AUTH, value: "on"}
 - {name: WEIR_TLS_CA, value: /etc/weir/keys/ca.crt}
 - {name: WEIR_TLS_CERT, value: "/etc/weir/certificate/$(WEIR_NODE_ID).crt"}

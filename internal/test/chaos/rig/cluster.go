@@ -90,6 +90,9 @@ func (c *Cluster) newNode(i int) *Node {
 	if !n.Later {
 		n.Args = append(n.Args, "--bootstrap-expect", fmt.Sprint(c.cfg.Nodes))
 	}
+	if !n.Clients.IsLoopback() { // containers, whose networks have no way out
+		n.Args = append(n.Args, "--insecure")
+	}
 	n.Env = []string{"WEIR_ROW_TRACE=" + n.path(".trace"), "WEIR_CLOCK_FAULT=" + n.path(".clock"), "GOMAXPROCS=2"}
 	return n
 }
