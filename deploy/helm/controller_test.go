@@ -32,6 +32,7 @@ type cluster struct {
 	file    string
 	own     objects // what the user or cert-manager has made, and the Secrets of the first install
 	release objects
+	seeds   string // the file that lists the pods' addresses, if they are processes; empty under Docker
 
 	mu     sync.Mutex
 	lastIP netip.Addr   // guarded by mu
@@ -62,7 +63,11 @@ func newCluster(t *testing.T, file string) *cluster {
 
 func (c *cluster) docker(args ...string) string {
 	c.t.Helper()
-	out, err := docker(args...)
+	return c.must(docker(args...))
+}
+
+func (c *cluster) must(out string, err error) string {
+	c.t.Helper()
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -105,7 +110,7 @@ func (c *cluster) newPod(name string, template corev1.PodTemplateSpec) *pod {
 	defer c.mu.Unlock()
 	c.lastIP = c.lastIP.Next()
 	p := &pod{
-		t: c.t, name: name, id: c.network + "-" + c.lastIP.String(), ip: c.lastIP, template: template,
+		t: c.t, cluster: c, name: name, id: c.network + "-" + c.lastIP.String(), ip: c.lastIP, template: template,
 		volumes: map[string]string{}, stopProbes: func() {},
 	}
 	for _, v := range template.Spec.Volumes {
@@ -132,7 +137,14 @@ func (c *cluster) create(ordinal int) error {
 	}
 	c.mu.Lock()
 	c.pods[ordinal] = p
+	var err error
+	if c.usesProcesses() {
+		err = c.listSeeds()
+	}
 	c.mu.Unlock()
+	if err != nil {
+		return err
+	}
 	return p.start(c.network, names)
 }
 

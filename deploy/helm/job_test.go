@@ -78,12 +78,16 @@ func (c *cluster) runJob(task, ordinal string) string {
 	if err := p.sync(c.objects()); err != nil {
 		c.t.Fatal(err)
 	}
+	if c.usesProcesses() {
+		return c.must(p.runProcess(p.container()))
+	}
 	return c.docker(append([]string{"run", "--name=" + p.id, "--network=" + c.network, "--ip=" + p.ip.String()}, p.flags(p.container())...)...)
 }
 
+func TestDockerJobs(t *testing.T) { testJobs(t, newCluster(t, "plain")) }
+
 // A cluster loses all volumes and is restored, and then loses two of three and is recovered.
-func TestDockerJobs(t *testing.T) {
-	c := newCluster(t, "plain")
+func testJobs(t *testing.T, c *cluster) {
 	c.own = objects{secret("data-key", map[string][]byte{"data.key": []byte(strings.Repeat("A", 43) + "=\n")})}
 	c.values = append(c.values, "dataKeySecret: data-key")
 	c.upgrade(counted)

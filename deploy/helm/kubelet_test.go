@@ -29,25 +29,31 @@ const patience = 4 * time.Minute
 func docker(args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
+	return output(exec.CommandContext(ctx, "docker", args...))
+}
+
+// output runs a command, and returns its standard output.
+func output(cmd *exec.Cmd) (string, error) {
 	var complaint bytes.Buffer
-	cmd := exec.CommandContext(ctx, "docker", args...)
 	cmd.Stderr = &complaint
 	out, err := cmd.Output()
 	if err != nil {
-		err = fmt.Errorf("docker %s: %w: %s", args[0], err, &complaint)
+		err = fmt.Errorf("%s %s: %w: %s", cmd.Args[0], cmd.Args[1], err, &complaint)
 	}
 	return strings.TrimSpace(string(out)), err
 }
 
-// A pod is one start of a pod's template under Docker, handled as the kubelet would.
+// A pod is one start of a pod's template, under Docker or as a process, handled as the kubelet would.
 type pod struct {
 	t        *testing.T
+	cluster  *cluster
 	name     string
 	id       string // of its container
 	ip       netip.Addr
 	template corev1.PodTemplateSpec // with one container
 	volumes  map[string]string      // directories by name
 	objects  objects                // of the cluster, at the last sync
+	process  *process               // nil under Docker, and before the start
 
 	ready      atomic.Bool // it is in the clients' service
 	stopProbes func()      // returns when no probe runs any more
@@ -113,6 +119,40 @@ func (p *pod) flags(c corev1.Container) []string {
 
 // start runs the init containers, then the container and its probes.
 func (p *pod) start(network string, names []string) error {
+	start := func() error { return p.startContainer(network, names) }
+	if p.cluster.usesProcesses() {
+		start = p.startProcess
+	}
+	if err := start(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	var probes sync.WaitGroup
+	p.stopProbes = func() { cancel(); probes.Wait() }
+	probes.Go(func() { p.probe(ctx) })
+	probes.Go(func() {
+		if code := p.wait(ctx); ctx.Err() == nil {
+			p.t.Errorf("%s exited by itself, with %s", p.name, code)
+		}
+	})
+	return nil
+}
+
+// wait returns the container's exit code, or an empty string if ctx ends first.
+func (p *pod) wait(ctx context.Context) string {
+	if p.process == nil {
+		code, _ := exec.CommandContext(ctx, "docker", "wait", p.id).Output()
+		return string(code)
+	}
+	select {
+	case <-p.process.ended:
+		return p.process.cmd.ProcessState.String()
+	case <-ctx.Done():
+		return ""
+	}
+}
+
+func (p *pod) startContainer(network string, names []string) error {
 	for _, c := range p.template.Spec.InitContainers {
 		if _, err := docker(append([]string{"run", "--rm", "--network=none"}, p.flags(c)...)...); err != nil {
 			return err
@@ -122,19 +162,8 @@ func (p *pod) start(network string, names []string) error {
 	for _, name := range names {
 		args = append(args, "--network-alias="+name)
 	}
-	if _, err := docker(append(args, p.flags(p.container())...)...); err != nil {
-		return err
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	var probes sync.WaitGroup
-	p.stopProbes = func() { cancel(); probes.Wait() }
-	probes.Go(func() { p.probe(ctx) })
-	probes.Go(func() {
-		if code, _ := exec.CommandContext(ctx, "docker", "wait", p.id).Output(); ctx.Err() == nil {
-			p.t.Errorf("%s exited by itself, with %s", p.name, code)
-		}
-	})
-	return nil
+	_, err := docker(append(args, p.flags(p.container())...)...)
+	return err
 }
 
 // probe runs the probes until ctx ends. It is an error if the kubelet would restart the container, or would take
@@ -212,7 +241,11 @@ func (p *pod) terminate() error {
 	p.ready.Store(false)
 	hook := p.container().Lifecycle.PreStop.Sleep.Seconds
 	time.Sleep(time.Duration(hook) * time.Second)
-	_, err := docker("stop", "-t", fmt.Sprint(*p.template.Spec.TerminationGracePeriodSeconds-hook), p.id)
+	grace := *p.template.Spec.TerminationGracePeriodSeconds - hook
+	if p.process != nil {
+		return p.process.stop(time.Duration(grace) * time.Second)
+	}
+	_, err := docker("stop", "-t", fmt.Sprint(grace), p.id)
 	if code, _ := docker("inspect", "--format={{.State.ExitCode}}", p.id); err == nil && code != "0" {
 		err = fmt.Errorf("%s exited with %s", p.name, code)
 	}
@@ -223,6 +256,10 @@ func (p *pod) terminate() error {
 func (p *pod) kill() error {
 	p.stopProbes()
 	p.ready.Store(false)
+	if p.process != nil {
+		p.process.kill()
+		return nil
+	}
 	_, err := docker("kill", p.id)
 	return err
 }
@@ -230,6 +267,15 @@ func (p *pod) kill() error {
 // remove removes the container, and shows its log if the test has failed.
 func (p *pod) remove() {
 	p.stopProbes()
+	if p.process != nil {
+		p.process.kill()
+		if p.t.Failed() {
+			p.t.Logf("log of %s at %s:\n%s", p.name, p.ip, &p.process.log)
+		}
+	}
+	if p.cluster.usesProcesses() {
+		return
+	}
 	if p.t.Failed() {
 		log := exec.Command("docker", "logs", "--tail=40", p.id)
 		log.Stdout, log.Stderr = os.Stdout, os.Stdout

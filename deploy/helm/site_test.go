@@ -168,8 +168,23 @@ func (s *site) start(pod *corev1.Pod) error {
 	return err
 }
 
-// runContainer runs weir with the paths of a container's mounts replaced by the folders of their volumes.
+// runContainer runs the command of a container. A node only tests its settings.
 func (s *site) runContainer(mounts []corev1.VolumeMount, volumes map[string]string, env, args []string) error {
+	if slices.Equal(args, []string{"serve"}) {
+		args = append(args, "--check")
+	}
+	cmd, err := localCommand(s.t.Context(), mounts, volumes, env, args)
+	if err != nil {
+		return err
+	}
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("%w: %s", err, out)
+	}
+	return nil
+}
+
+// localCommand returns weir's command with the paths of a container's mounts replaced by the folders of their volumes.
+func localCommand(ctx context.Context, mounts []corev1.VolumeMount, volumes map[string]string, env, args []string) (*exec.Cmd, error) {
 	var pairs []string
 	for _, m := range mounts {
 		if m.SubPath == "" {
@@ -177,8 +192,12 @@ func (s *site) runContainer(mounts []corev1.VolumeMount, volumes map[string]stri
 			continue
 		}
 		inside := strings.NewReplacer(pairs...).Replace("=" + m.MountPath)[1:]
-		if err := os.Link(filepath.Join(volumes[m.Name], m.SubPath), inside); err != nil {
-			return err
+		file, err := filepath.EvalSymlinks(filepath.Join(volumes[m.Name], m.SubPath))
+		if err != nil {
+			return nil, err
+		}
+		if err := os.Link(file, inside); err != nil {
+			return nil, err
 		}
 	}
 	paths := strings.NewReplacer(pairs...)
@@ -187,15 +206,9 @@ func (s *site) runContainer(mounts []corev1.VolumeMount, volumes map[string]stri
 			texts[i] = paths.Replace(texts[i])
 		}
 	}
-	if slices.Equal(args, []string{"serve"}) {
-		args = append(args, "--check")
-	}
-	cmd := exec.CommandContext(s.t.Context(), weirPath, args...)
+	cmd := exec.CommandContext(ctx, weirPath, args...)
 	cmd.Env = env
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("%w: %s", err, out)
-	}
-	return nil
+	return cmd, nil
 }
 
 // nodes returns the pods of the StatefulSet.

@@ -53,7 +53,7 @@ func (c *cluster) connect(caSecret string) *client {
 	cl := &client{cluster: c, http: &http.Client{Transport: transport, Timeout: patience}, scheme: "http"}
 	if caSecret != "" {
 		cl.scheme, cl.ca = "https", named[*corev1.Secret](c.objects(), caSecret).Data["ca.crt"]
-		cl.key = c.docker("exec", c.pod(0).id, "/weir", "auth", "bootstrap", "--timeout=1m")
+		cl.key = c.exec(c.pod(0), nil, "auth", "bootstrap", "--timeout=1m")
 		transport.TLSClientConfig = &tls.Config{RootCAs: x509.NewCertPool(), ServerName: release + "." + namespace + ".svc"}
 		transport.TLSClientConfig.RootCAs.AppendCertsFromPEM(cl.ca)
 		for _, p := range c.running() {
@@ -103,6 +103,16 @@ func (c *client) hit() error {
 		err = fmt.Errorf("check %d, of u%d at %s: %+v, want %+v", c.sent, user, p.name, got, want)
 	}
 	return err
+}
+
+// wantKeyRequired wants a check without a key to be refused.
+func (c *client) wantKeyRequired() {
+	c.t.Helper()
+	stranger := *c
+	stranger.key = ""
+	if _, err := stranger.check(c.pod(0), 0, true); err == nil || !strings.Contains(err.Error(), "401") {
+		c.t.Fatalf("a check without a key: %v, want 401", err)
+	}
 }
 
 // hitAll counts a hit of every user.

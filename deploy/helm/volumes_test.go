@@ -124,8 +124,11 @@ func commandOf(c corev1.Container, fields map[string]string, list objects) (vari
 	return variables, args
 }
 
-// makeVolume makes a directory as fsGroup leaves it: root's, and open to the group.
+// makeVolume makes a directory as fsGroup leaves it: root's, and open to the group. Without root, it stays the user's.
 func makeVolume(dir string, group int) error {
+	if os.Geteuid() != 0 {
+		return os.MkdirAll(dir, 0o755)
+	}
 	return errors.Join(os.MkdirAll(dir, 0o755), os.Chown(dir, 0, group), os.Chmod(dir, fs.ModeSetgid|0o775))
 }
 
