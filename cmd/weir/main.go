@@ -19,14 +19,17 @@ func main() {
 	// The first signal asks to stop; from then on a second one ends the process at once.
 	context.AfterFunc(ctx, stop)
 	var stderr io.Writer = os.Stderr
-	serves := len(os.Args) > 1 && os.Args[1] == "serve"
-	if serves && systemd.IsJournal(os.Stderr) {
+	command := ""
+	if len(os.Args) > 1 {
+		command = os.Args[1]
+	}
+	if command == "serve" && systemd.IsJournal(os.Stderr) {
 		stderr = systemd.Errors(os.Stderr)
 	}
 	stopPacing := gcpace.Start()
 	code := run(ctx, os.Args[1:], os.Stdin, os.Stdout, stderr)
 	stopPacing()
-	if serves {
+	if command == "serve" || command == "proxy" {
 		code = supervisedExit(code)
 	}
 	os.Exit(code)
