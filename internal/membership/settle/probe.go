@@ -6,15 +6,21 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/types/known/emptypb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/weir-io/weir/internal/base/fanout"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 )
 
 const (
 	heldTopic   = "held"                 // asks whether a node's gate holds it; an empty answer says no
-	rejoinTopic = "rejoin"               // asks whether a node waits to rejoin without a leader; an empty answer says no
 	heldTimeout = 500 * time.Millisecond // for the answers, which must come well within a probe's deadline
 )
+
+// rejoinTopic asks whether a node waits to rejoin without a leader.
+var rejoinTopic = fanout.NewTopic[*emptypb.Empty, *wrapperspb.BoolValue]("settle.rejoin")
 
 // Members is the cluster, as a probe asks it.
 type Members interface {
@@ -46,12 +52,9 @@ func Probe(n Node) func(context.Context) error {
 		}
 		return nil, nil
 	})
-	n.Members.Handle(rejoinTopic, func(ctx context.Context, _ []byte) ([]byte, error) {
+	rejoinTopic.Handle(n.Members, func(ctx context.Context, _ *emptypb.Empty) (*wrapperspb.BoolValue, error) {
 		list, err := n.Admin.ListMembers(ctx, &weirv1.ListMembersRequest{})
-		if err != nil || !waitsToRejoin(list) {
-			return nil, err
-		}
-		return []byte(rejoinTopic), nil
+		return wrapperspb.Bool(waitsToRejoin(list)), err
 	})
 	looking := make(chan struct{}, 1) // callers need no credential, so only one at a time asks the other members
 	return func(ctx context.Context) error {
@@ -108,7 +111,7 @@ func (n *Node) othersWait(ctx context.Context, list *weirv1.ListMembersResponse)
 		if m.GetNodeId() == n.ID || !n.Members.Hears(m.GetNodeId()) {
 			continue
 		}
-		if answer, _ := n.Members.AskMember(ctx, m.GetNodeId(), rejoinTopic, nil); len(answer) == 0 {
+		if waits, err := rejoinTopic.Ask(ctx, n.Members, m.GetNodeId(), new(emptypb.Empty)); err != nil || !waits.GetValue() {
 			return false
 		}
 		wait = true
