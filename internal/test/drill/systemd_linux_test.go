@@ -158,7 +158,7 @@ func TestUnitFailsWithBadSettings(t *testing.T) {
 	}
 }
 
-func TestUnitStartsWithoutAQuorum(t *testing.T) {
+func TestUnitStartsWhileTheNodeWaitsForOthers(t *testing.T) {
 	u := newUnit(t, "weir.service", "weir.yaml")
 	u.append("weir.yaml", "bootstrap_expect: 3\njoin: ["+process.Addr(t)+"]\n")
 	u.start()
