@@ -191,7 +191,10 @@ func TestClientGoesOnWhileItsNodeStartsOver(t *testing.T) {
 			if wasLocal && isExact {
 				break
 			}
-			if time.Sleep(time.Second / 2); time.Since(began) > time.Minute {
+			// The node and the fallback count apart, so a user's checks must not share an instant with the switch between
+			// them. Checks take no time by then, and the nanosecond keeps them off the instants of the node's timers.
+			time.Sleep(time.Second/2 + time.Nanosecond)
+			if time.Since(began) > time.Minute {
 				t.Fatalf("no exact verdict after a minute; the client has decided locally: %v", wasLocal)
 			}
 		}
