@@ -6,10 +6,11 @@ package openapi
 
 import (
 	_ "embed"
+	"encoding/json"
 	"net/http"
 	"sync"
 
-	"github.com/goccy/go-yaml"
+	"go.yaml.in/yaml/v4"
 
 	"github.com/weir-io/weir/internal/api/problem"
 )
@@ -20,7 +21,13 @@ const Path = "/v1/openapi.json"
 //go:embed openapi.yaml
 var source []byte
 
-var asJSON = sync.OnceValues(func() ([]byte, error) { return yaml.YAMLToJSON(source) })
+var asJSON = sync.OnceValues(func() ([]byte, error) {
+	var description any
+	if err := yaml.Load(source, &description); err != nil {
+		return nil, err
+	}
+	return json.Marshal(description)
+})
 
 // Methods returns the handlers of Path by method.
 func Methods() map[string]http.HandlerFunc {

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/goccy/go-yaml/ast"
 	oracle "go.yaml.in/yaml/v3"
 
 	"github.com/weir-io/weir/internal/file/yamlfile"
@@ -169,22 +168,14 @@ func randomDocument(seed uint64) string {
 	return w.String()
 }
 
-func plain(t *testing.T, n ast.Node) any {
-	v, err := yamlfile.Strings(n)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return v
-}
-
 // inPieces reads a text as a policy document is read.
-func inPieces(t *testing.T, text string) (any, error) {
+func inPieces(text string) (any, error) {
 	var r strictyaml.Reader
 	rest, pieces, _ := r.Divide([]byte(text), 1)
-	root, _ := plain(t, r.Parse(rest)).(map[string]any)
+	root, _ := yamlfile.Strings(r.Parse(rest)).(map[string]any)
 	var policies []any
 	for _, p := range pieces {
-		policies = append(policies, plain(t, r.Parse(p)))
+		policies = append(policies, yamlfile.Strings(r.Parse(p)))
 	}
 	if root != nil {
 		root["policies"] = policies
@@ -199,14 +190,14 @@ func TestFormsMeanWhatAnotherLibraryReads(t *testing.T) {
 		if err := oracle.Unmarshal([]byte(text), &want); err != nil {
 			t.Fatalf("seed %d: the oracle: %v\n%s", seed, err, text)
 		}
-		if got, err := inPieces(t, text); err != nil || !reflect.DeepEqual(got, want) {
+		if got, err := inPieces(text); err != nil || !reflect.DeepEqual(got, want) {
 			t.Fatalf("seed %d, as a document: %v\n got %q\nwant %q\n%s", seed, err, got, want, text)
 		}
 		file, bad := yamlfile.Parse([]byte(text), yamlfile.Options{Depth: 12, BareColons: true})
 		if bad != nil {
 			t.Fatalf("seed %d, as settings: %v\n%s", seed, bad, text)
 		}
-		if got := plain(t, file.Docs[0].Body); !reflect.DeepEqual(got, want) {
+		if got := yamlfile.Strings(file[0]); !reflect.DeepEqual(got, want) {
 			t.Fatalf("seed %d, as settings:\n got %q\nwant %q\n%s", seed, got, want, text)
 		}
 	}

@@ -1,36 +1,25 @@
 package yamlfile
 
-import (
-	"fmt"
-
-	"github.com/goccy/go-yaml/ast"
-)
+import "github.com/weir-io/weir/internal/policy/strictyaml"
 
 // Strings returns a node as maps, lists and strings. Every scalar keeps its text, so an id that looks like a
 // number is not rounded. A missing value is nil.
-func Strings(node ast.Node) (_ any, err error) {
-	switch n := node.(type) {
-	case nil, *ast.NullNode:
-		return nil, nil
-	case *ast.SequenceNode:
-		list := make([]any, len(n.Values))
-		for i, item := range n.Values {
-			if list[i], err = Strings(item); err != nil {
-				return nil, err
-			}
+func Strings(n *strictyaml.Node) any {
+	switch {
+	case n.Is(strictyaml.Null):
+		return nil
+	case n.Is(strictyaml.List):
+		list := make([]any, len(n.Items))
+		for i, item := range n.Items {
+			list[i] = Strings(item)
 		}
-		return list, nil
-	case ast.MapNode:
+		return list
+	case n.Is(strictyaml.Mapping):
 		fields := map[string]any{}
-		for pairs := n.MapRange(); pairs.Next(); {
-			if fields[pairs.Key().GetToken().Value], err = Strings(pairs.Value()); err != nil {
-				return nil, err
-			}
+		for _, e := range n.Entries {
+			fields[e.Key.Text] = Strings(e.Value)
 		}
-		return fields, nil
-	case *ast.StringNode, *ast.IntegerNode, *ast.FloatNode, *ast.BoolNode:
-		return n.GetToken().Value, nil
+		return fields
 	}
-	at := node.GetToken()
-	return nil, fmt.Errorf("line %d: %.32q is not a plain value: put it in quotes", at.Position.Line, at.Value)
+	return n.Text
 }

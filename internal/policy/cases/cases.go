@@ -15,11 +15,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/goccy/go-yaml"
-	"github.com/goccy/go-yaml/ast"
-
 	"github.com/weir-io/weir/internal/file/filetext"
-	"github.com/weir-io/weir/internal/file/yamlfile"
 	"github.com/weir-io/weir/internal/policy"
 	"github.com/weir-io/weir/internal/policy/document"
 	"github.com/weir-io/weir/internal/policy/pattern"
@@ -34,25 +30,25 @@ const maxDepth = 20
 
 // A Case is a request and what is wanted of it.
 type Case struct {
-	Domain     string            `yaml:"domain"`
-	Attributes map[string]string `yaml:"attributes"`
+	Domain     string
+	Attributes map[string]string
 	// Client is the record of the client that asks, as records have it but for domain and id;
 	// nil = none.
-	Client map[string]any `yaml:"client"`
+	Client map[string]any
 	// Geo is where the request comes from: country, continent and asn.
-	Geo map[string]string `yaml:"geo"`
-	At  string            `yaml:"at"` // RFC 3339; "" = the time of the run
+	Geo map[string]string
+	At  string // RFC 3339; "" = the time of the run
 	// Want names the policy that applies by its group, or none. Groups of domain "*" begin with
 	// "*/". Groups that are not named are not compared.
-	Want map[string]string `yaml:"want"`
+	Want map[string]string
 	// Reason is that of a verdict whose buckets have room: ok, exempt, no_policy or blocked; ""
 	// is not compared.
-	Reason string `yaml:"reason"`
+	Reason string
 
 	// Geography says where client_ip is if Geo does not; nil = unknown.
-	Geography policy.Geography `yaml:"-"`
+	Geography policy.Geography
 
-	Row int `yaml:"-"` // place in its file, from 1
+	Row int // place in its file, from 1
 	now int64
 	// Whether rows of its file give a client of its domain, or a place. Then no request of them names its own.
 	clients, places bool
@@ -62,20 +58,7 @@ var reasons = []string{"ok", "exempt", "no_policy", "blocked"}
 
 // Parse reads the cases of a file. The error names the row.
 func Parse(file string, text []byte) ([]Case, error) {
-	var all []Case
-	parsed, bad := yamlfile.Parse(text, yamlfile.Options{Depth: maxDepth, BareColons: true})
-	if bad != nil { // the decoder also reads tags, but lets no field override one that a merge key brings
-		parsed, bad = yamlfile.Parse(text, yamlfile.Options{Depth: maxDepth, BareColons: true, KeepAliases: true})
-	}
-	for i := 0; bad == nil && i < len(parsed.Docs); i++ {
-		var rows []Case
-		if body := parsed.Docs[i].Body; body != nil && body.Type() != ast.DirectiveType {
-			if err := yaml.NodeToValue(asWritten(body, ""), &rows, yaml.Strict()); err != nil {
-				bad = yamlfile.Problem(err)
-			}
-		}
-		all = append(all, rows...)
-	}
+	all, bad := readRows(text)
 	if bad != nil {
 		bad.File = file
 		return nil, fmt.Errorf("%s: want a list of rows, as - {domain: shop, attributes: {client: a}, want: {pace: gold}}", bad)

@@ -7,9 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/goccy/go-yaml/ast"
-	"github.com/goccy/go-yaml/token"
-
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/attribute/httpattr"
 	"github.com/weir-io/weir/internal/attribute/route"
@@ -18,24 +15,24 @@ import (
 )
 
 // warn adds a warning at a token.
-func (r *reader) warn(at *token.Token, path, format string, args ...any) {
+func (r *reader) warn(at *strictyaml.Node, path, format string, args ...any) {
 	r.warnings = append(r.warnings, r.Problem(at, path, format, args...))
 }
 
 // adviseGlob warns of a path in another notation than globs, of a glob of paths that fits none, since its
 // stars do not cross slashes, and else of a pattern in another spelling than its attribute has.
-func (r *reader) adviseGlob(attribute string, n ast.Node, path string, p pattern.Pattern) {
+func (r *reader) adviseGlob(attribute string, n *strictyaml.Node, path string, p pattern.Pattern) {
 	if attribute == httpattr.NamePath {
 		if why := route.AdvisePath(p.Text); why != "" {
-			r.warn(n.GetToken(), path, "%s", why)
+			r.warn(n, path, "%s", why)
 			return
 		}
 	}
 	if across, ok := p.Across(); ok && attribute == httpattr.NamePath && !p.FitsPath() {
-		r.warn(n.GetToken(), path, "%s matches no path, since paths begin with a slash and * does not cross one: write %s", strictyaml.Clip(p.Text), strictyaml.Clip(across))
+		r.warn(n, path, "%s matches no path, since paths begin with a slash and * does not cross one: write %s", strictyaml.Clip(p.Text), strictyaml.Clip(across))
 		return
 	}
-	r.adviseSpelling(n.GetToken(), path, attribute, p.Text, strings.Contains(p.Text, "*"))
+	r.adviseSpelling(n, path, attribute, p.Text, strings.Contains(p.Text, "*"))
 }
 
 // adviseDomain warns of a match that only requests of other domains would fit.
@@ -55,7 +52,7 @@ func (r *reader) adviseBurst(rate *strictyaml.Field, l *bucket.Limit) {
 	if r.defaultBursts++; r.defaultBursts > 1 {
 		return
 	}
-	r.firstBurst = r.Problem(rate.Value.GetToken(), rate.Path, "without burst, a token bucket may hold the rate's count: this one admits %d at once and up to %d within the first %v; write a smaller burst for an even pace, or take sliding_window for at most %[1]d in any such time",
+	r.firstBurst = r.Problem(rate.Value, rate.Path, "without burst, a token bucket may hold the rate's count: this one admits %d at once and up to %d within the first %v; write a smaller burst for an even pace, or take sliding_window for at most %[1]d in any such time",
 		l.Count, 2*l.Count-1, period(l.Period))
 }
 

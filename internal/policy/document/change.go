@@ -1,6 +1,6 @@
 package document
 
-import "github.com/goccy/go-yaml/token"
+import "github.com/weir-io/weir/internal/policy/strictyaml"
 
 // ParseChange is [Parse] for a document that is to be stored. It also refuses what is beyond a bound that
 // earlier releases did not have. Parse warns of that, since the documents that they stored stay in force.
@@ -13,7 +13,7 @@ func ParseChange(file string, text []byte) (*Document, error) {
 }
 
 // refuseChange reports a problem in a change, and warns of it in any other document.
-func (r *reader) refuseChange(at *token.Token, path, format string, args ...any) {
+func (r *reader) refuseChange(at *strictyaml.Node, path, format string, args ...any) {
 	if r.change {
 		r.Report(at, path, format, args...)
 		return

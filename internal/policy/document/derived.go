@@ -3,8 +3,6 @@ package document
 import (
 	"strings"
 
-	"github.com/goccy/go-yaml/token"
-
 	"github.com/weir-io/weir/internal/attribute/reserved"
 	"github.com/weir-io/weir/internal/policy/strictyaml"
 )
@@ -15,7 +13,7 @@ const maxNotedNames = 10
 // adviseName notes an ordinary attribute under client. or geo., once for each name. Its policy never
 // applies if the writer took it for a derived one. It also notes those that come from user_agent, which proxies
 // send only if they are told to.
-func (r *reader) adviseName(at *token.Token, path, name string) {
+func (r *reader) adviseName(at *strictyaml.Node, path, name string) {
 	var note string
 	switch {
 	case name == reserved.AgentClass:
@@ -37,7 +35,7 @@ func (r *reader) adviseName(at *token.Token, path, name string) {
 
 // adviseMisfit says why weir does not produce a value for an attribute, unless why is empty. For the attributes
 // of the agent that is a note and no warning, since requests may send values of their own.
-func (r *reader) adviseMisfit(at *token.Token, path, attribute, why string) {
+func (r *reader) adviseMisfit(at *strictyaml.Node, path, attribute, why string) {
 	switch {
 	case why == "":
 	case reserved.OfAgent(attribute):

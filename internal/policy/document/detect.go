@@ -7,8 +7,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/goccy/go-yaml/ast"
-
 	"github.com/weir-io/weir/internal/attack/rules"
 	"github.com/weir-io/weir/internal/policy/strictyaml"
 )
@@ -48,14 +46,14 @@ func given(f *strictyaml.Field) bool { return f != nil && !strictyaml.Blank(f.Va
 func (r *reader) detectionRule(rule *rules.Rule, f *strictyaml.Field, changes map[string]float64) {
 	changes[rule.Name] = 1
 	severity := rule.Name + "." + rules.SeverityField
-	if word, ok := f.Value.(ast.ScalarNode); ok {
-		switch word.GetValue() { // tools of YAML 1.1 turn the words into booleans
-		case "off", false:
+	if f.Value.IsScalar() {
+		switch word := f.Value.Text; { // tools of YAML 1.1 turn the words into booleans
+		case word == "on", f.Value.IsTrue():
+			return
+		case word == "off", f.Value.Is(strictyaml.Bool):
 			changes[rule.Name] = 0
 			return
-		case "on", true:
-			return
-		case "info", "warning", "critical":
+		case word == "info", word == "warning", word == "critical":
 			changes[severity] = float64(r.OneOf(f, rules.Severities, 0))
 			return
 		}
@@ -88,11 +86,11 @@ func (r *reader) ruleNumber(rule string, b rules.Bound, f *strictyaml.Field, cha
 	if b.Share {
 		most = 1
 	}
-	at := strictyaml.TokenOf(f.Value)
-	if value, err := strconv.ParseFloat(at.Value, 64); err == nil && value >= 0 && value <= most {
+	at := f.Value
+	if value, err := strconv.ParseFloat(at.Text, 64); err == nil && value >= 0 && value <= most {
 		changes[rule+"."+b.Name] = value
 	} else {
-		r.Report(at, f.Path, "%s is not a number from 0 to %.0f: the default is %g", strictyaml.Clip(at.Value), most, b.Value)
+		r.Report(at, f.Path, "%s is not a number from 0 to %.0f: the default is %g", strictyaml.Clip(at.Text), most, b.Value)
 	}
 }
 
@@ -105,9 +103,9 @@ func (r *reader) exemptions(f *strictyaml.Field, changes map[string]float64) {
 		if !given(f) {
 			continue
 		}
-		values := []ast.Node{f.Value}
-		if list, ok := f.Value.(*ast.SequenceNode); ok {
-			values = list.Values
+		values := []*strictyaml.Node{f.Value}
+		if list := f.Value; list.Is(strictyaml.List) {
+			values = list.Items
 		}
 		if count += len(values); count > maxExempt {
 			r.Report(f.Key, f.Path, "more than %d values are exempt: name networks in place of addresses", maxExempt)
@@ -120,9 +118,9 @@ func (r *reader) exemptions(f *strictyaml.Field, changes map[string]float64) {
 			switch {
 			case !ok:
 			case attribute == "client_ip" && notAddress != nil && notNetwork != nil:
-				r.Report(strictyaml.TokenOf(n), f.Path, "%s is neither an address nor a network", strictyaml.Clip(value))
+				r.Report(n, f.Path, "%s is neither an address nor a network", strictyaml.Clip(value))
 			case attribute == "api_key" && !strings.HasPrefix(value, "#"):
-				r.Report(strictyaml.TokenOf(n), f.Path, `want the key's hash as incidents show it, in quotes, such as "#09a09bd0a728"`)
+				r.Report(n, f.Path, `want the key's hash as incidents show it, in quotes, such as "#09a09bd0a728"`)
 			default:
 				changes[rules.ExemptField+"."+attribute+"="+value] = 1
 			}

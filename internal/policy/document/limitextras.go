@@ -5,8 +5,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/goccy/go-yaml/ast"
-
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/attribute/reserved"
 	"github.com/weir-io/weir/internal/policy/strictyaml"
@@ -44,13 +42,13 @@ func (r *reader) cost(f *strictyaml.Field) Cost {
 	if f == nil || strictyaml.Blank(f.Value) {
 		return Cost{}
 	}
-	if s, ok := f.Value.(*ast.StringNode); ok {
-		if s.Value != "hits" {
-			r.Report(s.Token, f.Path, "unknown cost %s: write a whole number, {attribute: NAME}, or hits", strictyaml.Clip(s.Value))
+	if s := f.Value; s.Is(strictyaml.String) {
+		if s.Text != "hits" {
+			r.Report(s, f.Path, "unknown cost %s: write a whole number, {attribute: NAME}, or hits", strictyaml.Clip(s.Text))
 		}
 		return Cost{}
 	}
-	if _, ok := strictyaml.EntriesOf(f.Value); !ok {
+	if !f.Value.Is(strictyaml.Mapping) {
 		return Cost{Fixed: true, Hits: r.Integer(f, 0, MaxCost, 1)}
 	}
 	fields := r.Known(f.Value, f.Path, "want an attribute", []string{"attribute", "weights", "unit", "required"}, nil)
@@ -63,7 +61,7 @@ func (r *reader) cost(f *strictyaml.Field) Cost {
 		return Cost{Attribute: r.NameOf(fields["unit"], ""), Weights: r.weights(fields["weights"]), Required: required}
 	}
 	if fields["attribute"] == nil {
-		r.Report(strictyaml.TokenOf(f.Value), f.Path+".attribute", "missing: name the attribute whose value is the cost")
+		r.Report(f.Value, f.Path+".attribute", "missing: name the attribute whose value is the cost")
 		return Cost{}
 	}
 	name := r.NameOf(fields["attribute"], "")
@@ -71,9 +69,9 @@ func (r *reader) cost(f *strictyaml.Field) Cost {
 		return Cost{Attribute: name, Required: required}
 	}
 	if reserved.Name(name) {
-		r.Report(fields["attribute"].Value.GetToken(), fields["attribute"].Path, "a request cannot send %s: take an attribute that says what it costs", strictyaml.Clip(name))
+		r.Report(fields["attribute"].Value, fields["attribute"].Path, "a request cannot send %s: take an attribute that says what it costs", strictyaml.Clip(name))
 	}
-	r.adviseName(strictyaml.TokenOf(fields["attribute"].Value), fields["attribute"].Path, name)
+	r.adviseName(fields["attribute"].Value, fields["attribute"].Path, name)
 	return Cost{Attribute: name, Required: required}
 }
 
@@ -82,7 +80,7 @@ func (r *reader) block(f *strictyaml.Field) time.Duration {
 	before := len(r.Problems)
 	d := r.duration(f, 0)
 	if f != nil && !strictyaml.Blank(f.Value) && (d < bucket.MinPeriod || d > bucket.MaxPeriod) && len(r.Problems) == before {
-		r.Report(f.Value.GetToken(), f.Path, "%v is not in 1ms to 366d", d)
+		r.Report(f.Value, f.Path, "%v is not in 1ms to 366d", d)
 	}
 	return d
 }
@@ -101,13 +99,13 @@ func (r *reader) firstHit(n *bucket.Limit, anchor, zone *strictyaml.Field) bool 
 	if anchor == nil {
 		return false
 	}
-	if _, isWord := anchor.Value.(*ast.StringNode); !isWord || strictyaml.Blank(anchor.Value) {
+	if !anchor.Value.Is(strictyaml.String) || strictyaml.Blank(anchor.Value) {
 		return false
 	}
 	r.word(anchor, []string{firstHitWord}, 0)
 	n.FirstHit = true
 	if _, zoned := r.TextOf(zone); zoned {
-		r.Report(zone.Value.GetToken(), zone.Path, "a window that begins with the first hit follows no calendar: remove the zone")
+		r.Report(zone.Value, zone.Path, "a window that begins with the first hit follows no calendar: remove the zone")
 	}
 	return true
 }
@@ -132,7 +130,7 @@ func (r *reader) anchor(n *bucket.Limit, f *strictyaml.Field) {
 	a := fields[want]
 	switch {
 	case a == nil && len(fields) == 0:
-		r.Report(strictyaml.TokenOf(f.Value), f.Path, "empty: write {%s: …}, or remove it", want)
+		r.Report(f.Value, f.Path, "empty: write {%s: …}, or remove it", want)
 	case a == nil || strictyaml.Blank(a.Value):
 	case n.Calendar == bucket.Month:
 		n.Anchor = int32(r.Integer(a, 1, 31, 1) - 1)
@@ -142,7 +140,7 @@ func (r *reader) anchor(n *bucket.Limit, f *strictyaml.Field) {
 		if s, ok := r.TextOf(a); ok {
 			at, err := time.Parse("15:04", s)
 			if err != nil {
-				r.Report(a.Value.GetToken(), a.Path, "%s is not a time of day: write it as \"03:00\"", strictyaml.Clip(s))
+				r.Report(a.Value, a.Path, "%s is not a time of day: write it as \"03:00\"", strictyaml.Clip(s))
 				return
 			}
 			n.Anchor = int32(at.Hour()*60 + at.Minute())

@@ -7,8 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/goccy/go-yaml/ast"
-
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/policy/strictyaml"
 )
@@ -47,9 +45,9 @@ func (r *reader) meter(p *Policy, f *strictyaml.Field) *Meter {
 		return nil
 	}
 	var fields map[string]*strictyaml.Field
-	if on, isBool := f.Value.(*ast.BoolNode); !isBool {
+	if on := f.Value; !on.Is(strictyaml.Bool) {
 		fields = r.Known(f.Value, f.Path, "want true, or fields such as {notify: [80%]}", []string{"days", "months", "zone", "notify"}, nil)
-	} else if !on.Value {
+	} else if !on.IsTrue() {
 		return nil
 	}
 	if !slices.ContainsFunc(p.Limits, func(l Limit) bool { return l.Numbers.Algorithm != bucket.Concurrency }) {
@@ -70,9 +68,9 @@ func (r *reader) meter(p *Policy, f *strictyaml.Field) *Meter {
 
 // notices reads the shares of a quota at which receivers are told.
 func (r *reader) notices(p *Policy, m *Meter, f *strictyaml.Field) {
-	values := []ast.Node{f.Value}
-	if all, ok := f.Value.(*ast.SequenceNode); ok {
-		values = all.Values
+	values := []*strictyaml.Node{f.Value}
+	if all := f.Value; all.Is(strictyaml.List) {
+		values = all.Items
 	}
 	if len(values) > len(m.Notices) {
 		r.Report(f.Key, f.Path, "%d shares are too many: give at most %d", len(values), len(m.Notices))
@@ -87,12 +85,12 @@ func (r *reader) notices(p *Policy, m *Meter, f *strictyaml.Field) {
 }
 
 // percent reads a share in whole percent.
-func (r *reader) percent(n ast.Node, path string) uint8 {
-	at := strictyaml.TokenOf(n)
-	digits, isPercent := strings.CutSuffix(at.Value, "%")
+func (r *reader) percent(n *strictyaml.Node, path string) uint8 {
+	at := n
+	digits, isPercent := strings.CutSuffix(at.Text, "%")
 	share, err := strconv.Atoi(strings.TrimSpace(digits))
 	if !isPercent || err != nil || share < 1 || share > 100 {
-		r.Report(at, path, "%s is not a share: write one from 1%% to 100%%", strictyaml.Clip(at.Value))
+		r.Report(at, path, "%s is not a share: write one from 1%% to 100%%", strictyaml.Clip(at.Text))
 	}
 	return uint8(share)
 }

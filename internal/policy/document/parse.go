@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/goccy/go-yaml/ast"
-
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/adapt/loop"
 	"github.com/weir-io/weir/internal/base/bounds"
@@ -77,7 +75,7 @@ func Parse(file string, text []byte) (*Document, error) {
 }
 
 // parse reads the document of a text that begins on a line of its file. A document that is valid only
-// if names end at colons without a blank is read so, with a warning.
+// in the legacy reading (see [strictyaml.Loader]) is read so, with a warning.
 func parse(file string, text []byte, firstLine int) (*Document, Problems) {
 	return parseAs(file, text, firstLine, false)
 }
@@ -87,11 +85,11 @@ func parseAs(file string, text []byte, firstLine int, change bool) (*Document, P
 	r := newReader(file)
 	r.change = change
 	d, problems := r.document(text, firstLine)
-	if len(problems) == 0 || r.Joined == nil {
+	if len(problems) == 0 || r.Ambiguous() == nil {
 		return d, problems
 	}
 	again := newReader(file)
-	again.CutAtColons, again.warnings, again.change = true, Problems{*r.Joined}, change
+	again.Legacy, again.warnings, again.change = true, Problems{*r.Ambiguous()}, change
 	if cut, others := again.document(text, firstLine); len(others) == 0 {
 		return cut, nil
 	}
@@ -166,12 +164,12 @@ func (r *reader) root(d *Document, rest *strictyaml.Piece, listed bool) {
 	case f == nil:
 		r.Report(nil, "policies", "missing: write the policies of the domain, or \"policies: []\" for none")
 	case !strictyaml.Blank(f.Value):
-		list, ok := f.Value.(*ast.SequenceNode)
-		if !ok {
-			r.Report(strictyaml.TokenOf(f.Value), f.Path, "want a list of policies, not %s: begin each with a dash", strictyaml.KindOf(f.Value))
+		list := f.Value
+		if !list.Is(strictyaml.List) {
+			r.Report(f.Value, f.Path, "want a list of policies, not %s: begin each with a dash", strictyaml.KindOf(f.Value))
 			return
 		}
-		for i, v := range list.Values {
+		for i, v := range list.Items {
 			r.policy(d, v, fmt.Sprintf("policies[%d]", i))
 		}
 	}
@@ -179,7 +177,7 @@ func (r *reader) root(d *Document, rest *strictyaml.Piece, listed bool) {
 
 // listedFields reads the document's own fields. If listed is set, the policies were cut
 // out of the text, and their blank field is no problem.
-func (r *reader) listedFields(n ast.Node, listed bool) map[string]*strictyaml.Field {
+func (r *reader) listedFields(n *strictyaml.Node, listed bool) map[string]*strictyaml.Field {
 	before := len(r.Problems)
 	fields := r.Known(n, "", "want the fields of a document, as \"domain: NAME\"", documentFields, laterInDocument)
 	if listed {
@@ -198,28 +196,25 @@ func (r *reader) domain(f *strictyaml.Field) (string, bool) {
 		return "", false
 	}
 	if s != Global && !bounds.IsName(s) {
-		r.Report(f.Value.GetToken(), f.Path, "%s is not a domain: %s, or \"*\" for all", strictyaml.Clip(s), bounds.NameRule)
+		r.Report(f.Value, f.Path, "%s is not a domain: %s, or \"*\" for all", strictyaml.Clip(s), bounds.NameRule)
 		return "", false
 	}
 	return s, true
 }
 
 // policy reads one policy into d.
-func (r *reader) policy(d *Document, n ast.Node, path string) {
+func (r *reader) policy(d *Document, n *strictyaml.Node, path string) {
 	if strictyaml.Blank(n) {
-		r.Report(strictyaml.TokenOf(n), path, "blank: write a policy or remove the dash")
+		r.Report(n, path, "blank: write a policy or remove the dash")
 		return
 	}
 	fields := r.Known(n, path, "want the fields of a policy, as \"name: NAME\"", policyFields, laterInPolicy)
 	if len(fields) == 0 {
 		return
 	}
-	p := Policy{}
-	if tk := strictyaml.TokenOf(n); tk != nil {
-		p.Line, p.Column = r.Line(tk), tk.Position.Column
-	}
+	p := Policy{Line: n.Line, Column: n.Column}
 	if fields["name"] == nil {
-		r.Report(strictyaml.TokenOf(n), path+".name", "missing: every policy has a name")
+		r.Report(n, path+".name", "missing: every policy has a name")
 	}
 	p.Name = r.NameOf(fields["name"], "")
 	p.ID = r.NameOf(fields["id"], p.Name)
@@ -237,19 +232,19 @@ func (r *reader) policy(d *Document, n ast.Node, path string) {
 	p.Labels = r.labels(fields["labels"])
 	p.Response = r.response(fields["response"])
 	if f := fields["key"]; f == nil {
-		r.Report(strictyaml.TokenOf(n), path+".key", "missing: name the attributes that get a bucket each, as [client], or [] for one bucket for all")
+		r.Report(n, path+".key", "missing: name the attributes that get a bucket each, as [client], or [] for one bucket for all")
 	} else if !strictyaml.Blank(f.Value) {
 		p.Key = r.key(f, p.Routes != nil)
 	}
 	if f := fields["limits"]; f == nil {
-		r.Report(strictyaml.TokenOf(n), path+".limits", "missing: write at least one limit, or \"limits: unlimited\"")
+		r.Report(n, path+".limits", "missing: write at least one limit, or \"limits: unlimited\"")
 	} else if !strictyaml.Blank(f.Value) {
 		before := len(r.Problems)
 		if r.limits(&p, f); len(r.Problems) == before {
 			r.adviseForestalled(&p, f)
 		}
 	}
-	r.adviseAttributes(strictyaml.TokenOf(n), path, &p)
+	r.adviseAttributes(n, path, &p)
 	p.Adapt = r.adapt(&p, fields["adapt"])
 	p.LeaveFree = r.leaveFree(fields["leave_free"])
 	p.Meter = r.meter(&p, fields["meter"])
@@ -293,9 +288,9 @@ func (r *reader) faultModes(p *Policy, fields map[string]*strictyaml.Field) {
 	p.FailMode = bucket.FailMode(r.word(fields["fail_mode"], failModeNames[:], int(fail)))
 	p.ColdStart = bucket.ColdStart(r.word(fields["cold_start"], coldStartNames[:], int(bucket.ColdFresh)))
 	if f := fields["fail_mode"]; strict && p.FailMode != fail {
-		r.Report(strictyaml.TokenOf(f.Value), f.Path, "partition_mode strict admits nothing without the owner: write fail_mode closed, or partition_mode balanced")
+		r.Report(f.Value, f.Path, "partition_mode strict admits nothing without the owner: write fail_mode closed, or partition_mode balanced")
 	}
 	if f := fields["cold_start"]; strict && p.ColdStart == bucket.ColdHalf {
-		r.Report(strictyaml.TokenOf(f.Value), f.Path, "partition_mode strict treats lost counts as used up: write cold_start empty, leave it out, or write partition_mode balanced")
+		r.Report(f.Value, f.Path, "partition_mode strict treats lost counts as used up: write cold_start empty, leave it out, or write partition_mode balanced")
 	}
 }

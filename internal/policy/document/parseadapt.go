@@ -72,8 +72,8 @@ func (r *reader) percentage(f *strictyaml.Field, low, high, def float64) float64
 	if f == nil || strictyaml.Blank(f.Value) {
 		return def / 100
 	}
-	at := strictyaml.TokenOf(f.Value)
-	number, ok := strings.CutSuffix(at.Value, "%")
+	at := f.Value
+	number, ok := strings.CutSuffix(at.Text, "%")
 	if n, err := strconv.ParseFloat(number, 64); ok && err == nil && n >= low && n <= high {
 		return n / 100
 	}

@@ -6,9 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/goccy/go-yaml/ast"
-	"github.com/goccy/go-yaml/token"
-
 	"github.com/weir-io/weir/internal/attribute/httpattr"
 	"github.com/weir-io/weir/internal/attribute/reserved"
 	"github.com/weir-io/weir/internal/attribute/route"
@@ -57,16 +54,16 @@ func (k *KeyPart) Spell(value string) string {
 
 // key reads the attributes of a key, sorted by name. routed is set if the policy has routes.
 func (r *reader) key(f *strictyaml.Field, routed bool) []KeyPart {
-	list, ok := f.Value.(*ast.SequenceNode)
-	if !ok {
-		r.Report(strictyaml.TokenOf(f.Value), f.Path, "want a list of attribute names, not %s: write [client]", strictyaml.KindOf(f.Value))
+	list := f.Value
+	if !list.Is(strictyaml.List) {
+		r.Report(f.Value, f.Path, "want a list of attribute names, not %s: write [client]", strictyaml.KindOf(f.Value))
 		return nil
 	}
 	var parts []KeyPart
-	for i, v := range list.Values {
+	for i, v := range list.Items {
 		path := fmt.Sprintf("%s[%d]", f.Path, i)
 		if strictyaml.Blank(v) {
-			r.Report(strictyaml.TokenOf(v), path, "blank: name an attribute or remove it")
+			r.Report(v, path, "blank: name an attribute or remove it")
 			continue
 		}
 		part, ok := r.keyPart(v, path, routed)
@@ -75,7 +72,7 @@ func (r *reader) key(f *strictyaml.Field, routed bool) []KeyPart {
 		}
 		part.Folded = routed && part.Attribute == httpattr.NamePath
 		if slices.ContainsFunc(parts, func(o KeyPart) bool { return o.Attribute == part.Attribute }) {
-			r.Report(strictyaml.TokenOf(v), path, "repeated: %q is in the key already; keep one", part.Attribute)
+			r.Report(v, path, "repeated: %q is in the key already; keep one", part.Attribute)
 			continue
 		}
 		parts = append(parts, part)
@@ -85,13 +82,13 @@ func (r *reader) key(f *strictyaml.Field, routed bool) []KeyPart {
 }
 
 // keyPart reads one attribute of a key: a name, or {NAME: STEPS}.
-func (r *reader) keyPart(n ast.Node, path string, routed bool) (part KeyPart, ok bool) {
+func (r *reader) keyPart(n *strictyaml.Node, path string, routed bool) (part KeyPart, ok bool) {
 	at := n
-	if _, mapping := strictyaml.EntriesOf(n); mapping {
+	if n.Is(strictyaml.Mapping) {
 		fields := r.Fields(n, path, "want an attribute")
 		if len(fields) != 1 {
 			if len(fields) > 1 {
-				r.Report(strictyaml.TokenOf(n), path, "%d attributes: write each by itself, as [{user: lower}, {path: template}]", len(fields))
+				r.Report(n, path, "%d attributes: write each by itself, as [{user: lower}, {path: template}]", len(fields))
 			}
 			return part, false
 		}
@@ -101,9 +98,9 @@ func (r *reader) keyPart(n ast.Node, path string, routed bool) (part KeyPart, ok
 			r.Report(f.Key, f.Path, "blank: say how values are normalised (%s), or write the name alone", canon.Words)
 			return part, false
 		}
-		steps := []ast.Node{f.Value}
-		if list, ok := f.Value.(*ast.SequenceNode); ok {
-			steps = list.Values
+		steps := []*strictyaml.Node{f.Value}
+		if list := f.Value; list.Is(strictyaml.List) {
+			steps = list.Items
 		}
 		for _, step := range steps {
 			r.respell(step, f.Path, strings.ToLower)
@@ -116,7 +113,7 @@ func (r *reader) keyPart(n ast.Node, path string, routed bool) (part KeyPart, ok
 		}
 		var err error
 		if part.Canon, err = canon.Parse(words, f.Name == ClientIP, r.templatesOf(f.Name, routed)); err != nil {
-			r.Report(strictyaml.TokenOf(f.Value), f.Path, "%v", err)
+			r.Report(f.Value, f.Path, "%v", err)
 			return part, false
 		}
 	} else if part.Attribute, ok = r.Text(n, path); !ok {
@@ -124,13 +121,13 @@ func (r *reader) keyPart(n ast.Node, path string, routed bool) (part KeyPart, ok
 	}
 	switch {
 	case !bounds.IsName(part.Attribute):
-		r.Report(strictyaml.TokenOf(at), path, "%s is not the name of an attribute: %s", strictyaml.Clip(part.Attribute), bounds.NameRule)
-	case r.Joined != nil && r.endsInStep(at):
-		r.Report(strictyaml.TokenOf(at), path,
+		r.Report(at, path, "%s is not the name of an attribute: %s", strictyaml.Clip(part.Attribute), bounds.NameRule)
+	case r.Ambiguous() != nil && r.endsInStep(at):
+		r.Report(at, path,
 			"%s may be a name, or a name and a step: quote it, or put a space after the colon",
 			strictyaml.Clip(part.Attribute))
 	default:
-		r.adviseName(strictyaml.TokenOf(at), path, part.Attribute)
+		r.adviseName(at, path, part.Attribute)
 		return part, true
 	}
 	return part, false
@@ -149,10 +146,10 @@ func (r *reader) templatesOf(attribute string, routed bool) *canon.Templates {
 }
 
 // endsInStep reports whether a text without quotes also reads as an attribute and a step, as user:lower.
-func (r *reader) endsInStep(n ast.Node) bool {
-	name, step, _ := strings.Cut(n.GetToken().Value, ":")
+func (r *reader) endsInStep(n *strictyaml.Node) bool {
+	name, step, _ := strings.Cut(n.Text, ":")
 	_, err := canon.Parse([]string{step}, name == ClientIP, r.templates[name])
-	return err == nil && n.GetToken().Type == token.StringType
+	return err == nil && !n.Quoted
 }
 
 // clients reads the attribute whose value names a client's record.
@@ -162,12 +159,12 @@ func (r *reader) clients(f *strictyaml.Field) string {
 	}
 	fields := r.Known(f.Value, f.Path, "want an attribute, as {attribute: api_key}", []string{"attribute"}, nil)
 	if fields["attribute"] == nil {
-		r.Report(strictyaml.TokenOf(f.Value), f.Path+".attribute", "missing: name the attribute whose value is a client's id")
+		r.Report(f.Value, f.Path+".attribute", "missing: name the attribute whose value is a client's id")
 		return ""
 	}
 	name := r.NameOf(fields["attribute"], "")
 	if reserved.OfClient(name) {
-		r.warn(strictyaml.TokenOf(fields["attribute"].Value), f.Path+".attribute",
+		r.warn(fields["attribute"].Value, f.Path+".attribute",
 			"%s comes from a client's record, so no record is found by it: name an attribute that requests send",
 			strictyaml.Clip(name))
 	}
@@ -192,16 +189,16 @@ func (r *reader) readTemplates(f *strictyaml.Field) {
 			r.Report(a.Key, a.Path, "blank: give it templates or remove it")
 			continue
 		}
-		list, ok := a.Value.(*ast.SequenceNode)
-		if !ok || len(list.Values) == 0 {
-			r.Report(strictyaml.TokenOf(a.Value), a.Path, "want a list of templates, as [\"/v1/orders/{id}\", \"/v1/search/**\"]")
+		list := a.Value
+		if !list.Is(strictyaml.List) || len(list.Items) == 0 {
+			r.Report(a.Value, a.Path, "want a list of templates, as [\"/v1/orders/{id}\", \"/v1/search/**\"]")
 			continue
 		}
 		t := &canon.Templates{}
-		for i, n := range list.Values {
+		for i, n := range list.Items {
 			path := fmt.Sprintf("%s[%d]", a.Path, i)
 			if strictyaml.Blank(n) {
-				r.Report(strictyaml.TokenOf(n), path, "blank: write a template or remove it")
+				r.Report(n, path, "blank: write a template or remove it")
 				continue
 			}
 			s, ok := r.Text(n, path)
@@ -209,18 +206,18 @@ func (r *reader) readTemplates(f *strictyaml.Field) {
 				continue
 			}
 			if len(s) > bounds.MaxValue {
-				r.Report(n.GetToken(), path, "%d bytes: a template has at most %d", len(s), bounds.MaxValue)
+				r.Report(n, path, "%d bytes: a template has at most %d", len(s), bounds.MaxValue)
 				continue
 			}
 			if err := t.Add(s); err != nil {
-				r.Report(n.GetToken(), path, "%v", err)
+				r.Report(n, path, "%v", err)
 				continue
 			}
 			if a.Name != httpattr.NamePath {
 				continue
 			}
 			if why := route.AdviseTemplate(s); why != "" {
-				r.warn(n.GetToken(), path, "%s", why)
+				r.warn(n, path, "%s", why)
 			}
 		}
 		r.templates[a.Name] = t

@@ -42,7 +42,7 @@ func (r *reader) labels(f *strictyaml.Field) []Label {
 			continue
 		}
 		if len(s) > maxLabelBytes || !utf8.ValidString(s) {
-			r.Report(l.Value.GetToken(), l.Path, "%d bytes: a label is a string of at most %d", len(s), maxLabelBytes)
+			r.Report(l.Value, l.Path, "%d bytes: a label is a string of at most %d", len(s), maxLabelBytes)
 			continue
 		}
 		labels = append(labels, Label{l.Name, s})

@@ -6,8 +6,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/goccy/go-yaml/ast"
-
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/file/filetext"
 	"github.com/weir-io/weir/internal/policy/strictyaml"
@@ -22,40 +20,40 @@ var algorithms = []string{"", bucket.TokenBucket.String(), bucket.LeakyBucket.St
 // limits reads the limits of a policy.
 func (r *reader) limits(p *Policy, f *strictyaml.Field) {
 	r.foldWord(f, unlimited)
-	if s, ok := f.Value.(*ast.StringNode); ok {
-		if p.Unlimited = s.Value == unlimited; !p.Unlimited {
-			r.Report(s.Token, f.Path, "%s: write a list of limits, or the word unlimited", strictyaml.Clip(s.Value))
+	if s := f.Value; s.Is(strictyaml.String) {
+		if p.Unlimited = s.Text == unlimited; !p.Unlimited {
+			r.Report(s, f.Path, "%s: write a list of limits, or the word unlimited", strictyaml.Clip(s.Text))
 		}
 		return
 	}
-	list, ok := f.Value.(*ast.SequenceNode)
-	if !ok {
-		r.Report(strictyaml.TokenOf(f.Value), f.Path, "want a list of limits, not %s: begin each with a dash", strictyaml.KindOf(f.Value))
+	list := f.Value
+	if !list.Is(strictyaml.List) {
+		r.Report(f.Value, f.Path, "want a list of limits, not %s: begin each with a dash", strictyaml.KindOf(f.Value))
 		return
 	}
-	if len(list.Values) == 0 {
+	if len(list.Items) == 0 {
 		r.Report(f.Key, f.Path, "no limit: write at least one, or \"limits: unlimited\", or a rate of 0/s to deny")
 	}
-	if len(list.Values) > maxLimits {
-		r.Report(f.Key, f.Path, "%d limits: a policy has at most %d", len(list.Values), maxLimits)
+	if len(list.Items) > maxLimits {
+		r.Report(f.Key, f.Path, "%d limits: a policy has at most %d", len(list.Items), maxLimits)
 		return
 	}
-	for i, v := range list.Values {
+	for i, v := range list.Items {
 		path := fmt.Sprintf("%s[%d]", f.Path, i)
 		if strictyaml.Blank(v) {
-			r.Report(strictyaml.TokenOf(v), path, "blank: write a limit or remove the dash")
+			r.Report(v, path, "blank: write a limit or remove the dash")
 			continue
 		}
 		l := r.limit(v, path, strconv.Itoa(i+1))
 		if slices.ContainsFunc(p.Limits, func(o Limit) bool { return o.Name == l.Name }) {
-			r.Report(strictyaml.TokenOf(v), path+".name", "repeated: the policy has a limit %q already; names of limits are unique in a policy", l.Name)
+			r.Report(v, path+".name", "repeated: the policy has a limit %q already; names of limits are unique in a policy", l.Name)
 		}
 		p.Limits = append(p.Limits, l)
 	}
 }
 
 // limit reads one limit.
-func (r *reader) limit(n ast.Node, path, place string) Limit {
+func (r *reader) limit(n *strictyaml.Node, path, place string) Limit {
 	fields := r.Known(n, path, "want the fields of a limit, as \"rate: 100/s\"", allLimitFields, nil)
 	l := Limit{Name: r.NameOf(fields["name"], place)}
 	named := fields["algorithm"]
@@ -65,7 +63,7 @@ func (r *reader) limit(n ast.Node, path, place string) Limit {
 	case fields["rate"] != nil:
 		l.Numbers.Algorithm = defaultAlgorithm(fields)
 	default:
-		r.Report(strictyaml.TokenOf(n), path+".algorithm", "missing: write a rate, as rate: 100/m, or algorithm: concurrency with permits")
+		r.Report(n, path+".algorithm", "missing: write a rate, as rate: 100/m, or algorithm: concurrency with permits")
 	}
 	if l.Numbers.Algorithm == 0 {
 		return l
@@ -95,7 +93,7 @@ func (r *reader) limit(n ast.Node, path, place string) Limit {
 	r.foldWord(fields["cost"], "hits")
 	l.Cost = r.cost(fields["cost"])
 	if fields[main] == nil {
-		r.Report(strictyaml.TokenOf(n), path+"."+main, "missing: %s needs it", l.Numbers.Algorithm)
+		r.Report(n, path+"."+main, "missing: %s needs it", l.Numbers.Algorithm)
 		return l
 	}
 	if len(r.Problems) > before || strictyaml.Blank(fields[main].Value) {
@@ -106,7 +104,7 @@ func (r *reader) limit(n ast.Node, path, place string) Limit {
 		if b := fields["burst"]; b != nil && l.Numbers.Period >= bucket.MinPeriod && l.Numbers.Period <= bucket.MaxPeriod {
 			at = b
 		}
-		r.Report(at.Value.GetToken(), at.Path, "%v", err)
+		r.Report(at.Value, at.Path, "%v", err)
 	}
 	return l
 }
@@ -116,15 +114,15 @@ func (r *reader) concurrency(l *bucket.Limit, fields map[string]*strictyaml.Fiel
 	l.Count = r.Integer(fields["permits"], 0, bucket.MaxHeld, 0)
 	l.TTL = r.duration(fields["ttl"], time.Minute)
 	if f := fields["ttl"]; f != nil && (l.TTL < bucket.MinPeriod || l.TTL > bucket.MaxPeriod) {
-		r.Report(f.Value.GetToken(), f.Path, "%v is not in 1ms to 366d", l.TTL)
+		r.Report(f.Value, f.Path, "%v is not in 1ms to 366d", l.TTL)
 	}
 }
 
 // duration reads a duration; def if the field is absent.
 func (r *reader) duration(f *strictyaml.Field, def time.Duration) time.Duration {
 	if f != nil {
-		if n, ok := f.Value.(*ast.IntegerNode); ok {
-			r.Report(n.Token, f.Path, "%s is not a duration: add a unit, as in %ss", n.Token.Value, n.Token.Value)
+		if n := f.Value; n.Is(strictyaml.Integer) {
+			r.Report(n, f.Path, "%s is not a duration: add a unit, as in %ss", n.Text, n.Text)
 			return def
 		}
 		r.respell(f.Value, f.Path, filetext.Units)
@@ -135,7 +133,7 @@ func (r *reader) duration(f *strictyaml.Field, def time.Duration) time.Duration 
 	}
 	d, err := ParseDuration(s)
 	if err != nil {
-		r.Report(f.Value.GetToken(), f.Path, "%v", err)
+		r.Report(f.Value, f.Path, "%v", err)
 		return def
 	}
 	return d
@@ -147,8 +145,8 @@ func (r *reader) rate(l *Limit, fields map[string]*strictyaml.Field) {
 	if f == nil || strictyaml.Blank(f.Value) {
 		return
 	}
-	if n, ok := f.Value.(*ast.IntegerNode); ok {
-		r.Report(n.Token, f.Path, "%s is not a rate: add a period, as in %s/s", n.Token.Value, n.Token.Value)
+	if n := f.Value; n.Is(strictyaml.Integer) {
+		r.Report(n, f.Path, "%s is not a rate: add a period, as in %s/s", n.Text, n.Text)
 		return
 	}
 	r.respell(f.Value, f.Path, filetext.Units)
@@ -158,13 +156,13 @@ func (r *reader) rate(l *Limit, fields map[string]*strictyaml.Field) {
 	}
 	rate, err := parseRate(s)
 	if err != nil {
-		r.Report(f.Value.GetToken(), f.Path, "%v", err)
+		r.Report(f.Value, f.Path, "%v", err)
 		return
 	}
 	l.Rate = s
 	n := &l.Numbers
 	if rate.Calendar == bucket.Prepaid && (n.Algorithm != bucket.FixedWindow || fields["anchor"] != nil) {
-		r.Report(f.Value.GetToken(), f.Path, "a prepaid balance has no period: write algorithm fixed_window, and no anchor")
+		r.Report(f.Value, f.Path, "a prepaid balance has no period: write algorithm fixed_window, and no anchor")
 		return
 	}
 	n.Count, n.Period = rate.Count, rate.Period
@@ -184,9 +182,9 @@ func (r *reader) rate(l *Limit, fields map[string]*strictyaml.Field) {
 		n.MaxWait = r.duration(fields["max_wait"], -1)
 	}
 	if rate.Period == 0 && n.FirstHit {
-		r.Report(f.Value.GetToken(), f.Path, "a %s has no fixed length: anchor %s needs one, as 30d", rate.Calendar, firstHitWord)
+		r.Report(f.Value, f.Path, "a %s has no fixed length: anchor %s needs one, as 30d", rate.Calendar, firstHitWord)
 	} else if rate.Period == 0 && n.Calendar == 0 && rate.Calendar != 0 {
-		r.Report(f.Value.GetToken(), f.Path, "a %s has no fixed length: %s needs one, as 30d; only fixed_window follows the calendar", rate.Calendar, n.Algorithm)
+		r.Report(f.Value, f.Path, "a %s has no fixed length: %s needs one, as 30d; only fixed_window follows the calendar", rate.Calendar, n.Algorithm)
 	}
 }
 
@@ -195,6 +193,6 @@ func (r *reader) calendar(n *bucket.Limit, rate Rate, f *strictyaml.Field) {
 	if rate.Calendar != 0 {
 		n.Calendar, n.Period, n.Zone = rate.Calendar, 0, r.zone(f)
 	} else if _, zoned := r.TextOf(f); zoned {
-		r.Report(f.Value.GetToken(), f.Path, "a zone needs a calendar's period: minute, hour, day, week, month or year, as 100/day")
+		r.Report(f.Value, f.Path, "a zone needs a calendar's period: minute, hour, day, week, month or year, as 100/day")
 	}
 }

@@ -5,9 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
-
-	"github.com/goccy/go-yaml/ast"
 
 	"github.com/weir-io/weir/internal/attribute/httpattr"
 	"github.com/weir-io/weir/internal/base/bounds"
@@ -29,11 +26,11 @@ func (r *reader) match(f *strictyaml.Field) []Condition {
 			r.Report(c.Key, c.Path, "blank: give it a value, \"*\" for any, or remove it")
 			continue
 		}
-		if list, ok := c.Value.(*ast.SequenceNode); ok {
+		if list := c.Value; list.Is(strictyaml.List) {
 			conditions = append(conditions, r.list(c, list))
 			continue
 		}
-		if _, mapping := strictyaml.EntriesOf(c.Value); mapping {
+		if c.Value.Is(strictyaml.Mapping) {
 			if name, ok := r.namedList(&c); ok {
 				conditions = append(conditions, Condition{c.Name, pattern.InList(name)})
 			}
@@ -53,7 +50,7 @@ func (r *reader) namedList(c *strictyaml.Field) (name string, ok bool) {
 	f := fields["list"]
 	if f == nil || strictyaml.Blank(f.Value) {
 		if len(fields) == 0 {
-			r.Report(strictyaml.TokenOf(c.Value), c.Path, "want a value, a list of values, or {list: NAME}")
+			r.Report(c.Value, c.Path, "want a value, a list of values, or {list: NAME}")
 		}
 		return "", false
 	}
@@ -70,13 +67,13 @@ func (r *reader) condition(f strictyaml.Field, s string) Condition {
 }
 
 // list reads a condition that is a list.
-func (r *reader) list(f strictyaml.Field, list *ast.SequenceNode) Condition {
-	patterns := make([]pattern.Pattern, 0, len(list.Values))
-	seen := make(map[string]bool, len(list.Values))
-	for i, v := range list.Values {
+func (r *reader) list(f strictyaml.Field, list *strictyaml.Node) Condition {
+	patterns := make([]pattern.Pattern, 0, len(list.Items))
+	seen := make(map[string]bool, len(list.Items))
+	for i, v := range list.Items {
 		path := fmt.Sprintf("%s[%d]", f.Path, i)
 		if strictyaml.Blank(v) {
-			r.Report(strictyaml.TokenOf(v), path, "blank: give it a value or remove it")
+			r.Report(v, path, "blank: give it a value or remove it")
 			continue
 		}
 		s, ok := r.Text(v, path)
@@ -84,28 +81,28 @@ func (r *reader) list(f strictyaml.Field, list *ast.SequenceNode) Condition {
 			continue
 		}
 		if s == "*" {
-			r.Report(v.GetToken(), path, "a star in a list matches any value: write %s: \"*\" alone", f.Name)
+			r.Report(v, path, "a star in a list matches any value: write %s: \"*\" alone", f.Name)
 			continue
 		}
 		p := r.pattern(f, v, path, s)
 		if seen[p.Text] {
-			r.Report(v.GetToken(), path, "repeated: %s is in the list already; keep one", strictyaml.Clip(p.Text))
+			r.Report(v, path, "repeated: %s is in the list already; keep one", strictyaml.Clip(p.Text))
 			continue
 		}
 		seen[p.Text] = true
 		patterns = append(patterns, p)
 	}
-	if len(list.Values) == 0 {
+	if len(list.Items) == 0 {
 		r.Report(f.Key, f.Path, "an empty list matches nothing: give it a value or remove it")
 	}
 	return Condition{f.Name, pattern.AnyOf(patterns)}
 }
 
 // pattern reads one text that a value may fit.
-func (r *reader) pattern(f strictyaml.Field, n ast.Node, path, s string) pattern.Pattern {
+func (r *reader) pattern(f strictyaml.Field, n *strictyaml.Node, path, s string) pattern.Pattern {
 	p, err := pattern.Parse(s, f.Name == ClientIP)
 	if err != nil {
-		r.Report(n.GetToken(), path, "%v", err)
+		r.Report(n, path, "%v", err)
 		return p
 	}
 	switch f.Name {
@@ -141,35 +138,33 @@ func (r *reader) when(f *strictyaml.Field) *when.Condition {
 	if len(r.whens) >= maxWhens || r.whenBytes > maxWhenBytes {
 		if !r.manyWhens {
 			r.manyWhens = true
-			r.Report(f.Value.GetToken(), f.Path, "too many different conditions: a document has at most %d, of %d KiB together; put into match what it can say", maxWhens, maxWhenBytes>>10)
+			r.Report(f.Value, f.Path, "too many different conditions: a document has at most %d, of %d KiB together; put into match what it can say", maxWhens, maxWhenBytes>>10)
 		}
 		return nil
 	}
 	c, err := when.CompileShallow(s)
 	if errors.Is(err, when.ErrNested) {
-		if r.refuseChange(f.Value.GetToken(), f.Path, "%v", err); r.change {
+		if r.refuseChange(f.Value, f.Path, "%v", err); r.change {
 			return nil
 		}
 		c, err = when.Compile(s)
 	}
 	if err != nil {
-		at := *f.Value.GetToken()
-		if problem, ok := errors.AsType[*when.Error](err); ok && problem.Line == 1 && at.Position != nil {
-			position := *at.Position
-			position.Column += problem.Column - 1
-			if strings.HasPrefix(strings.TrimSpace(at.Origin), "'") || strings.HasPrefix(strings.TrimSpace(at.Origin), `"`) {
-				position.Column++
+		at := *f.Value
+		if problem, ok := errors.AsType[*when.Error](err); ok && problem.Line == 1 && at.From == 0 {
+			at.Column += problem.Column - 1
+			if at.Quoted {
+				at.Column++
 			}
-			at.Position = &position
 		}
 		r.Report(&at, f.Path, "%v", err)
 		return nil
 	}
 	if r.whenMemory += c.Size(); r.whenMemory > maxWhenMemory {
-		r.Report(f.Value.GetToken(), f.Path, "the conditions up to here need more than %d MiB of memory: use smaller counts of repetition in patterns", maxWhenMemory>>20)
+		r.Report(f.Value, f.Path, "the conditions up to here need more than %d MiB of memory: use smaller counts of repetition in patterns", maxWhenMemory>>20)
 	}
 	for _, name := range c.Names() {
-		r.adviseName(f.Value.GetToken(), f.Path, name)
+		r.adviseName(f.Value, f.Path, name)
 	}
 	r.adviseWhen(f, c)
 	r.whens[s] = c

@@ -59,7 +59,7 @@ func (r *reader) response(f *strictyaml.Field) *Response {
 	if t := fields["content_type"]; t != nil && answer.Body == "" {
 		r.Report(t.Key, t.Path, "there is no body that could be of a type: write body, or remove it")
 	} else if t != nil && !headerValue(answer.ContentType) {
-		r.Report(t.Value.GetToken(), t.Path, "%s is not a content type: write one as application/json", strictyaml.Clip(answer.ContentType))
+		r.Report(t.Value, t.Path, "%s is not a content type: write one as application/json", strictyaml.Clip(answer.ContentType))
 	}
 	if answer.Body != "" {
 		answer.ContentType = cmp.Or(answer.ContentType, "text/plain; charset=utf-8")
@@ -79,7 +79,7 @@ func (r *reader) response(f *strictyaml.Field) *Response {
 			case slices.Contains(ownHeaders, name):
 				r.Report(one.Key, one.Path, "servers set %s by themselves: remove it", name)
 			case !headerValue(value):
-				r.Report(one.Value.GetToken(), one.Path, "a header is one line of ASCII")
+				r.Report(one.Value, one.Path, "a header is one line of ASCII")
 			default:
 				size += len(name) + len(value)
 				answer.Headers = append(answer.Headers, Header{name, value})
@@ -95,7 +95,7 @@ func (r *reader) response(f *strictyaml.Field) *Response {
 		return nil
 	}
 	if len(fields) == 0 {
-		r.Report(strictyaml.TokenOf(f.Value), f.Path, "says nothing: write status, body or headers, or remove it")
+		r.Report(f.Value, f.Path, "says nothing: write status, body or headers, or remove it")
 		return nil
 	}
 	slices.SortFunc(answer.Headers, func(a, b Header) int { return cmp.Compare(a.Name, b.Name) })

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/goccy/go-yaml/ast"
-
 	"github.com/weir-io/weir/internal/attribute/httpattr"
 	"github.com/weir-io/weir/internal/attribute/route"
 	"github.com/weir-io/weir/internal/policy/pattern"
@@ -20,20 +18,20 @@ func (r *reader) routes(p *Policy, f *strictyaml.Field) {
 	if f == nil || strictyaml.Blank(f.Value) {
 		return
 	}
-	list, ok := f.Value.(*ast.SequenceNode)
-	if !ok || len(list.Values) == 0 || len(list.Values) > maxRoutes {
-		r.Report(strictyaml.TokenOf(f.Value), f.Path, `want a list of 1 to %d routes, as ["POST /login", "/v1/**"]`, maxRoutes)
+	list := f.Value
+	if !list.Is(strictyaml.List) || len(list.Items) == 0 || len(list.Items) > maxRoutes {
+		r.Report(f.Value, f.Path, `want a list of 1 to %d routes, as ["POST /login", "/v1/**"]`, maxRoutes)
 		return
 	}
 	seen := map[string]bool{}
-	for i, n := range list.Values {
+	for i, n := range list.Items {
 		path := fmt.Sprintf("%s[%d]", f.Path, i)
 		one, ok := r.route(n, path)
 		if !ok {
 			continue
 		}
 		if seen[one.String()] {
-			r.Report(n.GetToken(), path, "repeated: %s is in the list already; keep one", strictyaml.Clip(one.String()))
+			r.Report(n, path, "repeated: %s is in the list already; keep one", strictyaml.Clip(one.String()))
 		}
 		seen[one.String()], p.Routes = true, append(p.Routes, one)
 	}
@@ -45,9 +43,9 @@ func (r *reader) routes(p *Policy, f *strictyaml.Field) {
 }
 
 // route reads one route.
-func (r *reader) route(n ast.Node, path string) (route.Route, bool) {
+func (r *reader) route(n *strictyaml.Node, path string) (route.Route, bool) {
 	if strictyaml.Blank(n) {
-		r.Report(strictyaml.TokenOf(n), path, "blank: write a route or remove it")
+		r.Report(n, path, "blank: write a route or remove it")
 		return route.Route{}, false
 	}
 	text, ok := r.Text(n, path)
@@ -56,16 +54,16 @@ func (r *reader) route(n ast.Node, path string) (route.Route, bool) {
 	}
 	method, glob, err := route.Split(text)
 	if err != nil {
-		r.Report(n.GetToken(), path, "%s %v", strictyaml.Clip(text), err)
+		r.Report(n, path, "%s %v", strictyaml.Clip(text), err)
 		return route.Route{}, false
 	}
 	one, err := route.New(method, glob)
 	if err != nil {
-		r.Report(n.GetToken(), path, "%v", err)
+		r.Report(n, path, "%v", err)
 		return route.Route{}, false
 	}
 	if why := route.AdviseMethod(method, glob); why != "" {
-		r.warn(n.GetToken(), path, "%s", why)
+		r.warn(n, path, "%s", why)
 	}
 	r.adviseGlob(httpattr.NamePath, n, path, pattern.Pattern{Text: glob})
 	return one, true

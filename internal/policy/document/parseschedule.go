@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/goccy/go-yaml/ast"
-
 	"github.com/weir-io/weir/internal/file/filetext"
 	"github.com/weir-io/weir/internal/policy/schedule"
 	"github.com/weir-io/weir/internal/policy/strictyaml"
@@ -21,22 +19,22 @@ func (r *reader) schedules(f *strictyaml.Field) []*schedule.Schedule {
 	if f == nil || strictyaml.Blank(f.Value) {
 		return nil
 	}
-	list, ok := f.Value.(*ast.SequenceNode)
-	if !ok {
+	list := f.Value
+	if !list.Is(strictyaml.List) {
 		if s := r.schedule(f.Value, f.Path); s != nil {
 			return []*schedule.Schedule{s}
 		}
 		return nil
 	}
-	if len(list.Values) == 0 || len(list.Values) > maxSchedules {
-		r.Report(f.Key, f.Path, "%d schedules: write 1 to %d, or remove the field", len(list.Values), maxSchedules)
+	if len(list.Items) == 0 || len(list.Items) > maxSchedules {
+		r.Report(f.Key, f.Path, "%d schedules: write 1 to %d, or remove the field", len(list.Items), maxSchedules)
 		return nil
 	}
 	var all []*schedule.Schedule
-	for i, n := range list.Values {
+	for i, n := range list.Items {
 		path := fmt.Sprintf("%s[%d]", f.Path, i)
 		if strictyaml.Blank(n) {
-			r.Report(strictyaml.TokenOf(n), path, "blank: write a schedule or remove the dash")
+			r.Report(n, path, "blank: write a schedule or remove the dash")
 			continue
 		}
 		if s := r.schedule(n, path); s != nil {
@@ -47,7 +45,7 @@ func (r *reader) schedules(f *strictyaml.Field) []*schedule.Schedule {
 }
 
 // schedule reads one schedule; nil if something is wrong with it.
-func (r *reader) schedule(n ast.Node, path string) *schedule.Schedule {
+func (r *reader) schedule(n *strictyaml.Node, path string) *schedule.Schedule {
 	before := len(r.Problems)
 	fields := r.Known(n, path, "want the fields of a schedule, as {days: Mon-Fri, hours: \"09:00-18:00\"}", scheduleFields, nil)
 	s := &schedule.Schedule{Zone: r.zone(fields["zone"])}
@@ -59,11 +57,11 @@ func (r *reader) schedule(n ast.Node, path string) *schedule.Schedule {
 		return nil
 	}
 	if len(fields) == 0 || len(fields) == 1 && fields["zone"] != nil {
-		r.Report(strictyaml.TokenOf(n), path, "says no time: give it days, hours, dates, from or until, or remove it")
+		r.Report(n, path, "says no time: give it days, hours, dates, from or until, or remove it")
 		return nil
 	}
 	if err := s.Check(); err != nil {
-		r.Report(strictyaml.TokenOf(n), path, "%v", err)
+		r.Report(n, path, "%v", err)
 		return nil
 	}
 	return s
@@ -80,7 +78,7 @@ func (r *reader) instant(f *strictyaml.Field, zone *time.Location) int64 {
 	}
 	at, err := schedule.ParseInstant(s, zone)
 	if err != nil {
-		r.Report(f.Value.GetToken(), f.Path, "%v", err)
+		r.Report(f.Value, f.Path, "%v", err)
 	}
 	return at
 }
@@ -101,9 +99,9 @@ func each[T any](r *reader, f *strictyaml.Field, parse func(string) (T, error), 
 	if f == nil || strictyaml.Blank(f.Value) {
 		return
 	}
-	nodes, listed := []ast.Node{f.Value}, false
-	if list, ok := f.Value.(*ast.SequenceNode); ok {
-		nodes, listed = list.Values, true
+	nodes, listed := []*strictyaml.Node{f.Value}, false
+	if list := f.Value; list.Is(strictyaml.List) {
+		nodes, listed = list.Items, true
 		if len(nodes) == 0 || len(nodes) > maxSchedules {
 			r.Report(f.Key, f.Path, "%d entries: write 1 to %d, or remove the field", len(nodes), maxSchedules)
 			return
@@ -115,7 +113,7 @@ func each[T any](r *reader, f *strictyaml.Field, parse func(string) (T, error), 
 			path = fmt.Sprintf("%s[%d]", path, i)
 		}
 		if strictyaml.Blank(n) {
-			r.Report(strictyaml.TokenOf(n), path, "blank: give it a value or remove it")
+			r.Report(n, path, "blank: give it a value or remove it")
 			continue
 		}
 		s, ok := r.Text(n, path)
@@ -124,7 +122,7 @@ func each[T any](r *reader, f *strictyaml.Field, parse func(string) (T, error), 
 		}
 		v, err := parse(s)
 		if err != nil {
-			r.Report(n.GetToken(), path, "%v", err)
+			r.Report(n, path, "%v", err)
 			continue
 		}
 		add(v)

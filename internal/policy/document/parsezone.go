@@ -53,7 +53,7 @@ func (r *reader) zone(f *strictyaml.Field) *time.Location {
 	}
 	loc, ok := r.zones.find(name)
 	if !ok {
-		r.Report(f.Value.GetToken(), f.Path, "unknown time zone %s: write an IANA name, as Europe/Berlin", strictyaml.Clip(name))
+		r.Report(f.Value, f.Path, "unknown time zone %s: write an IANA name, as Europe/Berlin", strictyaml.Clip(name))
 		return time.UTC
 	}
 	return loc

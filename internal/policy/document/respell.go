@@ -4,21 +4,19 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/goccy/go-yaml/ast"
-
 	"github.com/weir-io/weir/internal/policy/strictyaml"
 )
 
 // respell replaces a text by its usual spelling. It leaves other values alone.
-func (r *reader) respell(n ast.Node, path string, usual func(string) string) {
-	text, ok := n.(*ast.StringNode)
-	if !ok {
+func (r *reader) respell(n *strictyaml.Node, path string, usual func(string) string) {
+	text := n
+	if !text.Is(strictyaml.String) {
 		return
 	}
-	if s := usual(text.Value); s != text.Value {
-		text.Value = s
+	if s := usual(text.Text); s != text.Text {
+		text.Text = s
 		if r.respelled == nil {
-			r.respelled = Problems{r.Problem(text.Token, path, "write %s", strictyaml.Clip(s))}
+			r.respelled = Problems{r.Problem(text, path, "write %s", strictyaml.Clip(s))}
 		}
 	}
 }

@@ -1,8 +1,6 @@
 package document
 
 import (
-	"github.com/goccy/go-yaml/ast"
-
 	"github.com/weir-io/weir/internal/policy/strictyaml"
 )
 
@@ -29,8 +27,8 @@ func (r *reader) respond(f *strictyaml.Field, empty bool) Respond {
 	if f == nil || strictyaml.Blank(f.Value) {
 		return 0
 	}
-	if _, ok := f.Value.(*ast.BoolNode); ok { // tools of YAML 1.1 turn off into false
-		r.Report(f.Value.GetToken(), f.Path, `want a word, not %s: write "off" in quotes, propose or apply`, f.Value.GetToken().Value)
+	if f.Value.Is(strictyaml.Bool) { // tools of YAML 1.1 turn off into false
+		r.Report(f.Value, f.Path, `want a word, not %s: write "off" in quotes, propose or apply`, f.Value.Text)
 		return 0
 	}
 	r.needsPolicy(f, empty)
@@ -62,7 +60,7 @@ func diffRespond(domain string, old, new *Document) []PlanEntry {
 	return []PlanEntry{{Domain: domain, Policy: WholeDocument, Action: Change, Changes: c}}
 }
 
-func emptyList(n ast.Node) bool {
-	list, ok := n.(*ast.SequenceNode)
-	return ok && len(list.Values) == 0
+func emptyList(n *strictyaml.Node) bool {
+	list := n
+	return list.Is(strictyaml.List) && len(list.Items) == 0
 }

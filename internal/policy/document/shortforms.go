@@ -3,8 +3,6 @@ package document
 import (
 	"slices"
 
-	"github.com/goccy/go-yaml/ast"
-
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/file/filetext"
 	"github.com/weir-io/weir/internal/policy/strictyaml"
@@ -18,8 +16,8 @@ func defaultAlgorithm(fields map[string]*strictyaml.Field) bucket.Algorithm {
 	if fields["burst"] != nil {
 		return bucket.TokenBucket
 	}
-	if text, ok := fields["rate"].Value.(*ast.StringNode); ok {
-		rate, err := parseRate(filetext.Units(text.Value))
+	if text := fields["rate"].Value; text.Is(strictyaml.String) {
+		rate, err := parseRate(filetext.Units(text.Text))
 		if err == nil && rate.Period == 0 && rate.Calendar != 0 {
 			return bucket.FixedWindow
 		}

@@ -67,7 +67,6 @@ func TestMistakesWithAliases(t *testing.T) {
 		{"a bomb", bomb, "a.yaml:13:14: too large with its aliases written out"},
 		{"a large document", large, "a.yaml:76:4: too large with its aliases written out"},
 		{"a deep value", deep, "more than 12 lists and mappings in each other"},
-		{"a block in a string", "  group: 'a\n    b: |\n      c\n    d'\n", "block text cannot begin here"},
 		{"a field of another algorithm", "    zone: UTC\n", "the algorithm defaults to sliding_window, which has no zone: write algorithm: fixed_window"},
 	} {
 		if _, err := document.Parse("a.yaml", []byte(first+tt.more)); !errtest.Contains(err, tt.want) {

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/goccy/go-yaml/token"
 	"golang.org/x/net/idna"
 	"golang.org/x/text/language"
 
@@ -143,7 +142,7 @@ func cleanPath(text string) string {
 }
 
 // adviseSpelling warns of a value or glob that weir does not produce for an attribute.
-func (r *reader) adviseSpelling(at *token.Token, path, attribute, text string, glob bool) {
+func (r *reader) adviseSpelling(at *strictyaml.Node, path, attribute, text string, glob bool) {
 	r.adviseMisfit(at, path, attribute, misfit(attribute, text, glob))
 }
 
@@ -226,7 +225,7 @@ func isNetwork(text string) bool {
 
 // adviseWhen warns of comparisons that cannot do what they seem to say.
 func (r *reader) adviseWhen(f *strictyaml.Field, c *when.Condition) {
-	at := f.Value.GetToken()
+	at := f.Value
 	if c.Never() {
 		r.warn(at, f.Path, "the policy never applies, since the condition is always false: to switch it off, write mode: off")
 	}
@@ -252,7 +251,7 @@ func (r *reader) adviseWhen(f *strictyaml.Field, c *when.Condition) {
 }
 
 // adviseAttributes warns of a policy that needs more attributes than a request may have.
-func (r *reader) adviseAttributes(at *token.Token, path string, p *Policy) {
+func (r *reader) adviseAttributes(at *strictyaml.Node, path string, p *Policy) {
 	if len(p.Match)+len(p.Key) <= bounds.MaxAttributes {
 		return
 	}

@@ -8,8 +8,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/goccy/go-yaml/ast"
-
 	"github.com/weir-io/weir/internal/attribute/reserved"
 	"github.com/weir-io/weir/internal/base/bounds"
 	"github.com/weir-io/weir/internal/policy/strictyaml"
@@ -85,10 +83,10 @@ func (r *reader) weights(f *strictyaml.Field) *Weights {
 		return nil
 	}
 	for _, term := range terms {
-		at := strictyaml.TokenOf(term.Value)
-		price, ok := ParseDecimal(strings.ReplaceAll(at.Value, "_", ""))
+		at := term.Value
+		price, ok := ParseDecimal(strings.ReplaceAll(at.Text, "_", ""))
 		if !ok || price == 0 {
-			r.Report(at, term.Path, "%s is not a weight: write a number from 0.000000001 to %d", strictyaml.Clip(at.Value), MaxCost)
+			r.Report(at, term.Path, "%s is not a weight: write a number from 0.000000001 to %d", strictyaml.Clip(at.Text), MaxCost)
 		}
 		if !bounds.IsName(term.Name) || reserved.Name(term.Name) {
 			r.Report(term.Key, term.Path, "a request cannot send %s: take an attribute that says what it costs", strictyaml.Clip(term.Name))
@@ -104,9 +102,8 @@ func (r *reader) boolean(f *strictyaml.Field) bool {
 	if f == nil || strictyaml.Blank(f.Value) {
 		return false
 	}
-	value, ok := f.Value.(*ast.BoolNode)
-	if !ok {
-		r.Report(strictyaml.TokenOf(f.Value), f.Path, "want true or false")
+	if !f.Value.Is(strictyaml.Bool) {
+		r.Report(f.Value, f.Path, "want true or false")
 	}
-	return ok && value.Value
+	return f.Value.IsTrue()
 }

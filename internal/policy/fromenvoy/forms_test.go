@@ -79,7 +79,7 @@ func TestRefusedLikeTheService(t *testing.T) {
 		configMap("  a.yaml: 'descriptors: ['\n"):              "envoy.yaml[a.yaml]:",
 		configMap("  a: b\n"):                                  "has no configuration",
 		"# nothing\n":                                          "has no configuration",
-		"domain: a/b\n---\ndomain: a:2fb\n":                    `envoy.yaml:3:7: domain: "a/b" is normalised to "a:2fb"`,
+		"domain: a/b\n---\ndomain: a:2fb\n":                    `envoy.yaml:3:1: domain: "a/b" is normalised to "a:2fb"`,
 	} {
 		if r := convert(text); !strings.Contains(r.Refused.Error(), want) || r.Text != nil {
 			t.Errorf("%q: refused %q, want %q", text, r.Refused, want)

@@ -5,11 +5,9 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strings"
 	"unicode/utf8"
 
-	"github.com/goccy/go-yaml/ast"
-	"github.com/goccy/go-yaml/token"
+	"go.yaml.in/yaml/v4"
 
 	"github.com/weir-io/weir/internal/file/filetext"
 	"github.com/weir-io/weir/internal/file/yamlfile"
@@ -74,25 +72,25 @@ type reader struct {
 	config  *config
 	file    string
 	line    int // of the file, with which the present document begins
-	anchors map[string]ast.Node
+	anchors map[string]*yaml.Node
 	left    int // values that may still be read
 }
 
 // read returns the documents of a file that are not empty.
 func (c *config) read(file string, text []byte) (documents []*value, bad *document.Problem) {
-	r := &reader{config: c, file: file, line: 1, anchors: map[string]ast.Node{}, left: maxValues}
+	r := &reader{config: c, file: file, line: 1, anchors: map[string]*yaml.Node{}, left: maxValues}
 	if text = decoded(text); !utf8.Valid(text) {
 		return nil, r.refuse(nil, "the file is not UTF-8: save it as UTF-8")
 	}
 	for line, piece := range strictyaml.SplitSeq(text) {
 		r.line = line
-		parsed, p := yamlfile.Parse(piece, yamlfile.Options{Depth: maxDepth, Repeats: true, KeepAliases: true})
+		parsed, p := yamlfile.Compose(piece, maxDepth)
 		if p != nil {
 			p.File, p.Line = file, line-1+p.Line
 			return nil, p
 		}
-		for _, d := range parsed.Docs {
-			v, bad := r.value(d.Body, 0)
+		for _, body := range parsed {
+			v, bad := r.value(body, 0)
 			if bad != nil {
 				return nil, bad
 			}
@@ -113,84 +111,74 @@ func decoded(text []byte) []byte {
 	return directive.ReplaceAll(text, nil)
 }
 
-func (r *reader) at(n ast.Node) document.Problem {
+func (r *reader) at(n *yaml.Node) document.Problem {
 	p := document.Problem{File: r.file, Line: r.line, Column: 1}
-	if n != nil && n.GetToken() != nil && n.GetToken().Position != nil {
-		p.Line, p.Column = r.line-1+n.GetToken().Position.Line, n.GetToken().Position.Column
+	if n != nil {
+		p.Line, p.Column = r.line-1+n.Line, n.Column
 	}
 	return p
 }
 
-func (r *reader) refuse(n ast.Node, format string, args ...any) *document.Problem {
+func (r *reader) refuse(n *yaml.Node, format string, args ...any) *document.Problem {
 	p := r.at(n)
 	p.Message = fmt.Sprintf(format, args...)
 	return &p
 }
 
-func (r *reader) value(n ast.Node, depth int) (*value, *document.Problem) {
+func (r *reader) value(n *yaml.Node, depth int) (*value, *document.Problem) {
 	if r.left--; r.left < 0 || depth > maxDepth {
 		return nil, r.refuse(n, "too large once its aliases are written out: a file has at most %d values, %d deep", maxValues, maxDepth)
 	}
+	if n.Anchor != "" {
+		r.anchors[n.Anchor] = n
+	}
 	v := &value{at: r.at(n), kind: scalar}
-	switch n := n.(type) {
-	case nil, *ast.NullNode:
-		v.kind = null
-	case *ast.MappingKeyNode: // ? key
-		return r.value(n.Value, depth+1)
-	case *ast.AnchorNode:
-		r.anchors[n.Name.String()] = n.Value
-		return r.value(n.Value, depth+1)
-	case *ast.AliasNode:
-		of, ok := r.anchors[n.Value.String()]
+	switch {
+	case n.Kind == yaml.AliasNode:
+		of, ok := r.anchors[n.Value]
 		if !ok {
-			return nil, r.refuse(n, "no anchor %q comes before", n.Value.String())
+			return nil, r.refuse(n, "no anchor %q comes before", n.Value)
 		}
 		return r.value(of, depth+1)
-	case *ast.SequenceNode:
+	case n.Kind == yaml.SequenceNode:
 		v.kind = sequence
-		for _, item := range n.Values {
+		for _, item := range n.Content {
 			one, bad := r.value(item, depth+1)
 			if bad != nil {
 				return nil, bad
 			}
 			v.list = append(v.list, one)
 		}
-	case *ast.MappingNode:
-		return r.mapping(v, n.Values, depth)
-	case *ast.MappingValueNode:
-		return r.mapping(v, []*ast.MappingValueNode{n}, depth)
-	case *ast.StringNode:
-		v.text, v.plain = n.Value, n.Token.Indicator != token.QuotedScalarIndicator
-	case *ast.LiteralNode:
-		v.text = n.Value.Value
-	case *ast.TagNode:
-		tagged, bad := r.value(n.Value, depth+1)
-		if bad == nil && n.Start.Value == "!!str" {
-			tagged.plain = false
-		}
-		return tagged, bad
+	case n.Kind == yaml.MappingNode:
+		return r.mapping(v, n, depth)
+	case n.Tag == "!!null":
+		v.kind = null
 	default:
-		v.text, v.plain = strings.TrimSpace(n.GetToken().Value), true
+		v.text, v.plain = n.Value, n.Style == 0 || (n.Style == yaml.TaggedStyle && n.Tag != "!!str")
 	}
 	return v, nil
 }
 
 // mapping reads the fields of a mapping as the service's YAML library does: in the order of the file,
 // each over those before it, also if a merge key brings it. In a list of merges the first is read last.
-func (r *reader) mapping(v *value, values []*ast.MappingValueNode, depth int) (*value, *document.Problem) {
+func (r *reader) mapping(v *value, n *yaml.Node, depth int) (*value, *document.Problem) {
 	v.kind = mapping
+	if n.Style&yaml.FlowStyle == 0 { // an anchor may stand before the first name
+		v.at = r.at(n.Content[0])
+	}
 	own := map[string]bool{}
-	for _, e := range values {
-		name, bad := r.key(e.Key, depth+1)
+	for pair := range slices.Chunk(n.Content, 2) {
+		key, merges := pair[0], pair[0].Tag == "!!merge"
+		name, bad := r.key(key, depth+1)
 		if bad != nil {
 			return nil, bad
 		}
-		one, bad := r.value(e.Value, depth+1)
+		one, bad := r.value(pair[1], depth+1)
 		if bad != nil {
 			return nil, bad
 		}
-		fields := []field{{name, r.at(e.Key), one}}
-		if e.Key.IsMergeKey() {
+		fields := []field{{name, r.at(key), one}}
+		if merges {
 			fields = one.fields
 			for _, m := range slices.Backward(one.list) {
 				fields = append(fields, m.fields...)
@@ -198,9 +186,9 @@ func (r *reader) mapping(v *value, values []*ast.MappingValueNode, depth int) (*
 		}
 		for _, f := range fields {
 			if own[f.name] {
-				r.config.note(r.at(e.Key), "", "%s is given again: the later value counts, as in the service", f.name)
+				r.config.note(r.at(key), "", "%s is given again: the later value counts, as in the service", f.name)
 			}
-			own[f.name] = own[f.name] || !e.Key.IsMergeKey()
+			own[f.name] = own[f.name] || !merges
 			v.set(f)
 		}
 	}
@@ -208,11 +196,9 @@ func (r *reader) mapping(v *value, values []*ast.MappingValueNode, depth int) (*
 }
 
 // key returns the name of a field, which may be explicit or have a tag, an anchor or an alias.
-func (r *reader) key(n ast.MapKeyNode, depth int) (string, *document.Problem) {
-	switch n.(type) {
-	case *ast.MappingKeyNode, *ast.TagNode, *ast.AnchorNode, *ast.AliasNode:
-	default:
-		return n.GetToken().Value, nil
+func (r *reader) key(n *yaml.Node, depth int) (string, *document.Problem) {
+	if n.Kind == yaml.ScalarNode && n.Anchor == "" {
+		return n.Value, nil
 	}
 	v, bad := r.value(n, depth)
 	if bad == nil && v.kind != scalar {

@@ -1,27 +1,21 @@
 package strictyaml
 
 import (
-	"cmp"
-	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
-	"github.com/goccy/go-yaml"
-	"github.com/goccy/go-yaml/ast"
-	"github.com/goccy/go-yaml/parser"
-	"github.com/goccy/go-yaml/token"
+	"go.yaml.in/yaml/v4"
 
 	"github.com/weir-io/weir/internal/base/bounds"
-	"github.com/weir-io/weir/internal/file/filetext"
-	"github.com/weir-io/weir/internal/file/yamlforms"
 )
 
 // Bounds of what is handed to the YAML parser.
 const (
 	maxPart  = 64 << 10 // bytes of one policy, or of all that is not in a list of policies
-	maxDepth = 12       // lists and mappings in each other on one line
-	maxBlank = 20       // blank values in one piece
+	maxDepth = 12       // lists and mappings in each other
 
 	// maxItems is more than a valid document has policies: each takes more than 20 bytes.
 	maxItems = bounds.MaxDocument / 20
@@ -33,8 +27,6 @@ type Piece struct {
 	lines []int // the line in the file of each line of text
 
 	policies []*Piece // that were cut out of this piece
-	repeats  []repeat
-	added    int // bytes that its aliases have added
 }
 
 func (p *Piece) add(line string, number int) {
@@ -44,9 +36,6 @@ func (p *Piece) add(line string, number int) {
 
 // line returns the line in the file of a line of the piece, both from 1.
 func (p *Piece) line(n int) int {
-	if from := p.repeated(n); from != nil {
-		n = from.alias.Position.Line
-	}
 	return p.lines[max(0, min(n, len(p.lines))-1)]
 }
 
@@ -58,7 +47,13 @@ func (r *Reader) Divide(text []byte, firstLine int) (rest *Piece, policies []*Pi
 	if guard(body, firstLine, r.ReportAt) {
 		return nil, nil, false
 	}
-	if rest, policies = divide(body, firstLine); len(rest.lines) == 0 {
+	rest, policies = divide(body, firstLine, "policies")
+	if rest.text.Len() > maxPart && len(policies) == 0 { // a smaller list stays whole, as in stored documents
+		if rest, policies = divide(body, firstLine, `"policies"`, `'policies'`); len(policies) > 0 {
+			r.loader.Newer = &Problem{Line: policies[0].line(1), Column: 1, Message: "write the name of this list, policies, without quotes"}
+		}
+	}
+	if len(rest.lines) == 0 {
 		rest.add("\n", 1)
 	}
 	if len(policies) > maxItems {
@@ -71,8 +66,8 @@ func (r *Reader) Divide(text []byte, firstLine int) (rest *Piece, policies []*Pi
 }
 
 // divide cuts a document into the list of its policies and all the rest, by the
-// indentation of the list. A list in flow style stays in the rest.
-func divide(text string, firstLine int) (rest *Piece, policies []*Piece) {
+// indentation of the list, whose name has one of the spellings. A list in flow style stays in the rest.
+func divide(text string, firstLine int, spellings ...string) (rest *Piece, policies []*Piece) {
 	rest = &Piece{}
 	var item *Piece
 	inside, indent := false, -1
@@ -88,7 +83,7 @@ func divide(text string, firstLine int) (rest *Piece, policies []*Piece) {
 		if inside {
 			entry := body == "-" || strings.HasPrefix(body, "- ")
 			switch {
-			case body == "" || body[0] == '#':
+			case isComment(body):
 				if item != nil {
 					item.add(line, number)
 				}
@@ -97,7 +92,8 @@ func divide(text string, firstLine int) (rest *Piece, policies []*Piece) {
 				indent = in
 				item = &Piece{}
 				policies = append(policies, item)
-				item.add(line[:in]+" "+line[in+1:], number)
+				value := strings.TrimLeft(line[in+1:], " \t") // tabs behind the dash must not become indentation
+				item.add(strings.Repeat(" ", len(line)-len(value))+value, number)
 				continue
 			case indent >= 0 && in > indent:
 				item.add(line, number)
@@ -106,7 +102,7 @@ func divide(text string, firstLine int) (rest *Piece, policies []*Piece) {
 			inside, item, indent = false, nil, -1
 		}
 		rest.add(line, number)
-		if name, after, ok := strings.Cut(body, ":"); ok && in == 0 && name == "policies" {
+		if name, after, ok := strings.Cut(body, ":"); ok && in == 0 && slices.Contains(spellings, name) {
 			after = strings.TrimLeft(after, " \t")
 			inside = after == "" || after[0] == '#'
 		}
@@ -158,8 +154,8 @@ func guard(text string, firstLine int, report func(line, column int, message str
 				break
 			}
 		}
-		if spaces := len(bare) - len(strings.TrimLeft(bare, " ")); spaces < len(bare) && bare[spaces] == '\t' && strings.TrimSpace(bare) != "" {
-			say(number, spaces+1, "the line is indented by a tab: use spaces")
+		if strings.HasPrefix(bare, "\t") && !isComment(bare) { // divide would take it for the end of the list
+			say(number, 1, "the line is indented by a tab: use spaces")
 		}
 		if strings.HasPrefix(bare, "%") {
 			say(number, 1, "YAML directives are not supported: remove the line")
@@ -169,162 +165,88 @@ func guard(text string, firstLine int, report func(line, column int, message str
 	return found
 }
 
-const misplacedBlock = "block text cannot begin here: put | or > right after a name and its colon, or quote the value on one line"
-
-// refused is what is said of YAML that documents do not use.
-var refused = map[token.Type]string{
-	token.AnchorType:        "this is not the name of a YAML anchor: quote a value that begins with &",
-	token.AliasType:         `this is not the name of a YAML alias; quote a value that is or begins with a star, as "*" or "*.example.com"`,
-	token.TagType:           "YAML tags are not supported: quote the value instead",
-	token.MappingKeyType:    `YAML complex keys are not supported: write "name: value", or quote a value that begins with ?`,
-	token.LiteralType:       misplacedBlock,
-	token.FoldedType:        misplacedBlock,
-	token.DirectiveType:     "YAML directives are not supported: quote a value that begins with %",
-	token.DocumentEndType:   "the document ends here: quote the value",
-	token.InvalidType:       "this is not valid YAML: quote the value",
-	token.BinaryIntegerType: "write the number in decimals, or quote it",
-	token.OctetIntegerType:  "write the number without leading zeros, or quote it",
-	token.HexIntegerType:    "write the number in decimals, or quote it",
-}
-
-// examine reports tokens that must not reach the parser, and whether anything was found.
-func examine(tokens token.Tokens, report func(line, column int, message string)) (found bool) {
-	say := func(tk *token.Token, message string) {
-		found = true
-		report(tk.Position.Line, tk.Position.Column, message)
-	}
-	var flows []token.Type // the flow mappings and lists around a token
-	blank, dashes, dashLine := 0, 0, 0
-	for _, tk := range tokens {
-		if (tk.Type == token.AnchorType || tk.Type == token.AliasType) && isNamed(tk) {
-			if tk.Type == token.AnchorType && isAnchor(afterAnchor(tk)) {
-				say(tk, "a value has at most one anchor: remove the others")
-				return true
-			}
-			continue
-		}
-		if message, ok := refused[tk.Type]; ok {
-			if tk.Type == token.InvalidType && tk.Error != "" {
-				message = tk.Error + ": quote the value"
-			}
-			say(tk, message)
-			continue
-		}
-		switch tk.Type {
-		case token.MappingStartType, token.SequenceStartType:
-			if flows = append(flows, tk.Type); len(flows) == maxDepth+1 {
-				say(tk, fmt.Sprintf("more than %d lists and mappings in each other: no field is so deep", maxDepth))
-			}
-		case token.MappingEndType, token.SequenceEndType:
-			flows = flows[:max(len(flows)-1, 0)]
-		case token.SequenceEntryType:
-			if tk.Position.Line != dashLine {
-				dashes, dashLine = 0, tk.Position.Line
-			}
-			if dashes++; dashes == maxDepth+1 {
-				say(tk, fmt.Sprintf("more than %d lists in each other: no field is so deep", maxDepth))
-			}
-		case token.MappingValueType, token.CollectEntryType:
-			if isBlank(tk, len(flows) > 0 && flows[len(flows)-1] == token.MappingStartType) {
-				if blank++; blank == maxBlank+1 {
-					say(tk, "too many blank values: give each a value or remove it")
-				}
-			}
-		}
-	}
-	return found
-}
-
-func isAnchor(tk *token.Token) bool { return tk != nil && tk.Type == token.AnchorType }
-
-// afterAnchor returns the token behind an anchor and its name, and any other token as it is.
-func afterAnchor(tk *token.Token) *token.Token {
-	if isAnchor(tk) && tk.Next != nil {
-		return tk.Next.Next
-	}
-	return tk
-}
-
-// isBlank reports whether nothing follows a colon or a comma, in a flow mapping or
-// elsewhere.
-func isBlank(tk *token.Token, mapping bool) bool {
-	next := afterAnchor(tk.Next)
-	if next == nil {
-		return true
-	}
-	switch next.Type {
-	case token.CollectEntryType:
-		return true
-	case token.MappingEndType, token.SequenceEndType:
-		return tk.Type == token.MappingValueType // a comma may stand before the end
-	}
-	if tk.Type == token.CollectEntryType {
-		return mapping && (next.Next == nil || next.Next.Type != token.MappingValueType) // {a, b}
-	}
-	return next.Position.Line > tk.Position.Line && tk.Prev != nil && next.Position.Column <= tk.Prev.Position.Column && next.Type != token.SequenceEntryType
+// isComment reports whether a line without its end holds a comment or nothing.
+func isComment(line string) bool {
+	line = strings.TrimLeft(line, " \t")
+	return line == "" || line[0] == '#'
 }
 
 // Parse returns the body of a piece, nil if it has none or was refused. Further calls of the
 // reader are about the nodes of this piece.
-func (r *Reader) Parse(p *Piece) (body ast.Node) {
-	if r.piece != nil {
-		r.piece.repeats = nil // they keep its tokens in memory
-	}
+func (r *Reader) Parse(p *Piece) *Node {
 	r.piece = p
-	before := len(r.Problems)
-	body = r.parse(p)
-	r.refused = r.refused || len(r.Problems) > before
-	return body
-}
-
-func (r *Reader) parse(p *Piece) (body ast.Node) {
-	report := func(line, column int, message string) {
-		if len(r.Problems) <= MaxProblems { // further ones would not be shown
-			message = cmp.Or(filetext.Stray(p.text.String(), line), message)
-		}
-		r.ReportAt(p.line(line), column, message)
-	}
+	l := &r.loader
+	l.Depth, l.DecimalOnly, l.Legacy, l.TooLarge = maxDepth, true, r.Legacy, tooLarge
 	if p.text.Len() > maxPart {
-		report(1, 1, fmt.Sprintf("%d KiB in one piece: a policy has at most %d KiB, and so has all that is not in the list of policies; write policies one below the other, each beginning with a dash",
+		r.refused = true
+		r.ReportAt(p.line(1), 1, fmt.Sprintf("%d KiB in one piece: a policy has at most %d KiB, and so has all that is not in the list of policies; write policies one below the other, each beginning with a dash",
 			p.text.Len()>>10, maxPart>>10))
 		return nil
 	}
-	// The parser is someone else's and the text anybody's: a panic there is a
-	// refusal here.
-	defer func() {
-		if e := recover(); e != nil {
-			report(1, 1, fmt.Sprintf("the YAML parser gave up here (%v): write it more plainly", e))
-			body = nil
-		}
-	}()
-	text, blocks := yamlforms.CutBlocks(p.text.String())
-	tokens := r.tokens(text)
-	if !blocks.Restore(tokens) {
-		report(blocks.Line, 1, misplacedBlock)
+	bodies, bad := l.Compose(p.text.String(), p.line)
+	if bad != nil {
+		r.refused = true
+		r.ReportAt(bad.Line, bad.Column, bad.Message)
+	}
+	if len(bodies) == 0 {
 		return nil
 	}
-	if examine(tokens, report) {
-		return nil
+	left := min(maxPart-p.text.Len(), bounds.MaxDocument-r.size)
+	l.Left = left
+	body, bad := r.expand(bodies[0])
+	r.size += left - max(l.Left, 0)
+	if bad != nil && (!r.refused || bad.Message != noAnchor) { // the anchor may be in the piece that was refused
+		r.ReportAt(bad.Line, bad.Column, bad.Message)
 	}
-	form := firstForm(tokens)
-	file, err := parser.Parse(tokens, 0, parser.AllowDuplicateMapKey())
-	if err != nil {
-		var syntax yaml.Error
-		if errors.As(err, &syntax) && syntax.GetToken() != nil {
-			at := syntax.GetToken().Position
-			report(at.Line, at.Column, "not valid YAML: "+syntax.GetMessage())
-		} else {
-			report(1, 1, "not valid YAML: "+err.Error())
-		}
-		return nil
-	}
-	for _, d := range file.Docs {
-		if d.Body != nil && form != nil {
-			return r.expand(d.Body)
-		}
-		if d.Body != nil {
-			return d.Body
-		}
-	}
-	return nil
+	r.refused = r.refused || bad != nil
+	return body
 }
+
+var tooLarge = fmt.Sprintf("too large with its aliases written out: a policy has at most %d KiB, and a document %d MiB; repeat less",
+	maxPart>>10, bounds.MaxDocument>>20)
+
+// expand returns the value of the current piece. Fields behind the list of policies see the anchors of the policies,
+// and the policies do not see theirs.
+func (r *Reader) expand(body *yaml.Node) (*Node, *Problem) {
+	policies, behind := r.piece.policies, 0
+	if body.Kind != yaml.MappingNode || len(policies) == 0 {
+		return r.loader.Expand(body)
+	}
+	for behind < len(body.Content) && body.Content[behind].Line < policies[0].line(1) {
+		behind += 2
+	}
+	tail := &yaml.Node{Kind: yaml.MappingNode, Content: body.Content[behind:]}
+	body.Content = body.Content[:behind]
+	fields, bad := r.loader.Expand(body)
+	if bad != nil || len(tail.Content) == 0 {
+		return fields, bad
+	}
+	ahead := Reader{Legacy: r.Legacy, loader: Loader{anchors: maps.Clone(r.loader.anchors)}, size: r.size}
+	if !hasAlias(tail) {
+		policies = nil // none of their anchors is needed
+	}
+	for _, policy := range policies {
+		if strings.Contains(policy.text.String(), "&") {
+			ahead.Parse(policy)
+		}
+		if len(ahead.Problems) > 0 {
+			return nil, &ahead.Problems[0]
+		}
+	}
+	own := r.loader.anchors
+	r.loader.anchors = ahead.loader.anchors
+	more, bad := r.loader.Expand(tail)
+	r.loader.anchors = own
+	if bad != nil {
+		return nil, bad
+	}
+	fields.Entries = append(fields.Entries, more.Entries...)
+	return fields, nil
+}
+
+func hasAlias(n *yaml.Node) bool {
+	return n.Kind == yaml.AliasNode || slices.ContainsFunc(n.Content, hasAlias)
+}
+
+// Size returns the bytes of the document so far, with its aliases written out.
+func (r *Reader) Size() int { return r.size }

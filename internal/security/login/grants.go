@@ -42,12 +42,8 @@ func ParseGrants(text string) (Grants, error) {
 		return nil, fmt.Errorf("line %d: %s", bad.Line, bad.Message)
 	}
 	var rows []any
-	if len(file.Docs) == 1 {
-		value, err := yamlfile.Strings(file.Docs[0].Body)
-		if err != nil {
-			return nil, err
-		}
-		rows, _ = value.([]any)
+	if len(file) == 1 {
+		rows, _ = yamlfile.Strings(file[0]).([]any)
 	}
 	if len(rows) == 0 {
 		return nil, errors.New("it is not a list with at least one row: write [" + grantExample + "]")

@@ -19,8 +19,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/goccy/go-yaml/ast"
-
 	"github.com/weir-io/weir/internal/base/bounds"
 	"github.com/weir-io/weir/internal/file/filetext"
 	"github.com/weir-io/weir/internal/file/smallfile"
@@ -85,13 +83,13 @@ func ReadFeeds(path string) ([]Feed, error) {
 			err = fmt.Errorf("list %s of domain %s appears twice: give each feed its own", f.list, f.domain)
 		}
 		if all = append(all, f); err != nil {
-			errs = append(errs, fmt.Errorf("%s:%d: %w", path, strictyaml.TokenOf(item).Position.Line, err))
+			errs = append(errs, fmt.Errorf("%s:%d: %w", path, item.Line, err))
 		}
 	}
 	return all, errors.Join(errs...)
 }
 
-func feedOf(item ast.Node, dir string) (Feed, error) {
+func feedOf(item *strictyaml.Node, dir string) (Feed, error) {
 	fields, err := yamlfile.Fields(item, "a feed", fieldNames)
 	if err != nil {
 		return Feed{}, err

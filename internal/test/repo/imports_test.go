@@ -285,7 +285,7 @@ func TestImportRules(t *testing.T) {
 		{"internal/api/grpcapi", module + "/policystore", true},
 		{"cluster", "net", true},
 		{"cluster", module + "/proto/weir/v1", true},
-		{"internal/policy/document", "github.com/goccy/go-yaml/ast", true},
+		{"internal/policy/strictyaml", "go.yaml.in/yaml/v4/plugin/loaderlimits", true},
 		{"internal/policy", "net/netip", true},
 		{"client", module + "/proto/weir/v1", true},
 
@@ -308,7 +308,7 @@ func TestImportRules(t *testing.T) {
 		{"ring", "net/http", false},
 		{"ring", "hash/maphash", false},
 		{"internal/simulate/accesslog", "log/slog", false},
-		{"internal/simulate/accesslog", "github.com/goccy/go-yaml", false},
+		{"internal/simulate/accesslog", "go.yaml.in/yaml/v4", false},
 		{"internal/policy", "github.com/dchest/siphash2", false},
 	} {
 		from, ok := all[c.from]

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/goccy/go-yaml"
 	dto "github.com/prometheus/client_model/go"
+	"go.yaml.in/yaml/v4"
 
 	"github.com/weir-io/weir/internal/watch/notify"
 )

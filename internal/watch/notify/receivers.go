@@ -12,8 +12,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/goccy/go-yaml/ast"
-
 	"github.com/weir-io/weir/internal/base/bounds"
 	"github.com/weir-io/weir/internal/file/filetext"
 	"github.com/weir-io/weir/internal/file/smallfile"
@@ -69,14 +67,14 @@ func ReadReceivers(path string) ([]Receiver, error) {
 			err = fmt.Errorf("name %q appears twice: give each receiver its own", r.Name)
 		}
 		if all = append(all, r); err != nil {
-			errs = append(errs, fmt.Errorf("%s:%d: %w", path, strictyaml.TokenOf(item).Position.Line, err))
+			errs = append(errs, fmt.Errorf("%s:%d: %w", path, item.Line, err))
 		}
 	}
 	return all, errors.Join(errs...)
 }
 
 // fieldsOf returns the fields of a receiver as they were written, with url and secret read from their files.
-func fieldsOf(item ast.Node, dir string) (map[string]string, error) {
+func fieldsOf(item *strictyaml.Node, dir string) (map[string]string, error) {
 	fields, err := yamlfile.Fields(item, "a receiver", fieldNames)
 	if err != nil {
 		return nil, err
@@ -103,7 +101,7 @@ func fieldsOf(item ast.Node, dir string) (map[string]string, error) {
 	return fields, nil
 }
 
-func receiverOf(item ast.Node, dir string) (r Receiver, _ error) {
+func receiverOf(item *strictyaml.Node, dir string) (r Receiver, _ error) {
 	fields, err := fieldsOf(item, dir)
 	if err != nil {
 		return r, err

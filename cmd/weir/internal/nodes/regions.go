@@ -11,7 +11,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/goccy/go-yaml/ast"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -81,7 +80,7 @@ func (f *RegionFlags) ReadRegions(defaults Flags) ([]Region, error) {
 			err = fmt.Errorf("region %s has the name or an address of an earlier one: list each region once", r.Name)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("%s:%d: %w", f.Regions, strictyaml.TokenOf(item).Position.Line, err)
+			return nil, fmt.Errorf("%s:%d: %w", f.Regions, item.Line, err)
 		}
 		all = append(all, r)
 	}
@@ -89,7 +88,7 @@ func (f *RegionFlags) ReadRegions(defaults Flags) ([]Region, error) {
 }
 
 // regionOf reads an entry, whose paths are relative to dir.
-func regionOf(item ast.Node, dir string, defaults Flags) (Region, error) {
+func regionOf(item *strictyaml.Node, dir string, defaults Flags) (Region, error) {
 	fields, err := yamlfile.Fields(item, "a region", regionFields)
 	if err != nil {
 		return Region{}, err

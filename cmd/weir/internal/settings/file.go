@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"github.com/alecthomas/kong"
-	"github.com/goccy/go-yaml/ast"
 
 	"github.com/weir-io/weir/internal/file/yamlfile"
+	"github.com/weir-io/weir/internal/policy/strictyaml"
 )
 
 // A File is the --config file: the settings of `weir serve` as a flat map whose
@@ -171,23 +171,18 @@ func isSet(ctx *kong.Context, flag *kong.Flag) bool {
 // parse reads the settings strictly. All that is wrong is reported, with its line.
 func (f *File) parse(path string, text []byte, flags []string) error {
 	f.path, f.settings, f.used = path, map[string]setting{}, map[string]bool{}
-	doc, bad := yamlfile.Parse(text, yamlfile.Options{Depth: maxDepth, BareColons: true})
+	docs, bad := yamlfile.Parse(text, yamlfile.Options{Depth: maxDepth, BareColons: true})
 	if bad != nil {
 		bad.File = path
 		return errors.New(bad.String())
 	}
 	var wrong []error
-	for _, d := range doc.Docs {
-		switch body := d.Body.(type) {
-		case nil, *ast.NullNode, *ast.CommentGroupNode:
-		case *ast.MappingNode:
-			for _, v := range body.Values {
-				wrong = append(wrong, f.add(v, flags))
-			}
-		case *ast.MappingValueNode:
-			wrong = append(wrong, f.add(body, flags))
-		default:
+	for _, doc := range docs {
+		if !doc.Is(strictyaml.Mapping) {
 			return fmt.Errorf("%s:1: a settings file is lines of key: value, as grpc_addr: 127.0.0.1:7070", path)
+		}
+		for _, e := range doc.Entries {
+			wrong = append(wrong, f.add(e, flags))
 		}
 	}
 	return errors.Join(wrong...)
@@ -196,12 +191,8 @@ func (f *File) parse(path string, text []byte, flags []string) error {
 // tableFlag is the one setting with nested values. The flag takes them as YAML text.
 const tableFlag = "oidc-grants"
 
-func (f *File) add(node *ast.MappingValueNode, flags []string) error {
-	at := node.Key.GetToken().Position
-	s := setting{key: node.Key.GetToken().Value, line: at.Line, column: at.Column}
-	if line := node.Value.GetToken().Position.Line; line < s.line {
-		s.from = line
-	}
+func (f *File) add(node strictyaml.Entry, flags []string) error {
+	s := setting{key: node.Key.Text, line: node.Key.Line, column: node.Key.Column, from: node.Value.From}
 	bad := func(format string, args ...any) error {
 		return fmt.Errorf("%s:%d:%d: %s: %s%s", f.path, s.line, s.column, s.key, fmt.Sprintf(format, args...), s.origin())
 	}
@@ -221,29 +212,25 @@ func (f *File) add(node *ast.MappingValueNode, flags []string) error {
 		return bad("is also set in line %d: keep one of them", before.line)
 	}
 	if flag == tableFlag {
-		table, err := yamlfile.Strings(node.Value)
-		if err != nil {
-			return bad("%v", err)
-		}
-		text, _ := json.Marshal(table) // it has only maps, lists and strings
+		text, _ := json.Marshal(yamlfile.Strings(node.Value)) // it has only maps, lists and strings
 		s.value = string(text)
 		f.settings[flag] = s
 		return nil
 	}
-	switch v := node.Value.(type) {
-	case *ast.SequenceNode:
+	switch v := node.Value; {
+	case v.Is(strictyaml.List):
 		var items []string
-		for _, item := range v.Values {
-			if _, ok := item.(ast.ScalarNode); !ok {
+		for _, item := range v.Items {
+			if item.Is(strictyaml.List) || item.Is(strictyaml.Mapping) {
 				return bad("is not a list of plain values")
 			}
-			items = append(items, item.GetToken().Value)
+			items = append(items, item.Text)
 		}
 		s.value = strings.Join(items, ",")
-	case *ast.NullNode:
+	case v.Is(strictyaml.Null):
 		return bad("is blank: give a value, or leave the line out")
-	case ast.ScalarNode:
-		s.value = v.GetToken().Value
+	case v.IsScalar():
+		s.value = v.Text
 	default:
 		return bad("is not a plain value: give one value, or a list like [a, b] or [NAME=VALUE, NAME=VALUE]")
 	}
