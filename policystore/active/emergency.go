@@ -43,7 +43,7 @@ func StartEmergency(name string, lasts time.Duration, documents []state.Document
 		if size+len(in.Text) > maxEmergencyText {
 			return state.Change{}, errLargeEmergency
 		}
-		doc, err := parse(in.File, []byte(in.Text))
+		doc, err := parseChange(in.File, []byte(in.Text))
 		if err != nil {
 			return state.Change{}, err
 		}

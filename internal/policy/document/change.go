@@ -2,8 +2,8 @@ package document
 
 import "github.com/weir-io/weir/internal/policy/strictyaml"
 
-// ParseChange is [Parse] for a document that is to be stored. It also refuses what is beyond a bound that
-// earlier releases did not have. Parse warns of that, since the documents that they stored stay in force.
+// ParseChange is [Parse] for a document that is to be stored. It also refuses what earlier releases
+// accepted and this one does not. Parse warns of that, since the documents that they stored stay in force.
 func ParseChange(file string, text []byte) (*Document, error) {
 	d, problems := parseAs(file, text, 1, true)
 	if err := problems.Err(); err != nil {

@@ -25,7 +25,12 @@ func ParseAll(file string, text []byte) ([]*Document, error) {
 // Load reads all documents of several texts. One domain in two places is an error. The
 // error is of type [Problems] and has the first hundred of all texts; the documents
 // without problems up to there are returned nevertheless.
-func Load(sources []Source) ([]*Document, error) {
+func Load(sources []Source) ([]*Document, error) { return load(sources, false) }
+
+// LoadChange is [Load] with the refusals of [ParseChange].
+func LoadChange(sources []Source) ([]*Document, error) { return load(sources, true) }
+
+func load(sources []Source, change bool) ([]*Document, error) {
 	var docs []*Document
 	var problems Problems
 	added := 0                   // bytes, by aliases
@@ -41,7 +46,7 @@ func Load(sources []Source) ([]*Document, error) {
 				}
 				piece = bytes.TrimSuffix(piece, []byte("\n"))
 			}
-			d, ps := parse(src.Name, piece, line)
+			d, ps := parseAs(src.Name, piece, line, change)
 			problems = append(problems, ps...)
 			if len(ps) > 0 {
 				continue

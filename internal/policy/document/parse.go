@@ -160,6 +160,8 @@ func (r *reader) root(d *Document, rest *strictyaml.Piece, listed bool) {
 	empty := !listed && f != nil && emptyList(f.Value)
 	d.Respond, d.Detect = r.respond(fields["respond"], empty), r.detect(fields["detect"], empty)
 	switch {
+	case listed && f != nil && !strictyaml.Blank(f.Value):
+		r.refuseChange(f.Value, f.Path, "this is indented less than the first policy, so it is ignored: align the dashes of all policies")
 	case listed:
 	case f == nil:
 		r.Report(nil, "policies", "missing: write the policies of the domain, or \"policies: []\" for none")

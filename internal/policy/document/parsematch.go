@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/weir-io/weir/internal/attribute/httpattr"
 	"github.com/weir-io/weir/internal/base/bounds"
@@ -104,6 +105,9 @@ func (r *reader) pattern(f strictyaml.Field, n *strictyaml.Node, path, s string)
 	if err != nil {
 		r.Report(n, path, "%v", err)
 		return p
+	}
+	if strings.HasSuffix(s, "\n") {
+		r.refuseChange(n, path, "the value ends with a line break, so it matches no request: write >- or |- for block text")
 	}
 	switch f.Name {
 	case httpattr.NameUserAgent: // a slash separates nothing: "*bot*" means that it contains bot

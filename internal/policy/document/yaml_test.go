@@ -99,3 +99,28 @@ func TestSyntaxErrorsHaveLineAndRemedy(t *testing.T) {
 		}
 	}
 }
+
+// A change is refused if a part of it silently has no effect. A stored document loads with a warning.
+func TestChangesWithoutEffect(t *testing.T) {
+	for text, want := range map[string]string{
+		withFields("match:\n    user_agent: >\n      Example Bot"):                           "a.yaml:7:17: policies[0].match.user_agent: the value ends with a line break",
+		withFields("match:\n    tier:\n    - a\n    - |\n      b"):                           "write >- or |-",
+		withFields("match:\n    user_agent: >-\n      Example\n      Bot"):                   "",
+		withFields("when: >\n    attr['a'] == 'b'"):                                          "",
+		withFields("response:\n    body: |\n      Slow down."):                               "",
+		"domain: d\npolicies:\n    - {name: a, key: [], limits: unlimited}\n  - {name: b}\n": "a.yaml:4:3: policies: this is indented less",
+	} {
+		_, changeErr := document.ParseChange("a.yaml", []byte(text))
+		_, loadErr := document.LoadChange([]document.Source{{Name: "a.yaml", Text: []byte(text)}})
+		for _, err := range []error{changeErr, loadErr} {
+			if (want == "" && err != nil) || (want != "" && !errtest.Contains(err, want)) {
+				t.Errorf("%q as a change: got %v, want %q", text, err, want)
+			}
+		}
+		if d, err := document.Parse("a.yaml", []byte(text)); err != nil {
+			t.Errorf("%q as a stored document: %v", text, err)
+		} else if !strings.Contains(d.Warnings.Error(), want) {
+			t.Errorf("%q as a stored document: got the warnings %v, want %q", text, d.Warnings, want)
+		}
+	}
+}

@@ -42,7 +42,7 @@ func (f *fileArgs) documents(s *console.Streams) ([]*weirv1.Document, error) {
 // load parses and compiles texts as a cluster would, and returns everything that is wrong
 // with any of them.
 func load(texts []document.Source) (docs []*document.Document, compiled *policy.Snapshot, warnings []string, problems document.Problems) {
-	docs, err := document.Load(texts)
+	docs, err := document.LoadChange(texts)
 	if err == nil {
 		compiled, warnings, err = policy.Compile(nil, docs, 1, policy.Secret{})
 	}
