@@ -86,6 +86,9 @@ type Config struct {
 	// Kinds returns, by node id, the [state.Kinds] that other members know. A change of a kind that
 	// one of them lacks is refused. nil = there are no others.
 	Kinds func() map[string]uint64
+	// Protocol returns the newest peer protocol that all members speak. A document that the nodes of an
+	// older one may misread is refused. nil = that of this release.
+	Protocol func() uint32
 	// Incompatible returns an error if this node has no leader because other nodes refuse its release. It must not block.
 	// nil = none does.
 	Incompatible func() error

@@ -23,6 +23,8 @@ type Config struct {
 	// Stateless refuses the policies that need disks, accepts those that name a missing list, and applies
 	// [document.Document.UseStatelessDefaults].
 	Stateless bool
+	// Protocol returns the newest peer protocol that all members speak; nil = that of this release.
+	Protocol func() uint32
 	// Admit is called before a stored document of a version is parsed. An error quarantines the
 	// document. nil = all are admitted.
 	Admit func(bucket.PolicyVersion) error

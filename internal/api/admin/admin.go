@@ -26,6 +26,7 @@ import (
 	"github.com/weir-io/weir/internal/attribute/reserved"
 	"github.com/weir-io/weir/internal/base/bounds"
 	"github.com/weir-io/weir/internal/base/clock"
+	"github.com/weir-io/weir/internal/base/errreason"
 	"github.com/weir-io/weir/internal/base/shed"
 	"github.com/weir-io/weir/internal/limiter"
 	"github.com/weir-io/weir/internal/membership/quorum"
@@ -37,6 +38,7 @@ import (
 	"github.com/weir-io/weir/internal/watch/directory"
 	"github.com/weir-io/weir/internal/watch/label"
 	"github.com/weir-io/weir/policystore"
+	"github.com/weir-io/weir/policystore/active"
 	"github.com/weir-io/weir/policystore/history"
 	"github.com/weir-io/weir/policystore/state"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -315,10 +317,12 @@ func addPlan(out *weirv1.ApplyPoliciesResponse, plan []document.PlanEntry) {
 
 // changeError classes what the log says of a change it did not make. ctx is the caller's.
 func changeError(ctx context.Context, err error) *limiter.Error {
-	if problems, ok := errors.AsType[document.Problems](err); ok {
-		return &limiter.Error{Code: limiter.InvalidArgument, Message: problems.Error(), Problems: problems}
-	}
+	problems, invalid := errors.AsType[document.Problems](err)
 	switch {
+	case active.IsUpgradePending(err):
+		return &limiter.Error{Code: limiter.InvalidArgument, Reason: errreason.UpgradePending, Message: err.Error(), Problems: problems}
+	case invalid:
+		return &limiter.Error{Code: limiter.InvalidArgument, Message: problems.Error(), Problems: problems}
 	case errors.Is(err, policystore.ErrInvalid) && strings.Contains(err.Error(), policystore.ErrNoRecord.Error()): // over the wire its text is left
 		return &limiter.Error{Code: limiter.NotFound, Message: err.Error()}
 	case errors.Is(err, policystore.ErrInvalid):

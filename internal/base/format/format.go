@@ -69,6 +69,9 @@ const OldestRelease = "v0.10.0"
 // WindowLogs is the first peer protocol whose nodes read every sliding window as a log.
 const WindowLogs = 13
 
+// StandardYAML is the first peer protocol whose nodes read wrapped values, tabs and tagged merge keys as YAML defines them.
+const StandardYAML = 13
+
 // A NewerError is returned for data that a newer release wrote. The data must be left as it is.
 type NewerError struct {
 	Found, Known uint64 // the version of the data, and the newest that this release reads

@@ -63,6 +63,7 @@ type Document struct {
 	Notes    Problems // what a reader may not expect of it
 
 	respelled Problems // has the first value that is not in its usual spelling
+	newerYAML *Problem // see NewerYAML
 	size      int      // see Size
 }
 

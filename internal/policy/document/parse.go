@@ -135,6 +135,7 @@ func (r *reader) document(text []byte, firstLine int) (*Document, Problems) {
 		r.checkEventual(d)
 	}
 	d.Warnings, d.Notes, d.respelled, d.size = r.warnings.Sorted(), r.notes(), r.respelled, r.Size()
+	d.newerYAML = r.Newer()
 	return d, r.Problems.Sorted()
 }
 

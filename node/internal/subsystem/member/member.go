@@ -116,6 +116,7 @@ func (m *Member) loadStore() (err error) {
 	c.OnTable = func(t *ring.Table) { m.Cluster.TableApplied(t) }
 	c.OnLead = func() { m.Cluster.LeadTaken() }
 	c.Kinds = func() map[string]uint64 { return m.Cluster.Kinds() }
+	c.Protocol = func() uint32 { return m.Cluster.Protocol() }
 	c.Incompatible = func() error { return m.Cluster.Incompatible() }
 	c.Abstains = func(id string) (emptied, resigned bool) { return m.Cluster.Abstains(id) }
 	c.Address = func(id string) string { return m.Cluster.PeerAddr(id) }
