@@ -1,9 +1,8 @@
 package main
 
 import (
-	"github.com/dustin/go-humanize"
-
 	"github.com/weir-io/weir/cmd/weir/internal/console"
+	"github.com/weir-io/weir/cmd/weir/internal/settings"
 	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/internal/proxy"
 )
@@ -38,9 +37,9 @@ func (s *proxyService) apply(cfg *proxy.Config, async bool) error {
 	if s.MaxBody == "" {
 		return nil
 	}
-	size, err := humanize.ParseBytes(s.MaxBody)
-	if err != nil || size == 0 || size > humanize.GiByte {
-		return console.Usage("--max-body: %.40q is not a size from 1 byte to 1GiB: write one as 4MiB", s.MaxBody)
+	var size settings.Size
+	if err := size.UnmarshalText([]byte(s.MaxBody)); err != nil || size == 0 || size > 1<<30 {
+		return console.Usage("--max-body: %.40q is not a size from 1 byte to 1GiB: write one as 4MiB or 1.5MiB", s.MaxBody)
 	}
 	cfg.MaxBody = int(size)
 	return nil

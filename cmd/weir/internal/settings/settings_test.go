@@ -9,13 +9,13 @@ import (
 
 func TestSizes(t *testing.T) {
 	for text, want := range map[string]int64{"1GiB": 1 << 30, "512 MiB": 512 << 20, "10kB": 10_000, "1_000": 1000, "7B": 7, "0": 0,
-		"1gib": 1 << 30, "2KB": 2000, "3mb": 3e6} {
+		"1gib": 1 << 30, "2KB": 2000, "3mb": 3e6, "1.5MiB": 3 << 19, "4Mi": 4 << 20, "1,048,576": 1 << 20, "1,024 KiB": 1 << 20} {
 		var s Size
 		if err := s.UnmarshalText([]byte(text)); err != nil || int64(s) != want {
 			t.Errorf("%q = %d, %v; want %d", text, s, err, want)
 		}
 	}
-	for _, text := range []string{"", "GiB", "1.5GiB", "1,5GiB", "-1", "9999999TiB", "1 GiB x"} {
+	for _, text := range []string{"", "GiB", "1,5GiB", "1,5MiB", "0,500MiB", "1,500GiB", "8EiB", "-1", "9999999TiB", "1 GiB x"} {
 		var s Size
 		if err := s.UnmarshalText([]byte(text)); !errtest.Contains(err, "is not a size") {
 			t.Errorf("%q = %d, %v, want it refused as invalid", text, s, err)

@@ -1,16 +1,16 @@
-// Sizes are read by hand: go-humanize reads "1,5GiB" as 15 GiB, and rounds the sizes that it writes.
-
 package settings
 
 import (
 	"fmt"
 	"math"
 	"reflect"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/alecthomas/kong"
+	"github.com/dustin/go-humanize"
 
 	"github.com/weir-io/weir/internal/file/filetext"
 	"github.com/weir-io/weir/internal/policy/document"
@@ -38,27 +38,25 @@ func DecodeDuration(ctx *kong.DecodeContext, target reflect.Value) error {
 // A Size is a number of bytes, written as 1GiB, 512MiB or 1000000.
 type Size int64
 
-var sizeUnits = map[string]int64{
-	"": 1, "b": 1, "kib": 1 << 10, "mib": 1 << 20, "gib": 1 << 30, "tib": 1 << 40,
-	"kb": 1e3, "mb": 1e6, "gb": 1e9, "tb": 1e12,
-}
+// grouped matches the sizes whose commas separate thousands. The library ignores every comma, so it would read 1,5MiB
+// as 15 MiB. In 1,500GiB the comma is more likely a decimal one.
+var grouped = regexp.MustCompile(`^[1-9]\d{0,2}(,\d{3})+(\.\d*)? *(?i:[km]?i?b?)$`)
 
 // UnmarshalText reads a size, whose unit may be in any letter case.
 func (s *Size) UnmarshalText(text []byte) error {
-	number := strings.TrimRight(string(text), "BKMGTIbkmgti")
-	unit, ok := sizeUnits[strings.ToLower(string(text[len(number):]))]
-	n, err := strconv.ParseInt(strings.ReplaceAll(strings.TrimSpace(number), "_", ""), 10, 64)
-	if err != nil || !ok || n < 0 || n > math.MaxInt64/unit {
-		return fmt.Errorf("%q is not a size: write a whole number and B, KiB, MiB, GiB or TiB, as 1GiB", text)
+	size := strings.TrimPrefix(strings.TrimSpace(strings.ReplaceAll(string(text), "_", "")), "+")
+	n, err := humanize.ParseBytes(size)
+	if err != nil || n > math.MaxInt64 || (strings.Contains(size, ",") && !grouped.MatchString(size)) {
+		return fmt.Errorf("%q is not a size: write a number without commas, and B, KiB, MiB, GiB or TiB, as 1.5GiB", text)
 	}
-	*s = Size(n * unit)
+	*s = Size(n)
 	return nil
 }
 
-// String writes a size in its largest whole unit.
+// String writes a size in its largest whole unit. The library would round it.
 func (s Size) String() string {
-	for _, u := range []string{"TiB", "GiB", "MiB", "KiB"} {
-		if n := sizeUnits[strings.ToLower(u)]; s != 0 && int64(s)%n == 0 {
+	for i, u := range []string{"TiB", "GiB", "MiB", "KiB"} {
+		if n := int64(humanize.TiByte) >> (10 * i); s != 0 && int64(s)%n == 0 {
 			return strconv.FormatInt(int64(s)/n, 10) + u
 		}
 	}
