@@ -6,11 +6,12 @@ package filetext
 
 import (
 	"bytes"
-	"encoding/binary"
 	"fmt"
 	"strings"
 	"time"
-	"unicode/utf16"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // Mark is the byte order mark in UTF-8.
@@ -20,16 +21,7 @@ const Mark = "\ufeff"
 // mark. Files that were joined have marks at the beginning of later lines too. If all lines end in
 // a carriage return alone, it is replaced by a line feed.
 func Decode(text []byte) []byte {
-	for _, order := range []binary.ByteOrder{binary.LittleEndian, binary.BigEndian} {
-		if len(text) >= 2 && len(text)%2 == 0 && order.Uint16(text) == 0xfeff {
-			units := make([]uint16, len(text)/2)
-			for i := range units {
-				units[i] = order.Uint16(text[2*i:])
-			}
-			text = []byte(string(utf16.Decode(units)))
-		}
-	}
-	text = bytes.TrimPrefix(text, []byte(Mark))
+	text, _, _ = transform.Bytes(unicode.BOMOverride(transform.Nop), text) // invalid input is replaced, so there is no error
 	if bytes.IndexByte(text, '\n') < 0 && bytes.IndexByte(text, '\r') >= 0 {
 		text = bytes.ReplaceAll(text, []byte("\r"), []byte("\n"))
 	}

@@ -15,7 +15,7 @@ func TestDecode(t *testing.T) {
 		"a\ufeff":               "a\ufeff",
 		"\xff\xfea\x00\xe4\x00": "aä",
 		"\xfe\xff\x00a\x00\xe4": "aä",
-		"\xff\xfea":             "\xff\xfea",
+		"\xff\xfea\x00b":        "a\ufffd",
 	} {
 		if got := string(filetext.Decode([]byte(text))); got != want {
 			t.Errorf("Decode(%q) = %q, want %q", text, got, want)

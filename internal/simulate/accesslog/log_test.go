@@ -272,3 +272,11 @@ func TestRealLog(t *testing.T) {
 		}
 	}
 }
+
+func TestReaderReadsUTF16(t *testing.T) {
+	text := "\xff\xfe" + strings.Join(strings.Split(goodLine+"\r\n"+goodLine, ""), "\x00") + "\x00"
+	r := NewReader(strings.NewReader(text), Format{})
+	if recs, err := All(r); err != nil || len(recs) != 2 || r.Malformed() != 0 {
+		t.Errorf("got %d records, the problems %v and error %v; want 2 records", len(recs), r.Problems(), err)
+	}
+}

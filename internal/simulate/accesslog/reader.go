@@ -7,6 +7,9 @@ import (
 	"fmt"
 	"io"
 
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+
 	"github.com/weir-io/weir/internal/file/filetext"
 )
 
@@ -38,8 +41,9 @@ type Reader struct {
 	problems  []Problem
 }
 
-// NewReader returns a Reader of text, which is already decompressed.
+// NewReader returns a Reader of text, which is already decompressed. It is UTF-8, or UTF-16 with a byte order mark.
 func NewReader(text io.Reader, format Format) *Reader {
+	text = transform.NewReader(text, unicode.BOMOverride(transform.Nop))
 	return &Reader{in: bufio.NewReaderSize(text, maxLine), format: format}
 }
 
@@ -51,9 +55,6 @@ func (r *Reader) Next() (Record, error) {
 		line, err := r.read()
 		if err != nil {
 			return Record{}, err
-		}
-		if r.line == 1 && (bytes.HasPrefix(line, []byte("\xff\xfe")) || bytes.HasPrefix(line, []byte("\xfe\xff"))) {
-			return Record{}, errors.New("the log is UTF-16: save it as UTF-8, as iconv -f UTF-16 -t UTF-8 does")
 		}
 		line = bytes.TrimPrefix(line, []byte(filetext.Mark))
 		if bare := bytes.TrimSpace(line); len(bare) == 0 || bare[0] == '#' && bytes.IndexByte(bare, '\r') < 0 {

@@ -48,7 +48,7 @@ func (r *Record) stamp(line string) (before, after string, err error) {
 
 const months = "JanFebMarAprMayJunJulAugSepOctNovDec"
 
-// layouts are the times of logs besides the usual one. All may have a fraction of a
+// layouts are the times of logs, the usual one first. All may have a fraction of a
 // second; without a zone they are of UTC.
 var layouts = [...]string{
 	"02/Jan/2006:15:04:05 -0700", "02/Jan/2006:15:04:05", time.RFC3339, "2006-01-02T15:04:05-0700", "2006-01-02T15:04:05",
@@ -57,11 +57,8 @@ var layouts = [...]string{
 
 // parseTime reads a time and reports whether it has whole seconds only.
 func parseTime(s string) (t time.Time, seconds bool, err error) {
-	if t, ok := usualTime(s); ok {
-		return t, true, nil
-	}
 	for _, layout := range layouts {
-		if t, err := time.Parse(layout, s); err == nil {
+		if t, err := time.ParseInLocation(layout, s, time.UTC); err == nil {
 			return t, !strings.ContainsAny(s, ".,"), nil
 		}
 	}
@@ -98,41 +95,4 @@ func unixTime(s string) (t time.Time, seconds, ok bool) {
 		return time.UnixMicro(n).UTC(), false, true
 	}
 	return time.Unix(0, n).UTC(), false, true
-}
-
-// usualTime reads "02/Jan/2006:15:04:05 -0700". It is written out since time.Parse takes
-// longer than all else of a line together.
-func usualTime(s string) (t time.Time, ok bool) {
-	if len(s) != 26 || s[2] != '/' || s[6] != '/' || s[11] != ':' || s[14] != ':' || s[17] != ':' || s[20] != ' ' {
-		return t, false
-	}
-	month := strings.Index(months, s[3:6])
-	if month%3 != 0 || (s[21] != '+' && s[21] != '-') {
-		return t, false
-	}
-	var n [7]int
-	for i, part := range [...]string{s[0:2], s[7:11], s[12:14], s[15:17], s[18:20], s[22:24], s[24:26]} {
-		for _, c := range []byte(part) {
-			if c < '0' || c > '9' {
-				return t, false
-			}
-			n[i] = n[i]*10 + int(c-'0')
-		}
-	}
-	day, year, hour, minute, second, zone := n[0], n[1], n[2], n[3], n[4], n[5]*3600+n[6]*60
-	if hour > 23 || minute > 59 || second > 60 || n[5] > 23 || n[6] > 59 {
-		return t, false
-	}
-	if s[21] == '-' {
-		zone = -zone
-	}
-	date := time.Date(year, time.Month(month/3+1), day, 0, 0, 0, 0, time.UTC)
-	if date.Day() != day { // 31/Feb
-		return t, false
-	}
-	t = date.Add(time.Duration(hour*3600+minute*60+second-zone) * time.Second)
-	if zone != 0 {
-		t = t.In(time.FixedZone("", zone))
-	}
-	return t, true
 }
