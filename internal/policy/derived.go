@@ -8,13 +8,8 @@ import (
 	"github.com/weir-io/weir/internal/policy/pattern"
 )
 
-// A clientSource is [Records] that can tell whether a domain has any client.
-type clientSource interface {
-	HasClients(domain string) bool
-}
-
 // hasSource reports whether the node finds an attribute's value itself, so that the request's does not count.
-// A client that leaves its id or address out gains nothing.
+// A client that leaves its address out gains nothing. A record counts only for its own client, and for what it has.
 // The attributes of the agent are derived only if the request lacks them: it chooses its user_agent anyway.
 func (sc *choiceScratch) hasSource(name string) bool {
 	switch {
@@ -24,13 +19,12 @@ func (sc *choiceScratch) hasSource(name string) bool {
 		return sc.sent(name) == ""
 	case !reserved.OfClient(name):
 		return name == document.DomainAttribute
-	case sc.client != nil && !sc.client.former:
-		return true
+	case sc.client == nil:
+		return false
+	case name == reserved.Tier:
+		return sc.client.tier != "" || sc.client.tierEnded
 	}
-	if source, ok := sc.facts.Records.(clientSource); ok {
-		return source.HasClients(sc.domain)
-	}
-	return sc.facts.Records != nil
+	return sc.fromSource(name) != ""
 }
 
 // derive returns the value of a derived attribute, "" if it is absent.

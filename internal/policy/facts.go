@@ -43,9 +43,7 @@ type Place struct {
 // Records are the clients and lists of one moment. They are asked on the way of every
 // check: a call must not block nor allocate, and is made by many goroutines at a time.
 //
-// Records may also have a method HasClients(domain string) bool. In a domain for which it
-// reports false, client.tier and client.label.NAME come from the request. Without a method
-// HasRanges(domain, list string, now int64) bool, no request has agent.verified.
+// Records may also have a method HasRanges(domain, list string, now int64) bool. Without it, no request has agent.verified.
 type Records interface {
 	// Client returns what is known of a client, nil if there is no record or it has ended.
 	Client(domain, id string, now int64) *Client
@@ -95,7 +93,12 @@ type Client struct {
 	own *ownTerms
 	// former is set if the client's record has expired or was removed.
 	former bool
+	// tierEnded is set if the record's tier has ended. A request cannot name another one then.
+	tierEnded bool
 }
+
+// EndTier marks a new client as one whose tier has ended.
+func (c *Client) EndTier() { c.tierEnded = true }
 
 // NewClient returns a client. Access ends at until, in nanoseconds since the Unix epoch; 0 is
 // never. The maps must not be changed any more.

@@ -103,7 +103,9 @@ func newKeyer(secret sipKey, domain string, p *document.Policy, number func(stri
 		part.isPath, part.folded = name == httpattr.NamePath, p.Key[i].Folded
 		if c := &p.Key[i].Canon; !c.None() {
 			part.canon, part.vanishes, part.hasTemplates = c, c.MayVanish(), c.Templates() != nil
-			name += "|" + c.String() // another spelling is another key; no name has a bar
+		}
+		if steps := p.Key[i].Canon.Written(); steps != "" { // an implied step leaves IPv4 addresses their buckets
+			name += "|" + steps // another spelling is another key; no name has a bar
 		}
 		if i == 0 {
 			k.head = appendText(k.head, name)

@@ -123,7 +123,7 @@ func (p Parsed) readSource(r *http.Request, s Source, sources []Source) (text st
 	switch {
 	case !ok:
 		return "", false, s.cause("is not one key, alone or after a scheme such as Bearer")
-	case len(values) == 0:
+	case len(values) == 0 || values[0] == "": // otherwise all callers with an empty key would share a bucket
 		return "", false, ""
 	}
 	return values[0], true, ""

@@ -45,6 +45,7 @@ type step struct {
 	what      string
 	bits      int        // of a network
 	templates *Templates // of step template
+	implied   bool       // no document has written it
 }
 
 // Parse reads the steps of an attribute. Networks are for attributes that have addresses
@@ -114,10 +115,30 @@ func (c *Canon) MayVanish() bool {
 	return slices.ContainsFunc(c.steps, func(s step) bool { return s.what == trim || s.what == template })
 }
 
+// usualNetwork is the length of the IPv6 network that one subscriber gets.
+const usualNetwork = 64
+
+// ImplyNetwork adds the step ipv6/64 to those of an address, unless they have one for IPv6.
+func (c *Canon) ImplyNetwork() {
+	if !slices.ContainsFunc(c.steps, func(s step) bool { return s.what == ipv6 }) {
+		c.steps = append(slices.Clip(c.steps), step{what: ipv6, bits: usualNetwork, implied: true})
+	}
+}
+
+// Written is String without an implied step.
+func (c *Canon) Written() string {
+	if last := len(c.steps) - 1; last >= 0 && c.steps[last].implied {
+		return text(c.steps[:last])
+	}
+	return text(c.steps)
+}
+
 // String returns the steps as documents write them, "" for none.
-func (c *Canon) String() string {
-	words := make([]string, len(c.steps))
-	for i, s := range c.steps {
+func (c *Canon) String() string { return text(c.steps) }
+
+func text(steps []step) string {
+	words := make([]string, len(steps))
+	for i, s := range steps {
 		words[i] = s.what
 		if s.bits > 0 {
 			words[i] += "/" + strconv.Itoa(s.bits)

@@ -50,8 +50,8 @@ type Case struct {
 
 	Row int // place in its file, from 1
 	now int64
-	// Whether rows of its file give a client of its domain, or a place. Then no request of them names its own.
-	clients, places bool
+	// places is set if rows of its file give a place. Then no request of them names its own.
+	places bool
 }
 
 var reasons = []string{"ok", "exempt", "no_policy", "blocked"}
@@ -66,14 +66,10 @@ func Parse(file string, text []byte) ([]Case, error) {
 	if len(all) == 0 {
 		return nil, fmt.Errorf("%s: has no rows", file)
 	}
-	clients, places := map[string]bool{}, false
+	places := slices.ContainsFunc(all, func(c Case) bool { return len(c.Geo) > 0 })
 	for i := range all {
 		c := &all[i]
-		clients[c.Domain], places = clients[c.Domain] || c.Client != nil, places || len(c.Geo) > 0
-	}
-	for i := range all {
-		c := &all[i]
-		c.Row, c.clients, c.places = i+1, clients[c.Domain], places
+		c.Row, c.places = i+1, places
 		if err := c.check(); err != nil {
 			return nil, fmt.Errorf("%s: row %d: %w", file, c.Row, err)
 		}
@@ -164,20 +160,11 @@ func (c *Case) Run(s *policy.Snapshot, known *records.Table, now int64) (differs
 		return nil, err
 	}
 	f := policy.Facts{Now: cmp.Or(c.now, now), Records: known, Geography: c.Geography}
-	if c.clients {
-		f.Records = withClients{known}
-	}
 	if len(c.Geo) > 0 || c.places && c.Geography == nil {
 		f.Geography = place(c.Geo)
 	}
 	return c.Compare(s.ExplainRequest(f, c.Domain, attributes, 1))
 }
-
-// withClients are records whose domains all count as having clients.
-type withClients struct{ *records.Table }
-
-// HasClients is the optional method of [policy.Records].
-func (withClients) HasClients(string) bool { return true }
 
 // A place is where all addresses are.
 type place map[string]string

@@ -194,7 +194,7 @@ func fresh(o, p *Policy) string {
 	switch {
 	case !slices.EqualFunc(o.Key, p.Key, func(a, b KeyPart) bool { return a.Attribute == b.Attribute }):
 		why = append(why, "the key's attributes change")
-	case keyText(o.Key) != keyText(p.Key):
+	case !slices.EqualFunc(o.Key, p.Key, sameSteps):
 		why = append(why, "the normalisation of the key's values changes")
 	case !slices.EqualFunc(o.Key, p.Key, func(a, b KeyPart) bool { return a.Folded == b.Folded || a.Canon.Templates() != nil }):
 		why = append(why, "paths with capitals or a final slash get another key")
@@ -214,6 +214,11 @@ func fresh(o, p *Policy) string {
 		}
 	}
 	return strings.Join(why, "; ")
+}
+
+// sameSteps reports whether two parts of keys have the same written and implied steps.
+func sameSteps(a, b KeyPart) bool {
+	return a.Canon.Written() == b.Canon.Written() && a.Canon.String() == b.Canon.String()
 }
 
 // clientsText returns the attribute that names clients' records.

@@ -133,6 +133,7 @@ func (r *reader) document(text []byte, firstLine int) (*Document, Problems) {
 	if len(r.Problems) == 0 { // a cap with a mistake of its own may be incomplete
 		r.linkBorrowers(d)
 		r.checkEventual(d)
+		implyNetworks(d)
 	}
 	d.Warnings, d.Notes, d.respelled, d.size = r.warnings.Sorted(), r.notes(), r.respelled, r.Size()
 	d.newerYAML = r.Newer()

@@ -26,10 +26,10 @@ type KeyPart struct {
 
 // String returns the part as documents write it.
 func (k *KeyPart) String() string {
-	if k.Canon.None() {
+	if k.Canon.Written() == "" {
 		return k.Attribute
 	}
-	return fmt.Sprintf("{%s: [%s]}", k.Attribute, k.Canon.String())
+	return fmt.Sprintf("{%s: [%s]}", k.Attribute, k.Canon.Written())
 }
 
 // Spell returns the spelling of a value that has a bucket. It allocates: Choose
@@ -131,6 +131,27 @@ func (r *reader) keyPart(n *strictyaml.Node, path string, routed bool) (part Key
 		return part, true
 	}
 	return part, false
+}
+
+// implyNetworks lets keys with client_ip count each IPv6 network as one caller, who could otherwise change its address for
+// each request. Bills, balances and records stay those of one address.
+func implyNetworks(d *Document) {
+	if d.ClientAttribute == ClientIP {
+		return
+	}
+	billed := map[string]bool{} // by id, which policies may share
+	for i := range d.Policies {
+		p := &d.Policies[i]
+		if p.Meter != nil || slices.ContainsFunc(p.Limits, func(l Limit) bool { return l.Numbers.IsBalance() }) {
+			billed[p.ID] = true
+		}
+	}
+	for i := range d.Policies {
+		p := &d.Policies[i]
+		if at := slices.IndexFunc(p.Key, func(k KeyPart) bool { return k.Attribute == ClientIP }); at >= 0 && !billed[p.ID] {
+			p.Key[at].Canon.ImplyNetwork()
+		}
+	}
 }
 
 // templatesOf returns the templates of an attribute for a policy, or nil if there are none.

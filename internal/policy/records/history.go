@@ -56,6 +56,7 @@ func (c *Client) compile() {
 	}
 	if c.TierUntil != nil {
 		c.afterTier = build(c.NextTier, access, until)
+		c.afterTier.EndTier()
 	}
 	if c.Expires != nil && (len(c.Grants) > 0 || history.ChangesCalendar()) {
 		c.afterRecord = policy.NewClient("", nil, policy.NoAccess, 0, nil)

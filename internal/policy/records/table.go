@@ -60,8 +60,7 @@ func (t *Table) Client(domain, id string, now int64) *policy.Client {
 	return c.Compiled(now)
 }
 
-// HasClients reports whether a domain has a client's record. One that has expired counts while it is
-// stored, so that the passing of time never lets requests name their own tier.
+// HasClients reports whether a domain has a client's record. One that has expired counts while it is stored.
 func (t *Table) HasClients(domain string) bool {
 	return t != nil && t.domains.get(name{domain, ""}) > 0
 }

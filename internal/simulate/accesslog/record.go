@@ -56,7 +56,7 @@ func (r *Record) Attributes() iter.Seq2[string, string] {
 			}
 		}
 		for _, a := range r.More {
-			if !yield(a.Name, httpattr.Value(a.Value)) {
+			if a.Value != "" && !yield(a.Name, httpattr.Value(a.Value)) {
 				return
 			}
 		}
