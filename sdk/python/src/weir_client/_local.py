@@ -10,7 +10,7 @@ from decimal import Decimal
 from ._backlog import Backlog, Report
 from ._batch import Result
 from ._check_id import Sent, sent_in
-from ._errors import BadRequest, Refused, Unavailable
+from ._errors import Refused, Unavailable
 from ._io import IO
 from ._known import Ask, KnownPolicy
 from ._memory import Charge, Memory
