@@ -147,7 +147,7 @@ func TestBadSettings(t *testing.T) {
 		{"a list alone", "- a\n", []string{"weir.yaml", "key: value"}},
 		{"not YAML", "node_id: [\n", []string{"weir.yaml"}},
 		{"wrong kind", "voters: many\n", []string{"--voters", "weir.yaml:1: voters is set here"}},
-		{"wrong size", "zone: a\nbucket_memory: 1.5GiB\n", []string{"not a size", "weir.yaml:2: bucket_memory is set here"}},
+		{"wrong size", "zone: a\nbucket_memory: 1,5GiB\n", []string{"not a size", "weir.yaml:2: bucket_memory is set here"}},
 		{"refused by the node", "\nvoters: 2\n", []string{"--voters: 2 is not", "weir.yaml:2: voters is set here"}},
 		{"an aliased value", "zone: &z many\nvoters: *z\n", []string{"weir.yaml:2: voters is set here (the alias repeats this from line 1)"}},
 		{"a tag", "zone: !!str 1\n", []string{"weir.yaml:1:7", "tags are not supported"}},
