@@ -16,8 +16,6 @@ type Extra struct {
 	Once uint64
 	// Name, unless it is empty, says what the bucket stands for in the ledger. It has at most MaxName bytes.
 	Name string
-	// Unheeded is set if a member may ignore Once, so the charge must not be sent twice. It stays in this node.
-	Unheeded bool
 	// OnShare is set if the hits that a settlement gives back have no receipt of the owner. They were taken on rights, or
 	// an earlier settlement has reported them.
 	OnShare bool

@@ -325,7 +325,7 @@ func TestMiddlewareExtracts(t *testing.T) {
 		{path, "/x#/../few/1", nil, 400, ""},
 		{header, "/v1/orders/..%2f..%2fx", nil, 200, ""}, // the check has no path
 		{header, "/", http.Header{"X-Key": {"k"}}, 200, "k"},
-		{header, "/", http.Header{"X-Key": {""}}, 200, "\x00"},
+		{header, "/", http.Header{"X-Key": {""}}, 200, ""},
 		{header, "/", http.Header{"X-Key": {long}}, 200, httpattr.Value(long)},
 		{header, "/", http.Header{"X-Key": {"", "k"}}, 400, ""},
 		{cookie, "/", http.Header{"Cookie": {"a=b; id=k"}}, 200, "k"},

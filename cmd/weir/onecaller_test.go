@@ -41,7 +41,11 @@ func TestABareAddressCountsAnIPv6Network(t *testing.T) {
 				t.Errorf("%s%s: %d requests passed, want %d", tt.head, tt.policy, passed, tt.want)
 			}
 			at("check", "api", "client_ip=2001:db8:0:1::1").want(t, exitOK)
-			at("check", "api", "client_ip=192.0.2.1").want(t, exitOK)
+			for _, prefix := range []string{"fd00::", "64:ff9b::", "2001:0:1::"} { // each network has many callers
+				for i := range 3 {
+					at("check", "api", fmt.Sprint("client_ip=", prefix, i+1)).want(t, exitOK)
+				}
+			}
 		})
 	}
 }

@@ -142,7 +142,7 @@ func testRecipeUserFromToken(t *testing.T) {
 	// Records take precedence over the claim, and the node says so.
 	addr := p.cluster.Nodes[0].Addresses().GRPC
 	p.cluster.Apply(p.cluster.Nodes[0], p.document+"clients: {attribute: user}\n")
-	weirIn(t.Context(), "", "clients", "set", "users", "eve", "--tier", "gold", "--addr", addr).want(t, exitOK)
+	weirIn(t.Context(), "", "clients", "set", "users", "bob", "--tier", "free", "--addr", addr).want(t, exitOK)
 	poll.Eventually(t, "the warning", func() error {
 		p.want(200, "GET /v1/a", nil, "Authorization", "Bearer "+gold)
 		if log, _ := os.ReadFile(p.nodeLog.Name()); !strings.Contains(string(log), "attribute=client.tier") {

@@ -55,7 +55,7 @@ func TestSimulate(t *testing.T) {
 	if p.Policy != "per-client" || p.Requests != 5 || p.Allowed != 4 || p.Denied != 1 || len(p.Busiest) != 2 || p.Mode != "enforce" {
 		t.Errorf("%+v", p)
 	}
-	if top := p.Busiest[0]; top != (simulate.KeyTally{Key: "client_ip=10.0.0.1", Requests: 4, Denied: 1}) || p.Busiest[1].Key != "client_ip=2001:db8::1" {
+	if top := p.Busiest[0]; top != (simulate.KeyTally{Key: "client_ip=10.0.0.1", Requests: 4, Denied: 1}) || p.Busiest[1].Key != "client_ip=2001:db8::/64" {
 		t.Errorf("busiest keys %+v", p.Busiest)
 	}
 	if p := r.Policies[1]; p.Policy != "pages" || p.Mode != "shadow" || p.Requests != 3 || p.Denied != 2 {

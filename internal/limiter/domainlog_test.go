@@ -54,12 +54,16 @@ func TestOverriddenAttributesAreLogged(t *testing.T) {
 		Policies: w.snapshot.Load, Records: func() policy.Records { return known }, Decider: w.local, Clock: w.local,
 		Logger: slog.New(slog.NewTextHandler(&log, nil)),
 	})
-	b := limiter.Batch{Requests: []limiter.Request{request("shop", "client.tier", "gold")}}
+	b := limiter.Batch{Requests: []limiter.Request{request("shop", "client", "acme", "client.tier", "gold")}}
 	if l.Check(t.Context(), &b); log.Len() > 0 {
 		t.Errorf("without records: %s", &log)
 	}
 	edit := known.Edit()
-	edit.PutClient(&records.Client{Domain: "shop", ID: "acme"})
+	acme, err := records.ParseClient([]byte(`{"domain":"shop","id":"acme","tier":"free"}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	edit.PutClient(acme)
 	known = edit.Table()
 	if n := testing.AllocsPerRun(10, func() { l.Check(t.Context(), &b) }); n > 0 {
 		t.Errorf("%v allocations", n)

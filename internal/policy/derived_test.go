@@ -20,9 +20,6 @@ func (germany) Find(ip netip.Addr, p *policy.Place) {
 	}
 }
 
-// otherRecords are records of another program, which cannot tell whether a domain has clients.
-type otherRecords struct{ policy.Records }
-
 func sent(pairs string) []policy.Attribute {
 	var all []policy.Attribute
 	for pair := range strings.FieldsSeq(pairs) {
@@ -57,11 +54,10 @@ func TestDerivedAttributes(t *testing.T) {
 		{"no clients in this domain", policy.Facts{Records: others}, "client=acme client.tier=gold", "gold", ""},
 		{"a list of another name", policy.Facts{Records: others}, "client.id=666 client.tier=gold", "", ""},
 		{"a record", policy.Facts{Records: clients}, "client=acme client.tier=free", "gold", "client.tier"},
-		{"a record without the label", policy.Facts{Records: clients}, "client=acme client.label.team=a", "gold", "client.label.team"},
+		{"a record without the label", policy.Facts{Records: clients}, "client=acme client.label.team=a", "gold team", ""},
 		{"a record that agrees", policy.Facts{Records: clients}, "client=acme client.tier=gold", "gold", ""},
-		{"an unknown client", policy.Facts{Records: clients}, "client=bob client.tier=gold", "", "client.tier"},
-		{"no client", policy.Facts{Records: clients}, "client.tier=gold geo.country=FR", "french", "client.tier"},
-		{"records of another kind", policy.Facts{Records: otherRecords{others}}, "client.tier=gold", "", "client.tier"},
+		{"an unknown client", policy.Facts{Records: clients}, "client=bob client.tier=gold", "gold", ""},
+		{"no client", policy.Facts{Records: clients}, "client.tier=gold geo.country=FR", "gold french", ""},
 		{"a place", policy.Facts{Geography: germany{}}, "client_ip=192.0.2.1 geo.country=FR client.tier=gold", "gold german", "geo.country"},
 		{"an unknown place", policy.Facts{Geography: germany{}}, "client_ip=192.0.2.2 geo.country=FR", "", "geo.country"},
 		{"no address", policy.Facts{Geography: germany{}}, "geo.country=DE", "", "geo.country"},

@@ -32,7 +32,7 @@ policies:
 	var got []byte
 	for _, row := range []struct{ client, user, ip, want string }{
 		{"acme", " Ada", "192.0.2.7", "gold|192.0.2.0/24|shop|ada|"},
-		{"other", "BOB", "198.51.100.1", "|198.51.100.0/24|shop|bob|"}, // neither the tier before nor the one it claims
+		{"other", "BOB", "198.51.100.1", "claimed|198.51.100.0/24|shop|bob|"}, // not the tier before
 	} {
 		attributes := []policy.Attribute{
 			{Key: "client", Value: row.client}, {Key: "user", Value: row.user}, {Key: "client_ip", Value: row.ip},

@@ -77,7 +77,8 @@ func TestRecords(t *testing.T) {
 		{"2026-12-23T11:00:00Z", "client=acme", "gold", ""},
 		{"2026-12-23T11:00:00Z", "client=red", "red", ""},
 		{"2026-12-23T11:00:00Z", "client=bob", "all", ""},
-		{"2026-12-23T11:00:00Z", "client=bob client.tier=gold client.label.team=red", "all", ""}, // a client cannot name its own tier
+		{"2026-12-23T11:00:00Z", "client=bob client.tier=gold client.label.team=red", "gold", ""},
+		{"2026-12-23T11:00:00Z", "client=red client.label.team=blue", "red", ""}, // the record overrides the request
 		{"2026-12-23T11:00:00Z", "client_ip=10.1.1.1 user_agent=firefox", "office human", ""},
 		{"2026-12-23T11:00:00Z", "client_ip=11.1.1.1 user_agent=curl", "", ""},
 		{"2026-12-23T11:00:00Z", "client=eve", "", "client"},

@@ -197,7 +197,9 @@ func TestOnlyTheCanaryCompiles(t *testing.T) { synctest.Test(t, testOnlyTheCanar
 
 func testOnlyTheCanaryCompiles(t *testing.T) {
 	w := newWorld(t, shop(daily("quota", 100)))
-	w.must(starting(shop(daily("boom", 50)), 0, 25))
+	change := starting(shop(daily("boom", 50)), 0, 25)
+	change.Force = true // it replaces the quota
+	w.must(change)
 	other := newCompiler("n2", func(docs []*document.Document) {
 		if len(docs) > 0 && docs[0].Policies[0].Name == "boom" {
 			panic("boom")

@@ -53,7 +53,7 @@ func TestFrameCarriesEveryFieldOfAnExtra(t *testing.T) {
 	if err := f.Read(e.Append(nil, &wire.Header{Number: 1}), new(bucket.RuleReader)); err != nil {
 		t.Fatal(err)
 	}
-	wantLostFields(t, f.Charges[0].Extra, c.Extra, "Unheeded") // only the sender reads it
+	wantLostFields(t, f.Charges[0].Extra, c.Extra)
 }
 
 func TestDeliveryCarriesEveryFieldOfAnExtra(t *testing.T) {
@@ -66,6 +66,6 @@ func TestDeliveryCarriesEveryFieldOfAnExtra(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Only the sender reads Unheeded. The others belong to takes and to refunds by a receipt, which are never deferred.
-	wantLostFields(t, &got.Chunks[0].Tallies[0].Deferred.Extra, c.Extra, "Unheeded", "OnShare", "MaxWait", "Unused", "Skipped")
+	// These belong to takes and to refunds by a receipt, which are never deferred.
+	wantLostFields(t, &got.Chunks[0].Tallies[0].Deferred.Extra, c.Extra, "OnShare", "MaxWait", "Unused", "Skipped")
 }

@@ -175,7 +175,7 @@ func TestField(t *testing.T) {
 		want   string
 		ok     bool
 	}{
-		{nil, "", true}, {[]string{"k1"}, "k1", true}, {[]string{""}, "\x00", true}, {[]string{"k1", "k2"}, "k1, k2", false},
+		{nil, "", true}, {[]string{"k1"}, "k1", true}, {[]string{""}, "", true}, {[]string{"k1", "k2"}, "k1, k2", false},
 		{[]string{"\xff"}, httpattr.Value("\xff"), false},
 	} {
 		if got, ok := httpattr.Field(c.values); got != c.want || ok != c.ok {

@@ -40,7 +40,7 @@ func TestRead(t *testing.T) {
 	}{
 		{nil, "path=/own"},
 		{[]string{"A", "1"}, "path=/own key=1"},
-		{[]string{"B", ""}, "path=/own key=\x00"},
+		{[]string{"B", ""}, "path=/own"},
 		{[]string{"U", ""}, "path=/own"},
 		{[]string{"U", "/a//b?to=http://c/d"}, "path=/a/b"},
 		{[]string{"U", "http://A.example:80/b?c"}, "path=/b host=a.example"},

@@ -118,6 +118,15 @@ func (c *Canon) MayVanish() bool {
 // usualNetwork is the length of the IPv6 network that one subscriber gets.
 const usualNetwork = 64
 
+var (
+	globalUnicast = netip.MustParsePrefix("2000::/3")
+	teredo        = netip.MustParsePrefix("2001::/32")
+)
+
+// ofSubscriber reports whether the network of an IPv6 address is likely that of one caller. Private networks, NAT64 and
+// Teredo put many callers into one, and so does weir with values that are no addresses.
+func ofSubscriber(addr netip.Addr) bool { return globalUnicast.Contains(addr) && !teredo.Contains(addr) }
+
 // ImplyNetwork adds the step ipv6/64 to those of an address, unless they have one for IPv6.
 func (c *Canon) ImplyNetwork() {
 	if !slices.ContainsFunc(c.steps, func(s step) bool { return s.what == ipv6 }) {
@@ -176,7 +185,7 @@ func (s *step) apply(b []byte, value string, ip *pattern.Address) []byte {
 		return append(b[:0], s.templates.Find(b)...)
 	}
 	addr, ok := ip.Of(value)
-	if !ok || addr.Is4() != (s.what == ipv4) {
+	if !ok || addr.Is4() != (s.what == ipv4) || (s.implied && !ofSubscriber(addr)) {
 		return b
 	}
 	return network(b[:0], addr, s.bits)

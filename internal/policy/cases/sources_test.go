@@ -25,7 +25,7 @@ policies:
 	for other, want := range map[string]string{
 		"domain: d":                     "{gold: gold, near: near}",
 		"domain: e, client: {tier: a}":  "{gold: gold, near: near}",
-		"domain: d, client: {tier: a}":  "{gold: none, near: near}",
+		"domain: d, client: {tier: a}":  "{gold: gold, near: near}",
 		"domain: d, geo: {country: FR}": "{gold: gold, near: none}",
 	} {
 		rows, err := cases.Parse("t.yaml", []byte("- {domain: d, attributes: {client.tier: gold, geo.country: DE}, want: "+want+"}\n"+

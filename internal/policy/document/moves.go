@@ -147,6 +147,9 @@ func movesWithin(o, p *Policy) (moves []Move) {
 
 // movesToAnotherID returns the moves of a policy whose id is gone. added are the policies with a new id and the same key.
 func movesToAnotherID(o *Policy, added []*Policy) (moves []Move) {
+	if at := slices.IndexFunc(added, func(p *Policy) bool { return p.Name == o.Name }); at >= 0 {
+		added = added[at : at+1]
+	}
 	for i := range o.Limits {
 		was := &o.Limits[i]
 		hasIt := func(p *Policy) bool {

@@ -75,6 +75,7 @@ func testAnAdjustmentFollowsItsUse(t *testing.T) {
 		{`"hits":300,"report":true,"idempotency_key":"k"`, 1200, []string{"allowed", "free", "listed", "expired"}},
 	}
 	s := newSeller(t, "2031-01-16")
+	s.cluster.Apply(s.cluster.Nodes[0], "domain: api\npolicies: []") // the plans below share no count
 	s.cluster.Apply(s.cluster.Nodes[0], plansWithAFreeOne)
 	each := func(date string, do func(id, change string, call int)) {
 		s.skipTo(date)

@@ -58,7 +58,7 @@
 - {domain: shop, attributes: {api_key: "acme", client_ip: "192.0.2.7", method: "POST", path: "/login"}, at: "2026-12-21T12:00:00Z", want: {caller: free, endpoint: login, service: service-cap, "*/platform": platform-cap}, reason: ok}
 - {domain: shop, attributes: {method: "GET", path: "/v1/orders/7"}, at: "2026-12-21T12:00:00Z", want: {caller: none, endpoint: none, service: service-cap, "*/platform": platform-cap}, reason: ok}
 - {domain: shop, attributes: {client_ip: "192.0.2.7", user_agent: "Mozilla/5.0 (compatible; somebot/2.1)"}, at: "2026-12-21T12:00:00Z", want: {caller: anonymous, endpoint: none, service: service-cap, "*/platform": crawlers}, reason: ok}
-- {domain: shop, attributes: {api_key: "acme", client.tier: "platinum"}, at: "2026-12-21T12:00:00Z", want: {caller: free, endpoint: none, service: service-cap, "*/platform": platform-cap}, reason: ok}
+- {domain: shop, attributes: {api_key: "acme", client.tier: "platinum"}, client: {tier: "free"}, at: "2026-12-21T12:00:00Z", want: {caller: free, endpoint: none, service: service-cap, "*/platform": platform-cap}, reason: ok}
 - {domain: shop, attributes: {api_key: "acme"}, at: "2027-01-10T02:00:00Z", want: {caller: free, endpoint: none, service: maintenance, "*/platform": platform-cap}, reason: ok}
 - {domain: shop, attributes: {api_key: "acme"}, at: "2027-01-10T04:00:00Z", want: {caller: free, endpoint: none, service: service-cap, "*/platform": platform-cap}, reason: ok}
 - {domain: shop, attributes: {api_key: "acme", method: "GET", path: "/v1/orders/7"}, client: {access: "block"}, at: "2026-12-21T12:00:00Z", want: {caller: none, endpoint: none, service: none, "*/platform": none}, reason: blocked}
