@@ -176,7 +176,7 @@ func (s *scanner) token(c byte) byte {
 	case c == '-' && !flow && s.blank(s.at):
 		s.parent, s.first = start-s.lineStart, -1
 		return c
-	case c == ':' && !(s.braces > 0 && s.last == ':') && (s.blank(s.at) || (flow && oneOf(s.last, `a"']}`))):
+	case c == ':' && (s.braces == 0 || s.last != ':') && (s.blank(s.at) || (flow && oneOf(s.last, `a"']}`))):
 		s.colon(start)
 		return c
 	case c == '?' && s.blank(s.at) && !s.is(s.at, "\n"):
