@@ -39,7 +39,11 @@ var httpStatus = map[limiter.Code]int{
 // Write answers an HTTP request with an error.
 func Write(w http.ResponseWriter, e *limiter.Error) {
 	if problems := e.Problems; len(problems) > 0 {
-		WriteWith(w, &limiter.Error{Code: e.Code, Message: e.Message, Field: e.Field}, map[string]any{"problems": problems})
+		more := map[string]any{"problems": problems}
+		if e.Reason != "" {
+			more["reason"] = e.Reason
+		}
+		WriteWith(w, &limiter.Error{Code: e.Code, Message: e.Message, Field: e.Field}, more)
 		return
 	}
 	write(w, document{Status: HTTPStatus(e), Detail: e.Message, Field: e.Field, Reason: e.Reason})
