@@ -91,7 +91,7 @@ func testUsageErrors(t *testing.T) {
 		{[]string{"policy", "apply", "-"}, "--yes"},
 		{[]string{"serve", "--log-level", "loud"}, "--log-level"},
 		{[]string{"serve", "--log-format", "prose"}, "--log-format"},
-		{[]string{"serve", "--bucket-memory", "plenty"}, "1GiB"},
+		{[]string{"serve", "--bucket-memory", "plenty"}, "1.5GiB"},
 		{[]string{"serve", "--voters", "2"}, "--voters"},
 		{[]string{"serve", "--grpc-addr", "0.0.0.0:0"}, "--insecure"},
 		{[]string{"serve", "--bootstrap-expect", "3", "--join", "127.0.0.1:1"}, "--data-dir"},
