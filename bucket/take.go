@@ -3,6 +3,7 @@ package bucket
 import (
 	"math"
 	"slices"
+	"unsafe"
 
 	"github.com/weir-io/weir/bucket/internal/record"
 	"github.com/weir-io/weir/bucket/internal/slots"
@@ -37,29 +38,41 @@ func (s *Store) Peek(now int64, charges []Charge, statuses []Status) (allowed bo
 // nearBytes is the size of a store that a core's own cache holds: touching it is no use.
 const nearBytes = 1 << 20
 
+// farBytes is the size of a store from which fetching the cells of logs gains more than finding them costs.
+const farBytes = 64 << 20
+
 // A Lookahead brings what Take will read into the cache while earlier charges are decided. It changes nothing. The zero
 // Lookahead is at the beginning of its charges.
 type Lookahead struct {
 	touches slots.Touches
 	// locks is the number of charges whose locks were asked for.
 	locks int
+	// cells is set if the store is so large that the cells of logs are fetched too.
+	cells bool
 }
 
-// stage is how many charges each stage of a Lookahead is ahead of the next. The stages fetch locks, tags and slots.
+// stage is how many charges each stage of a Lookahead is ahead of the next. The stages fetch locks, tags, slots and cells.
 const stage = 4
 
 // Before is called with the same charges each time, before those up to end are decided.
 func (a *Lookahead) Before(s *Store, charges []Charge, end int) {
-	if a.locks < end+3*stage && len(charges) > 1 {
+	if a.locks < end+4*stage && len(charges) > 1 {
 		a.advance(s, charges, end)
 	}
 }
 
 func (a *Lookahead) advance(s *Store, charges []Charge, end int) {
-	if a.locks == 0 && s.budget.Used() <= nearBytes {
-		a.locks = math.MaxInt
+	if a.locks == 0 {
+		used := s.budget.Used()
+		a.cells = used > farBytes
+		if used <= nearBytes {
+			a.locks = math.MaxInt
+		}
 	}
-	for ; a.locks < end+3*stage; a.locks += stage {
+	for ; a.locks < end+4*stage; a.locks += stage {
+		if from := a.locks - 3*stage; a.cells && from >= 0 && from < len(charges) {
+			s.fetchCells(charges[from:min(from+stage, len(charges))])
+		}
 		a.touches.Fetch()
 		for i := max(a.locks-stage, 0); i < min(a.locks, len(charges)); i++ {
 			c := &charges[i]
@@ -80,6 +93,18 @@ func (a *Lookahead) advance(s *Store, charges []Charge, end int) {
 			}
 		}
 	}
+}
+
+// fetchCells fetches the cells of the logs among some charges, whose slots are in the cache.
+func (s *Store) fetchCells(charges []Charge) {
+	var buf [2 * stage]unsafe.Pointer
+	cells := buf[:0]
+	for i := range charges {
+		if c := &charges[i]; c.Rule.Limit.Holds() {
+			cells = s.of(c).AppendCells(cells, c.Bucket())
+		}
+	}
+	slots.Fetch(cells)
 }
 
 func (s *Store) decideOne(now int64, c *Charge, status *Status, take bool) (allowed bool, in PartitionState) {

@@ -68,3 +68,14 @@ func (l *Limit) Possible(st *State) bool {
 		return true
 	}
 }
+
+// OuterCells returns the oldest and the newest cell in the chunk of a state, which a charge reads. They are nil if it has no
+// chunk. It does not read them.
+func (l *Limit) OuterCells(st *State, a *Arena) (oldest, newest *Cell) {
+	if !l.Holds() || st.A <= 0 {
+		return nil, nil
+	}
+	class, first, size := ringOf(st)
+	chunk, mask := a.cells[st.A-1:], 1<<class-1
+	return &chunk[first], &chunk[(first+size-1)&mask]
+}

@@ -33,8 +33,14 @@ func (h *held) read(st *State) {
 		h.readInline(st)
 		return
 	}
+	h.place, h.sum = st.A, st.C
+	h.class, h.first, h.size = ringOf(st)
+}
+
+// ringOf returns the numbers in B of a state with a chunk.
+func ringOf(st *State) (class, first, size int) {
 	b := uint64(st.B)
-	h.place, h.class, h.first, h.size, h.sum = st.A, int(b>>classShift), int(b>>20&0xfffff), int(b&0xfffff), st.C
+	return int(b >> classShift), int(b >> 20 & 0xfffff), int(b & 0xfffff)
 }
 
 func (h *held) write(st *State) {

@@ -128,6 +128,29 @@ func (ts *Touches) Fetch() {
 	ts.n = 0
 }
 
+// AppendCells appends the addresses of the cells that a charge of a log will read, for [Fetch]. It takes the table's lock
+// only if that is free.
+func (t *Table) AppendCells(cells []unsafe.Pointer, name rules.Hash) []unsafe.Pointer {
+	if !t.TryLock() {
+		return cells
+	}
+	if i := t.find(name); i >= 0 {
+		s := &t.slots[i]
+		if oldest, newest := t.ruleOf(s).Limit.OuterCells(&s.State, &t.heap.Arena); oldest != nil {
+			cells = append(cells, unsafe.Pointer(oldest), unsafe.Pointer(newest))
+		}
+	}
+	t.Unlock()
+	return cells
+}
+
+// Fetch brings the memory at some addresses into the cache.
+func Fetch(addresses []unsafe.Pointer) {
+	for _, address := range addresses {
+		prefetch(address)
+	}
+}
+
 // Touch brings the slot of a name into the cache for a change, if it exists.
 func (t *Table) Touch(name rules.Hash) {
 	if x := t.index.Load(); x != nil {
