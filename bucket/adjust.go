@@ -89,7 +89,7 @@ func (s *Store) adjustIn(status *Status, p *partition, name Hash, now int64, c *
 		if room := c.apply(l, &sl.State, &m, at); !room {
 			return false
 		}
-		if m.Short {
+		if lacksMemory(l, &m) {
 			p.Refuse()
 		}
 		if sl.Last < at { // else it may have begun just now

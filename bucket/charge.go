@@ -146,11 +146,14 @@ func (s *Store) stepHeld(status *Status, p *partition, sl *slots.Slot, l *Limit,
 	m := s.place(p, l, n, take)
 	m.Stunted = take && p.Stunted(sl, l)
 	ok = l.Step(status, &sl.State, &m, at, n, take)
-	if !ok || m.Short {
+	if !ok || lacksMemory(l, &m) {
 		p.Refuse()
 	}
 	return ok
 }
+
+// lacksMemory reports whether a log has merged cells for want of memory. A sliding window does that before memory is short.
+func lacksMemory(l *Limit, m *limit.Place) bool { return m.Short && l.Algorithm != SlidingWindow }
 
 // askNew asks a bucket that has no slot, and gives it one when hits are taken.
 func (s *Store) askNew(status *Status, p *partition, name Hash, now int64, rule *Rule, n int64, take bool) (ok bool) {

@@ -144,7 +144,7 @@ func (p *partition) recall(live *version, e *slots.Entry, cells []limit.Cell, at
 		return true
 	}
 	was := e.State
-	if held := e.Cells(cells); len(held) > 0 && !e.Rule.Limit.Hold(&was, held, p.Heap()) {
+	if held := e.Cells(cells); len(held) > 0 && !p.Hold(&was, e.Rule, held) {
 		return false
 	}
 	if e.Until > at {

@@ -223,7 +223,7 @@ func TestSlidingWindowsInShortMemory(t *testing.T) {
 	const keys, memory, periods = 3000, 2 << 20, 3
 	l := bucket.Limit{Algorithm: bucket.SlidingWindow, Count: 100, Period: time.Minute}
 	s, r := bucket.NewStore(bucket.Config{Memory: memory, Seed: 7}), ruleIn(1, 1, l)
-	admitted, next := make([]hitLog, keys), uint64(keys)
+	admitted, next, merged := make([]hitLog, keys), uint64(keys), 0
 	for step := range int64(200 * periods) {
 		now := at + step*int64(l.Period)/200
 		for k := range min(keys, 100*int(step+1)) {
@@ -232,7 +232,11 @@ func TestSlidingWindowsInShortMemory(t *testing.T) {
 				continue
 			}
 			admitted[k].period = int64(l.Period)
-			allowed := take(s, now, key(uint64(k)), r, 1).Allowed
+			status := take(s, now, key(uint64(k)), r, 1)
+			allowed := status.Allowed
+			if status.Degraded == bucket.Memory {
+				merged++
+			}
 			if allowed {
 				admitted[k].add(now, 1)
 			}
@@ -250,10 +254,45 @@ func TestSlidingWindowsInShortMemory(t *testing.T) {
 			s.Sweep(now, memory)
 		}
 	}
-	if _, short := s.Shortage(); !short {
-		t.Error("memory was not short")
+	if _, refused := s.Shortage(); refused || merged == 0 {
+		t.Errorf("%d verdicts have merged cells, want some; new keys were refused: %t", merged, refused)
 	}
 	if err := s.Audit(); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestALateRefundFreesTheHitsOfItsTime(t *testing.T) {
+	l := bucket.Limit{Algorithm: bucket.SlidingWindow, Count: 100, Period: 4 * time.Second}
+	s, status, refund := newStore(), make([]bucket.Status, 1), charge(l, 50)
+	s.Take(at, charge(l, 50), status)
+	s.Take(at+seconds(3), charge(l, 50), status)
+	refund[0].Intent, refund[0].Extra = bucket.Return, &bucket.Extra{Age: 10 * time.Millisecond}
+	s.Take(at+seconds(3.02), refund, status)
+	if s.Peek(at+seconds(4.3), charge(l, 0), status); status[0].Remaining != 100 {
+		t.Errorf("%d remain after the other hits have expired, want 100", status[0].Remaining)
+	}
+}
+
+// The store has memory for all keys, and for the cells of a few.
+func TestARestoreIntoLessMemoryLosesNoWindow(t *testing.T) {
+	const keys = 4000
+	r, from := ruleIn(1, 1, hundred(bucket.SlidingWindow)), newStore()
+	for hit := range int64(34) {
+		for k := range uint64(keys) {
+			take(from, at+hit*1e9, key(k), r, 1)
+		}
+	}
+	now, to := at+int64(time.Minute), bucket.NewStore(bucket.Config{Memory: 2 << 20})
+	for p := range bucket.Partitions {
+		to.SetHeader(p, bucket.Header{Time: now, ColdSince: now})
+		if _, err := to.Replay(now, p, from); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for k := range uint64(keys) {
+		if got := take(to, now, key(k), r, 0); got.Remaining != 66 {
+			t.Fatalf("key %d has %+v, want 66 remaining", k, got)
+		}
 	}
 }

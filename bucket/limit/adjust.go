@@ -50,9 +50,12 @@ func (l *Limit) GiveBackFrom(st *State, m *Place, now, taken, n int64) {
 		l.GiveBack(st, m, now, n)
 	case counter == twoWindows:
 		l.refundTwoWindows(st, now, n, taken)
-	case counter == SlidingLog: // the time is too coarse to name an entry, and the oldest ones free the least
+	case counter == SlidingLog: // the time is too coarse to name a cell, and earlier cells free less than later ones
 		h := readHeld(st)
 		l.expire(&h, &m.Arena, now)
+		for i := h.lastUpTo(&m.Arena, taken); i >= 0 && n > 0; i-- {
+			n -= h.takeOut(&m.Arena, i, n)
+		}
 		for n > 0 && h.size > 0 {
 			n -= h.takeOut(&m.Arena, 0, n)
 		}

@@ -25,7 +25,7 @@ func (l *Limit) AppendCells(cells []Cell, st *State, a *Arena, now int64) []Cell
 // room for them.
 func (l *Limit) Hold(st *State, cells []Cell, heap *Heap) bool {
 	if len(cells) == 0 || (l.Algorithm != Concurrency && len(cells) <= 1<<inlineClass) {
-		small := inlineState(cells)
+		small := InlineState(cells)
 		if h := readHeld(&small); slices.Equal(h.inline[:h.size], cells) {
 			*st = small
 			return true

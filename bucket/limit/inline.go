@@ -105,8 +105,8 @@ func (h *held) pack(st *State) {
 	*st = State{A: ^newest, B: int64(packed.lo), C: int64(packed.hi)}
 }
 
-// inlineState returns the state without a chunk that comes closest to some cells of a log.
-func inlineState(cells []Cell) (st State) {
+// InlineState returns the state without a chunk that comes closest to some cells of a log.
+func InlineState(cells []Cell) (st State) {
 	h := held{class: inlineClass}
 	for _, c := range cells {
 		if h.size == len(h.inline) {
@@ -121,7 +121,7 @@ func inlineState(cells []Cell) (st State) {
 // Shrink frees the chunk of a log, and merges the cells that count at now until they fit into its state.
 func (l *Limit) Shrink(st *State, a *Arena, now int64) {
 	var buf [maxWindowCells]Cell
-	small := inlineState(l.AppendCells(buf[:0], st, a, now))
+	small := InlineState(l.AppendCells(buf[:0], st, a, now))
 	l.Clear(st, a)
 	*st = small
 }

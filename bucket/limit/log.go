@@ -122,10 +122,7 @@ func (l *Limit) replaceCells(st *State, m *Place, cells []Cell) (ok bool) {
 // their cell lacks.
 func (l *Limit) refundLog(st *State, a *Arena, now, n, taken int64) bool {
 	h, left := readHeld(st), n
-	i := h.size - 1
-	for i >= 0 && h.at(a, i).At > taken {
-		i--
-	}
+	i := h.lastUpTo(a, taken)
 	hasOwnCell := i >= 0 && h.at(a, i).At == taken
 	mayBeMerged := l.Algorithm == SlidingWindow || h.place == 0
 	if !hasOwnCell && mayBeMerged && i+1 < h.size && now < taken+int64(l.Period) {
@@ -136,6 +133,15 @@ func (l *Limit) refundLog(st *State, a *Arena, now, n, taken int64) bool {
 	}
 	h.write(st)
 	return left < n
+}
+
+// lastUpTo returns the place of the last cell that is not later than a time, or -1.
+func (h *held) lastUpTo(a *Arena, at int64) int {
+	i := h.size - 1
+	for i >= 0 && h.at(a, i).At > at {
+		i--
+	}
+	return i
 }
 
 // takeOut removes up to n hits from the i-th cell of a log, and the cell if it is empty then. It returns how many.

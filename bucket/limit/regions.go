@@ -31,7 +31,7 @@ func (s *Sum) Add(of *Limit, st *State, a *Arena, last int64) {
 	case of.Holds() && l.Holds():
 		s.addLog(of, st, a)
 	case of.TwoWindows && l.Holds():
-		s.addLog(of, new(inlineState(of.spread(*st, s.now))), nil)
+		s.addLog(of, new(InlineState(of.spread(*st, s.now))), nil)
 	case !sameShape(of, l) && l.Forgets(last) <= s.now:
 	case of.Holds():
 		h := readHeld(st)
@@ -56,7 +56,7 @@ func (s *Sum) addLog(of *Limit, st *State, a *Arena) {
 
 func (s *Sum) addNow(hits int64) {
 	if s.limit.Holds() {
-		s.addLog(s.limit, new(inlineState([]Cell{{s.now, uint64(hits)}})), nil)
+		s.addLog(s.limit, new(InlineState([]Cell{{s.now, uint64(hits)}})), nil)
 	} else {
 		s.limit.Report(&s.state, nil, s.now, hits)
 	}

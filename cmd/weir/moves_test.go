@@ -23,14 +23,18 @@ func testAnEditKeepsWhatWasUsed(t *testing.T) {
 	at("cluster", "wait").want(t, exitOK)
 	at("check", "api", "client=acme", "--hits=400").want(t, exitOK, "600")
 
+	at("clients", "put", "api", "initech", "--limit", "plan/1:rate=7000/month").want(t, exitOK)
 	apply("name: plan", "{rate: 5000/s}, {rate: 1000/month}").want(t, exitError, `write name: "1" on it`)
 	apply("name: gold", "{rate: 1000/month}").want(t, exitError, "write id: plan on the policy gold")
 	apply("name: gold, id: plan", `{name: pace, rate: 5000/s}, {name: "1", rate: 1000/month}`).want(t, exitOK)
 	at("check", "api", "client=acme").want(t, exitOK, "599")
+	at("check", "api", "client=initech").want(t, exitOK, "6,999")
+	at("clients", "delete", "api", "initech").want(t, exitOK)
 
 	// A short limit may start again, unless a client has its own numbers for it.
 	apply("name: gold, id: plan", `{name: burst, rate: 5000/s}, {name: "1", rate: 1000/month}`).want(t, exitOK)
 	at("clients", "put", "api", "acme", "--limit", "gold/burst:rate=9000/s").want(t, exitOK)
+	apply("name: pro, id: plan", `{name: burst, rate: 5000/s}, {name: "1", rate: 1000/month}`).want(t, exitError, "its policy is named pro now")
 	renamed := `{name: pace, rate: 5000/s}, {name: "1", rate: 1000/month}`
 	apply("name: gold, id: plan", renamed, "--usage", "reset").want(t, exitError, "clients with their own numbers or grants for it: 1")
 	apply("name: gold, id: plan", renamed, "--force").want(t, exitOK)
@@ -57,4 +61,9 @@ func testAFollowedFileRefillsAQuotaOnlyByName(t *testing.T) {
 	checkAfter("name: plan", "{rate: 5000/s}, {rate: 1000/month}").want(t, exitOK, "800")
 	checkAfter("name: gold", "{rate: 1000/month}").want(t, exitOK, "700")
 	checkAfter("name: gold, id: gold-2", "{rate: 1000/month}").want(t, exitOK, "900")
+	checkAfter("name: plan", "{rate: 1000/month}").want(t, exitOK, "600") // a rollback
+
+	// A deployment is not held back for the counts of an hour.
+	checkAfter("name: plan", "{rate: 500/h}").want(t, exitOK, "500")
+	checkAfter("name: plan", "{rate: 5000/s}, {rate: 500/h}").want(t, exitOK, "5,000")
 }

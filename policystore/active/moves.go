@@ -3,6 +3,7 @@ package active
 import (
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/policy"
@@ -36,11 +37,17 @@ func (d *draft) movedLimits(was *Set, st *state.State, change *state.Change) (li
 		if len(moves) == 0 {
 			continue
 		}
-		own := clientsWithOwnNumbers(st, doc.Domain)
+		numbers, grants := clientsWithOwnNumbers(st, doc.Domain), grantsIn(st, doc.Domain, time.Unix(0, change.Time))
 		for _, m := range moves {
-			clients := max(own[m.Policy.ID+"/"+m.Limit.Name], own[m.Policy.Name+"/"+m.Limit.Name])
-			meant := resets || (m.Named && state.ByFiles(change.Actor)) // files have no other way to start a quota again
-			losesCounts := (m.Crosses && !resets) || (m.IsQuota() && !meant)
+			own, granted := numbers[m.Policy.Name+"/"+m.Limit.Name], grants[m.Policy.ID+"/"+m.Limit.Name].clients
+			clients := max(own, granted, numbers[m.Policy.ID+"/"+m.Limit.Name])
+			losesCounts := !resets && (m.Crosses || m.IsQuota())
+			if state.ByFiles(change.Actor) { // they have no flags, and a refusal would hold back a whole deployment
+				losesCounts = m.IsQuota() && (m.Crosses || !m.Named)
+			}
+			if m.KeepsCounts {
+				clients, losesCounts = own, false
+			}
 			if !losesCounts && clients == 0 {
 				continue
 			}
@@ -57,9 +64,9 @@ func (d *draft) movedLimits(was *Set, st *state.State, change *state.Change) (li
 	return lines
 }
 
-// clientsWithOwnNumbers counts the clients of a domain that have numbers, overrides or grants for a limit, by POLICY/LIMIT.
-func clientsWithOwnNumbers(st *state.State, domain string) map[string]int {
-	clients, limits := map[string]int{}, map[string]bool{}
+// clientsWithOwnNumbers counts the clients of a domain that have numbers or overrides for a limit, by POLICY/LIMIT.
+func clientsWithOwnNumbers(st *state.State, domain string) map[string]int64 {
+	clients, limits := map[string]int64{}, map[string]bool{}
 	for c := range st.Records.ClientsWithLimits(domain) {
 		clear(limits)
 		for _, own := range []policy.ClientLimits{c.Limits, c.Overrides} {
@@ -68,9 +75,6 @@ func clientsWithOwnNumbers(st *state.State, domain string) map[string]int {
 					limits[name+"/"+limit] = true
 				}
 			}
-		}
-		for _, g := range c.Grants {
-			limits[g.Limit] = true
 		}
 		for limit := range limits {
 			clients[limit]++

@@ -178,7 +178,7 @@ func (p *Links) takeBack(e slots.Entry, cells []limit.Cell, now int64) bool {
 		return t.Admit(e.Name, e.Rule, now) && t.Replace(&e, cells, now)
 	case t.LacksCopy(&own) && !has.Limit.Drains():
 		was := e.State
-		if held := e.Cells(cells); len(held) > 0 && !e.Rule.Limit.Hold(&was, held, t.Heap()) {
+		if held := e.Cells(cells); len(held) > 0 && !t.Hold(&was, e.Rule, held) {
 			return false
 		}
 		t.Amend(e.Name, &e.Rule.Limit, &was, now)

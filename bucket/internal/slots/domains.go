@@ -182,6 +182,20 @@ func (t *Table) within(a *rules.Account, quarters, n int64) bool {
 	return (weighs+n)/(ratio*quarters)*4 <= free-n
 }
 
+// Hold gives st the cells of an entry, and reports whether memory has room. A sliding window merges them if its domain is short
+// of memory, except in a shadow, which must equal its owner's table.
+func (t *Table) Hold(st *limit.State, rule *rules.Rule, cells []limit.Cell) bool {
+	l := &rule.Limit
+	if l.Algorithm != limit.SlidingWindow || t.state == Shadow {
+		return l.Hold(st, cells, &t.heap)
+	}
+	a := t.rules.Account(rule)
+	if (a != nil && !t.within(a, windowsGrow, int64(len(cells))*cellWeight)) || !l.Hold(st, cells, &t.heap) {
+		*st = limit.InlineState(cells)
+	}
+	return true
+}
+
 // shrinkWindows takes the chunks of sliding windows whose domain is short of memory for new keys. No state outside a
 // slot may refer to one.
 func (t *Table) shrinkWindows(now int64) {
@@ -201,7 +215,6 @@ func (t *Table) shrinkWindows(now int64) {
 			checked, short = rule.Account, !t.within(rule.Account, windowsShrink, 0)
 		}
 		if short {
-			t.Refuse()
 			t.change(i, func(s *Slot, _ *rules.Rule) bool {
 				l.Shrink(&s.State, &t.heap.Arena, max(now, s.Last))
 				return true

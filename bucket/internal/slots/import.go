@@ -166,7 +166,7 @@ func (t *Table) replace(e *Entry, cells []limit.Cell, at int64) (i int, room boo
 		}
 		s.State, s.Last, s.Gen, s.Until = e.State, e.Last, e.Gen, e.Until
 		held := e.Cells(cells)
-		room = len(held) == 0 || e.Rule.Limit.Hold(&s.State, held, &t.heap)
+		room = len(held) == 0 || t.Hold(&s.State, e.Rule, held)
 		return true
 	})
 	if fresh {

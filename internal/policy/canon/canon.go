@@ -125,7 +125,9 @@ var (
 
 // ofSubscriber reports whether the network of an IPv6 address is likely that of one caller. Private networks, NAT64 and
 // Teredo put many callers into one, and so does weir with values that are no addresses.
-func ofSubscriber(addr netip.Addr) bool { return globalUnicast.Contains(addr) && !teredo.Contains(addr) }
+func ofSubscriber(addr netip.Addr) bool {
+	return globalUnicast.Contains(addr) && !teredo.Contains(addr)
+}
 
 // ImplyNetwork adds the step ipv6/64 to those of an address, unless they have one for IPv6.
 func (c *Canon) ImplyNetwork() {

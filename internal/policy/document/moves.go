@@ -17,6 +17,8 @@ type Move struct {
 	Limit  *Limit
 	// Crosses is set if the limit gets the counts of another one, or leaves its own to another one.
 	Crosses bool
+	// KeepsCounts is set if only the name of the policy changes. Clients' own numbers name a policy by that or by its id.
+	KeepsCounts bool
 	// Named is set if the user has written or removed the name or the id that differs.
 	Named bool
 	// Effect says what happens to the limit, and Remedy what keeps its counts.
@@ -32,24 +34,66 @@ func (m *Move) IsQuota() bool {
 // Moves returns the limits that have moved between two documents of a domain. It leaves out prepaid balances.
 func Moves(old, doc *Document) (moves []Move) {
 	before, after := byID(old), byID(doc)
-	added := map[string][]*Policy{} // by their keys
-	for i := range doc.Policies {
-		if p := &doc.Policies[i]; before[p.ID] == nil {
-			added[keyText(p.Key)] = append(added[keyText(p.Key)], p)
-		}
-	}
+	successors := successorsOf(old, doc, before, after)
 	for i := range old.Policies {
 		o := &old.Policies[i]
 		if o.Mode == Off {
 			continue
 		}
-		if same := after[o.ID]; same == nil {
-			moves = append(moves, movesToAnotherID(o, added[keyText(o.Key)])...)
-		} else if p := cmp.Or(same[o.Name], onlyOne(same, before[o.ID])); p != nil {
+		if p := successors[o]; p != nil && (o.Mode == Enforce || o.Meter != nil) {
+			moves = append(moves, movesToAnotherID(o, p)...)
+		} else if p := cmp.Or(after[o.ID][o.Name], onlyOne(after[o.ID], before[o.ID])); p != nil {
 			moves = append(moves, movesWithin(o, p)...)
 		}
 	}
 	return slices.DeleteFunc(moves, func(m Move) bool { return m.Limit.Numbers.IsBalance() })
+}
+
+// successorsOf returns for each policy whose id is gone the policy with a new id and the same key that resembles it most.
+func successorsOf(old, doc *Document, before, after map[string]map[string]*Policy) map[*Policy]*Policy {
+	successors, taken := map[*Policy]*Policy{}, map[*Policy]bool{}
+	for _, marksOf := range resemblances {
+		added := map[[2]string][]*Policy{} // by key and mark
+		for i := range doc.Policies {
+			if p := &doc.Policies[i]; before[p.ID] == nil {
+				for _, mark := range marksOf(p) {
+					like := [2]string{keyText(p.Key), mark}
+					added[like] = append(added[like], p)
+				}
+			}
+		}
+		for i := 0; i < len(old.Policies) && len(added) > 0; i++ {
+			o := &old.Policies[i]
+			if after[o.ID] != nil {
+				continue
+			}
+			for _, mark := range marksOf(o) {
+				like := [2]string{keyText(o.Key), mark}
+				for ; successors[o] == nil && len(added[like]) > 0; added[like] = added[like][1:] {
+					if p := added[like][0]; !taken[p] {
+						successors[o], taken[p] = p, true
+					}
+				}
+			}
+		}
+	}
+	return successors
+}
+
+// resemblances return what two policies may have in common, the surest sign first: the name, a limit, or a limit's period.
+var resemblances = []func(*Policy) []string{
+	func(p *Policy) []string { return []string{p.Name} },
+	func(p *Policy) []string { return markLimits(p, (*Limit).describe) },
+	func(p *Policy) []string {
+		return markLimits(p, func(l *Limit) string { return periodOf(&l.Numbers).String() })
+	},
+}
+
+func markLimits(p *Policy, mark func(*Limit) string) (marks []string) {
+	for i := range p.Limits {
+		marks = append(marks, mark(&p.Limits[i])+" "+p.Limits[i].Cost.Attribute)
+	}
+	return marks
 }
 
 // byID returns the policies of a document by their ids and names.
@@ -93,7 +137,10 @@ func periodOf(l *bucket.Limit) time.Duration {
 // pairLimits returns for each limit of o its place in p, or -1. Equal limits pair first, and those of one name before others.
 func pairLimits(o, p *Policy) []int {
 	places := slices.Repeat([]int{-1}, len(o.Limits))
-	equal := func(a, b *Limit) bool { return countsAlike(a, b) && a.Numbers.Count == b.Numbers.Count }
+	equal := func(a, b *Limit) bool {
+		x, y := &a.Numbers, &b.Numbers
+		return countsAlike(a, b) && x.Algorithm == y.Algorithm && x.Count == y.Count && x.Burst == y.Burst
+	}
 	for _, alike := range []func(a, b *Limit) bool{equal, countsAlike} {
 		for _, sameName := range []bool{true, false} {
 			for i := range o.Limits {
@@ -119,6 +166,12 @@ func byPosition(p *Policy, name string) bool {
 func movesWithin(o, p *Policy) (moves []Move) {
 	for i, j := range pairLimits(o, p) {
 		was := &o.Limits[i]
+		if j >= 0 && p.Limits[j].Name == was.Name && p.Name != o.Name && p.ID != o.Name {
+			moves = append(moves, Move{
+				Policy: o, Limit: was, KeepsCounts: true, Effect: fmt.Sprintf("its policy is named %s now", p.Name),
+				Remedy: "keep the old name, or first move those numbers to the id " + p.ID,
+			})
+		}
 		if j < 0 || p.Limits[j].Name == was.Name {
 			continue
 		}
@@ -128,7 +181,7 @@ func movesWithin(o, p *Policy) (moves []Move) {
 			Policy: o, Limit: was, Named: !byPosition(o, was.Name) || !byPosition(p, name),
 			Crosses: (leaves != nil && byPosition(p, was.Name)) || (takes != nil && byPosition(p, name)),
 			Effect:  fmt.Sprintf("it is named %q now, so it starts again", name),
-			Remedy:  fmt.Sprintf("write name: %q on it", was.Name),
+			Remedy:  fmt.Sprintf("to keep its counts, write name: %q on it", was.Name),
 		}
 		if leaves != nil && !m.Crosses {
 			continue // the user has given the old name to other numbers
@@ -145,22 +198,15 @@ func movesWithin(o, p *Policy) (moves []Move) {
 	return moves
 }
 
-// movesToAnotherID returns the moves of a policy whose id is gone. added are the policies with a new id and the same key.
-func movesToAnotherID(o *Policy, added []*Policy) (moves []Move) {
-	if at := slices.IndexFunc(added, func(p *Policy) bool { return p.Name == o.Name }); at >= 0 {
-		added = added[at : at+1]
-	}
+// movesToAnotherID returns the moves of a policy whose id is gone to its successor.
+func movesToAnotherID(o, p *Policy) (moves []Move) {
 	for i := range o.Limits {
 		was := &o.Limits[i]
-		hasIt := func(p *Policy) bool {
-			return slices.ContainsFunc(p.Limits, func(is Limit) bool { return countsAlike(was, &is) })
-		}
-		if at := slices.IndexFunc(added, hasIt); at >= 0 {
-			p := added[at]
+		if slices.ContainsFunc(p.Limits, func(is Limit) bool { return countsAlike(was, &is) }) {
 			moves = append(moves, Move{
-				Policy: o, Limit: was, Named: p.ID != p.Name || p.Name == o.Name,
+				Policy: o, Limit: was, Named: p.ID != p.Name || o.ID != o.Name,
 				Effect: fmt.Sprintf("it has the id %q now, so it starts again", p.ID),
-				Remedy: fmt.Sprintf("write id: %s on the policy %s", o.ID, p.Name),
+				Remedy: fmt.Sprintf("to keep its counts, write id: %s on the policy %s", o.ID, p.Name),
 			})
 		}
 	}
@@ -174,5 +220,5 @@ func (l *Limit) describe() string {
 
 // String says what happens to the limit, and what keeps its counts.
 func (m *Move) String() string {
-	return fmt.Sprintf("%s/%s (%s): %s: to keep its counts, %s", m.Policy.Name, m.Limit.Name, m.Limit.describe(), m.Effect, m.Remedy)
+	return fmt.Sprintf("%s/%s (%s): %s: %s", m.Policy.Name, m.Limit.Name, m.Limit.describe(), m.Effect, m.Remedy)
 }

@@ -20,6 +20,15 @@ func TestMoves(t *testing.T) {
 		{"named limits swap numbers", plan("{name: a, rate: 1/s}, {name: b, rate: 9/day}"), plan("{name: a, rate: 9/day}, {name: b, rate: 1/s}"), ""},
 		{"a rename with the old id", plan("{rate: 20/day}"), "{name: gold, id: plan, key: [user], limits: [{rate: 20/day}]}", ""},
 		{"another policy with another key", plan("{rate: 20/day}"), "{name: gold, key: [team], limits: [{rate: 20/day}]}", ""},
+		{"two limits are doubled", plan("{rate: 100/min, burst: 300}, {rate: 200/min}"), plan("{rate: 200/min, burst: 600}, {rate: 400/min}"), ""},
+		{"a shadow is replaced", "{name: p, mode: shadow, key: [user], limits: [{rate: 9/day}]}", "{name: q, mode: shadow, key: [user], limits: [{rate: 5/day}]}", ""},
+		{
+			"two policies are renamed",
+			"{name: free, key: [user], limits: [{rate: 1/day}]}, {name: pro, key: [user], limits: [{rate: 90/day}]}",
+			"{name: gold, key: [user], limits: [{rate: 90/day}]}, {name: basic, key: [user], limits: [{rate: 2/day}]}",
+			`free/1 (1/day): it has the id "basic" now, so it starts again: to keep its counts, write id: free on the policy basic` + "\n" +
+				`pro/1 (90/day): it has the id "gold" now, so it starts again: to keep its counts, write id: pro on the policy gold`,
+		},
 		{
 			"the first limit goes", plan("{rate: 20/s}, {rate: 20/day}"), plan("{rate: 20/day}"),
 			`!plan/2 (20/day): it is named "1" now, so it would get the counts of 20/s: to keep its counts, write name: "2" on it`,
@@ -52,6 +61,9 @@ func TestMoves(t *testing.T) {
 		}
 		var got []string
 		for _, m := range Moves(docs[0], docs[1]) {
+			if m.KeepsCounts {
+				continue
+			}
 			got = append(got, map[bool]string{true: "!"}[m.Crosses]+m.String())
 		}
 		if strings.Join(got, "\n") != tt.want {
