@@ -29,7 +29,7 @@ func testAnEditKeepsWhatWasUsed(t *testing.T) {
 	apply("name: gold, id: plan", `{name: pace, rate: 5000/s}, {name: "1", rate: 1000/month}`).want(t, exitOK)
 	at("check", "api", "client=acme").want(t, exitOK, "599")
 	at("check", "api", "client=initech").want(t, exitOK, "6,999")
-	at("clients", "delete", "api", "initech").want(t, exitOK)
+	at("clients", "remove", "api", "initech").want(t, exitOK)
 
 	// A short limit may start again, unless a client has its own numbers for it.
 	apply("name: gold, id: plan", `{name: burst, rate: 5000/s}, {name: "1", rate: 1000/month}`).want(t, exitOK)
