@@ -311,6 +311,22 @@ def test_mounts_in_an_included_router_count_apart(fresh):
     assert [call(app, path) for path in ("/v1/a/", "/v1/b/", "/v1/a/", "/v1/b/")] == [200, 200, 429, 429]
 
 
+@pytest.mark.parametrize("layout", ["plain", "included", "below an application"])
+def test_mounted_routers_from_one_factory_count_apart(fresh, layout):
+    app, limiter = FastAPI(), fastapi.Limiter(fresh(AsyncClient), "1/h")
+    parent, root = (FastAPI(), "/v1") if layout == "below an application" else (app, "")
+    for prefix in ("/a", "/b/{tenant}"):
+        router = APIRouter(dependencies=[Depends(limiter)])
+        router.get("/")(home)
+        if layout == "included":
+            inner, router = router, APIRouter()
+            router.include_router(inner)
+        parent.mount(prefix, router)
+    if root:
+        app.mount(root, parent)
+    assert [call(app, root + path) for path in ("/a/", "/b/1/", "/a/", "/b/2/")] == [200, 200, 429, 429]
+
+
 def test_limiters_that_are_made_while_serving_share_a_count_and_warn(fresh):
     weir, statuses = fresh(Client), []
     for _ in range(3):

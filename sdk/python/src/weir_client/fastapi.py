@@ -2,7 +2,7 @@
 
 import inspect
 import json
-from collections.abc import AsyncIterator, Iterable
+from collections.abc import AsyncIterator, Callable, Iterable
 from typing import Any
 
 from fastapi import HTTPException, Response, params, routing
@@ -17,25 +17,42 @@ from .asgi import Scope, _follow_starlette, _seen
 _RESOLVED = "weir.resolved"  # the key in the scope of what the dependency of key or attributes has returned
 
 
-def _mounts(routes: Iterable[Any], router: object) -> str | None:
-    """Returns the patterns of the mounts that lead to an application, or None if it is not below these routes."""
+def _expanded(routes: Iterable[Any]) -> Iterable[Any]:
     # In recent versions of FastAPI, only this function leads into included routers.
-    for route in getattr(routing, "iter_route_contexts", iter)(routes):
+    expanded: Iterable[Any] = getattr(routing, "iter_route_contexts", iter)(routes)
+    return expanded
+
+
+def _mounts(routes: Iterable[Any], is_target: Callable[[Iterable[Any]], bool]) -> str | None:
+    """Returns the patterns of the mounts that lead to a list of routes, or None if it is not below these routes."""
+    if is_target(routes):
+        return ""
+    for route in _expanded(routes):
         inner = getattr(route, "routes", None)
-        if inner is not None:
-            below = "" if inner is getattr(router, "routes", None) else _mounts(inner, router)
-            if below is not None:
-                return f"{getattr(route, 'path', None) or getattr(route, 'host', '')}{below}"
+        below = None if inner is None else _mounts(inner, is_target)
+        if below is not None:
+            return f"{getattr(route, 'path', None) or getattr(route, 'host', '')}{below}"
     return None
+
+
+def _prefix(scope: Scope) -> str:
+    """Returns the patterns of the mounts that lead to the request's application, and from there to its router."""
+    outermost, app, route = scope.get("router"), scope.get("app"), scope.get("route")
+    own = getattr(app, "routes", ())
+    to_app = to_router = None
+    if getattr(app, "router", None) is not outermost:
+        to_app = _mounts(getattr(outermost, "routes", ()), lambda routes: routes is own)
+    if "app_root_path" in scope:  # a mount sets it
+        to_router = _mounts(own, lambda routes: any(
+            getattr(each, "original_route", each) is route for each in _expanded(routes)))
+    return f"{to_app or ''}{to_router or ''}"
 
 
 def _route(scope: Scope) -> str:
     # In recent versions of FastAPI, only this context has the prefixes of the routers that include a route.
     route = scope.get("fastapi", {}).get("effective_route_context") or scope.get("route")
-    outermost, app = scope.get("router"), scope.get("app")
-    mounts = None if getattr(app, "router", None) is outermost else _mounts(getattr(outermost, "routes", ()), app)
     methods = ",".join(sorted(getattr(route, "methods", None) or ()))
-    return f"{route_of(scope.get('endpoint'))} {methods} {mounts or ''}{getattr(route, 'path', '')}"
+    return f"{route_of(scope.get('endpoint'))} {methods} {_prefix(scope)}{getattr(route, 'path', '')}"
 
 
 class _Token:
