@@ -23,15 +23,19 @@ import (
 
 const waitPolicies = `domain: out
 policies:
-  - {name: slow, group: slow, key: [slow], limits: [{algorithm: token_bucket, rate: 10/m}, {algorithm: leaky_bucket, rate: 1/s, cost: 1}]}
-  - {name: quick, group: quick, key: [quick], limits: [{algorithm: leaky_bucket, rate: 20/s}]}
-  - {name: second, group: second, key: [second], limits: [{algorithm: leaky_bucket, rate: 1/s}]}
+  - {name: slow, group: slow, match: {pace: slow}, key: [slow], limits: [{algorithm: token_bucket, rate: 10/m}, {algorithm: leaky_bucket, rate: 1/s, cost: 1}]}
+  - {name: quick, group: quick, match: {pace: quick}, key: [quick], limits: [{algorithm: leaky_bucket, rate: 20/s}]}
+  - {name: second, group: second, match: {pace: second}, key: [second], limits: [{algorithm: leaky_bucket, rate: 1/s}]}
   - {name: budget, group: budget, key: [payer], limits: [{algorithm: sliding_log, rate: 100/d}]}
   - {name: jobs, group: jobs, key: [job], limits: [{algorithm: concurrency, permits: 1, ttl: 3s}]}
 `
 
+// outgoing returns a request whose first attribute selects its leaky bucket, so that no request has two.
 func outgoing(hits uint32, pairs ...string) client.Request {
 	r := client.Request{Domain: "out", Hits: hits}
+	if len(pairs) > 0 {
+		r.Attributes = append(r.Attributes, client.Attr("pace", pairs[0]))
+	}
 	for i := 0; i < len(pairs); i += 2 {
 		r.Attributes = append(r.Attributes, client.Attr(pairs[i], pairs[i+1]))
 	}

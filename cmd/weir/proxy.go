@@ -166,7 +166,7 @@ func (c *proxyCmd) config(logger *slog.Logger) (cfg proxy.Config, err error) {
 	if !bounds.IsName(c.Domain) {
 		return cfg, console.Usage("--domain: %q is not a name: use %s", c.Domain, bounds.NameRule)
 	}
-	if cfg.Attributes, err = proxyAttributes(c.Attribute, logger, c.notes); err != nil {
+	if cfg.Attributes, err = proxyAttributes(c.Attribute, logger); err != nil {
 		return cfg, err
 	}
 	if c.MaxConnections < 1 {

@@ -20,7 +20,7 @@ var unknownSources = strings.Fields("arg args body claim cookies field hdr head 
 	"params path qs query_param querystring segment uri url")
 
 // proxyAttributes reads the values of --attribute.
-func proxyAttributes(args []string, log *slog.Logger, notes *proxyNotes) ([]proxy.Attribute, error) {
+func proxyAttributes(args []string, log *slog.Logger) ([]proxy.Attribute, error) {
 	var all []proxy.Attribute
 	for _, arg := range args {
 		name, value, _ := strings.Cut(arg, "=")
@@ -31,8 +31,8 @@ func proxyAttributes(args []string, log *slog.Logger, notes *proxyNotes) ([]prox
 		case !hasSource && source != "bearer":
 			a.Value = value
 			if looksLikeField(value) {
-				notes.warn(log, "an attribute is the same constant for all requests, but looks like the name of a header: "+
-					"write NAME=header:FIELD, or put value: before a constant", "attribute", name)
+				return nil, console.Usage("--attribute: %q is the same constant for all requests, but looks like the name of a header: "+
+					"write %s=header:FIELD, or %[2]s=value:%s for a constant", arg, name, value)
 			}
 		case source == "header":
 			a.Header = http.CanonicalHeaderKey(strings.TrimSpace(rest))

@@ -21,6 +21,7 @@ import (
 	"github.com/weir-io/weir/internal/policy/document"
 	"github.com/weir-io/weir/internal/policy/files"
 	"github.com/weir-io/weir/internal/proxy/modelapi"
+	"github.com/weir-io/weir/internal/source/follow"
 	"github.com/weir-io/weir/node"
 )
 
@@ -73,7 +74,7 @@ func (n *proxyNode) chooseDomain(given string) (string, error) {
 	texts, err := files.ReadReporting([]string{path}, nil, func(string) {})
 	var docs []*document.Document
 	if err == nil {
-		docs, err = document.Load(texts)
+		docs, err = document.LoadChange(texts)
 	}
 	if err != nil {
 		return "", console.Usage("--policies: %w", err)
@@ -154,6 +155,12 @@ func (c *proxyCmd) nodeConfig(parsed *kong.Context, file *settings.File, log *sl
 	}
 	if err := errors.Join(serve.validateListeners(), cfg.Validate()); err != nil {
 		return cfg, console.Usage("%w\n%s", err, inConfigFile)
+	}
+	sent := follow.Proxy{
+		Domain: cfg.InProcess.Domain, Attributes: cfg.InProcess.Attributes, BodyAttributes: c.bodyAttributes, BodyRoutes: c.ReadBody,
+	}
+	if err := sent.Validate(c.Node.Policies); err != nil {
+		return cfg, console.Usage("--policies: %w", err)
 	}
 	return cfg, nil
 }

@@ -165,10 +165,10 @@ func testRecipeWithUsualTokens(t *testing.T) {
 	p.want(401, "GET /v1/a", nil, "Authorization", "Bearer "+provider.Token(oidctest.Claims{"aud": nil}))
 }
 
-func TestRepeatedTokenFlagsAreNoted(t *testing.T) {
+func TestRepeatedTokenFlagsAreRefused(t *testing.T) {
 	for _, flag := range []string{"--jwt-issuer", "--jwt-audience", "--policies", "--trusted-proxies"} {
 		weirIn(t.Context(), "", "proxy", "--upstream", "nowhere", "--domain", "site", flag, "private", flag, "loopback").
-			want(t, exitUsage, "only the last "+flag)
+			want(t, exitUsage, "only the last "+flag+" would count")
 	}
 }
 

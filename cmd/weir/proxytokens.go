@@ -43,8 +43,9 @@ func (t *proxyTokens) apply(cfg *proxy.Config) (err error) {
 	return nil
 }
 
-// warnOfRepeatedFlags warns of a second value of a flag, which replaces the first one.
-func warnOfRepeatedFlags(s *console.Streams, parsed *kong.Context) {
+// checkRepeatedFlags refuses a second value of a flag that would drop policies, trusted proxies or valid tokens.
+// It warns of a second --upstream.
+func checkRepeatedFlags(s *console.Streams, parsed *kong.Context) error {
 	given := map[string]int{}
 	for _, step := range parsed.Path {
 		if step.Flag != nil && !step.Resolved {
@@ -55,15 +56,16 @@ func warnOfRepeatedFlags(s *console.Streams, parsed *kong.Context) {
 		s.Warn("only the last --upstream counts: run one proxy for each service")
 	}
 	if given["policies"] > 1 {
-		s.Warn("only the last --policies counts: put the files into one folder, and name that")
+		return console.Usage("only the last --policies would count: put the files into one folder, and name that")
 	}
 	if given["trusted-proxies"] > 1 {
-		s.Warn("only the last --trusted-proxies counts: give all networks in one, with commas")
+		return console.Usage("only the last --trusted-proxies would count: give all networks in one, with commas")
 	}
 	if given["jwt-issuer"] > 1 {
-		s.Warn("only the last --jwt-issuer counts: the tokens of other issuers are invalid")
+		return console.Usage("only the last --jwt-issuer would count: give one issuer")
 	}
 	if given["jwt-audience"] > 1 {
-		s.Warn("only the last --jwt-audience counts: give several with --jwt-audiences")
+		return console.Usage("only the last --jwt-audience would count: give several with --jwt-audiences")
 	}
+	return nil
 }

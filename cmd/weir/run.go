@@ -145,7 +145,9 @@ func runLine(ctx context.Context, s *console.Streams, args []string) (err error)
 			s.Warn("%s", v)
 		}
 	}
-	warnOfRepeatedFlags(s, parsed)
+	if err := checkRepeatedFlags(s, parsed); err != nil {
+		return err
+	}
 	return file.Locate(runParsed(ctx, s, parsed))
 }
 

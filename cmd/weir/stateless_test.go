@@ -131,14 +131,14 @@ func TestProxyKeepsItsPoliciesIfTheFilesLoseItsDomain(t *testing.T) {
 	}
 }
 
-func TestProxyWarnsOfAttributesThatItNeverSends(t *testing.T) {
+func TestProxyRefusesAttributesThatItNeverSends(t *testing.T) {
 	const user = "--attribute user=header:X-User"
 	for _, c := range []struct{ flags, fields, unsent string }{
 		{user, "key: [clientip]", "clientip"},
 		{user, "key: [], match: {usr: ann}", "usr"},
 		{user, `key: [], when: 'attr.pth == "/"'`, "pth"},
 		{user, "key: [client_ip, user], routes: [GET /]", ""},
-		{user, "key: [client.tier], match: {host: a}", ""},
+		{"--attribute client=header:X-Id", "key: [client.tier], match: {host: a}", ""},
 		{user, "key: [api_key]", "api_key"},
 		{"--api llm", "key: [api_key, model]", ""},
 		{"--api llm", "key: [tool]", "tool"},
@@ -150,9 +150,10 @@ func TestProxyWarnsOfAttributesThatItNeverSends(t *testing.T) {
 			policies := file(t, "shop.yaml", strings.Replace(shopWith(twoPerDay), "key: []", c.fields, 1))
 			args := append([]string{"proxy", "--upstream", "http://127.0.0.1:1", "--policies", policies}, splitArgs(c.flags)...)
 			got := weirIn(ctx, "", args...)
-			got.want(t, exitOK, "proxy started")
-			if log := got.out + got.err; strings.Contains(log, "names the attribute "+c.unsent) != (c.unsent != "") {
-				t.Errorf("want a warning of the attribute %q, and of no other:\n%s", c.unsent, log)
+			if c.unsent == "" {
+				got.want(t, exitOK, "proxy started")
+			} else {
+				got.want(t, exitUsage, "shop.yaml:3:", "names the attribute "+c.unsent)
 			}
 		})
 	}

@@ -26,15 +26,22 @@ type inspection struct {
 	*domainPolicies
 	steps int
 	found []finding.Finding
+	// members counts the policies of each group, also those that are off.
+	members map[string]int
 }
 
 func (d *domainPolicies) inspect() []finding.Finding {
-	in := &inspection{domainPolicies: d, steps: hiddenSteps}
-	live := d.entries
-	if off := slices.IndexFunc(live, func(e entry) bool { return e.rank.policy.Mode == document.Off }); off >= 0 {
-		live = live[:off]
+	in := &inspection{domainPolicies: d, steps: hiddenSteps, members: map[string]int{}}
+	for i := range d.doc.Policies {
+		in.members[d.doc.Policies[i].Group]++
 	}
+	live := d.live()
 	in.overrides(live)
+	in.priorities(live)
+	in.found = append(in.found, d.paces(d)...)
+	for _, p := range d.refusals {
+		in.found = append(in.found, finding.Finding{Kind: finding.Refused, Problem: p})
+	}
 	in.globs(live)
 	in.plainTexts(live)
 	most := len(in.found) + maxHidden
@@ -43,17 +50,37 @@ func (d *domainPolicies) inspect() []finding.Finding {
 			in.found = append(in.found, finding.Finding{Kind: finding.Warning, Problem: w})
 		}
 	}
-	for _, w := range d.hiddenProblems(d.doc.File) {
-		in.found = append(in.found, finding.Finding{Kind: finding.Warning, Problem: w})
+	return append(in.found, d.hiddenFindings(d.doc.File)...)
+}
+
+// live returns the entries whose policies are not off.
+func (x *index) live() []entry {
+	if off := slices.IndexFunc(x.entries, func(e entry) bool { return e.rank.policy.Mode == document.Off }); off >= 0 {
+		return x.entries[:off]
 	}
-	return in.found
+	return x.entries
+}
+
+// alone reports whether an entry's policy is the only one of its group.
+func (in *inspection) alone(e *entry) bool { return in.members[e.rank.policy.Group] == 1 }
+
+// refusedIf returns the kind of a finding that is an error if it is certain, and otherwise a note.
+func refusedIf(certain bool) finding.Kind {
+	if certain {
+		return finding.Refused
+	}
+	return finding.NoEffect
 }
 
 func (in *inspection) add(kind finding.Kind, e *entry, format string, args ...any) {
+	in.found = append(in.found, in.findingAt(kind, e, format, args...))
+}
+
+func (d *domainPolicies) findingAt(kind finding.Kind, e *entry, format string, args ...any) finding.Finding {
 	p := e.rank.policy
-	in.found = append(in.found, finding.Finding{Kind: kind, Problem: document.Problem{
-		File: in.doc.File, Line: p.Line, Column: p.Column, Path: "policies[" + p.Name + "]", Message: fmt.Sprintf(format, args...),
-	}})
+	return finding.Finding{Kind: kind, Problem: document.Problem{
+		File: d.doc.File, Line: p.Line, Column: p.Column, Path: "policies[" + p.Name + "]", Message: fmt.Sprintf(format, args...),
+	}}
 }
 
 // overrides finds the exemptions and narrower routes that do not replace the policy for which they seem to be written.
@@ -102,7 +129,7 @@ func (in *inspection) narrower(above []entry, e *entry) bool {
 			continue
 		}
 		if methods, ok := in.widerRoute(by, e); ok {
-			in.add(finding.NoEffect, e, "%s never applies%s: the wider policy %q on line %d ranks above it in group %q by its key or "+
+			in.add(finding.Refused, e, "%s never applies%s: the wider policy %q on line %d ranks above it in group %q by its key or "+
 				"method; give this one priority: %d", in.pathOf(e).Values[0], methods, by.rank.policy.Name, by.rank.policy.Line,
 				by.rank.policy.Group, by.rank.policy.Priority+1)
 			return true
@@ -114,10 +141,13 @@ func (in *inspection) narrower(above []entry, e *entry) bool {
 // exemption adds the finding for an exemption that ranks above no limit of its group.
 func (in *inspection) exemption(live, above []entry, e *entry) {
 	if by := in.limitAmong(above, e); by != nil {
-		in.add(finding.NoEffect, e, "this exemption exempts nothing: policy %q on line %d ranks above it in group %q; give this one priority: %d",
+		// A written priority says which policy wins, and a condition may keep the two apart.
+		kind := refusedIf(by.rank.policy.Priority == e.rank.policy.Priority && by.guard == nil && !by.shadow)
+		in.add(kind, e, "this exemption exempts nothing: policy %q on line %d ranks above it in group %q; give this one priority: %d",
 			by.rank.policy.Name, by.rank.policy.Line, by.rank.policy.Group, by.rank.policy.Priority+1)
 	} else if other := in.limitAmong(live, e); other != nil {
-		in.add(finding.NoEffect, e, "this exemption exempts nothing, since it replaces only the limits of its own group: "+
+		// Beside other policies of its group, it may be an unlimited plan below a cap.
+		in.add(refusedIf(in.alone(e)), e, "this exemption exempts nothing, since it replaces only the limits of its own group: "+
 			"for policy %q on line %d, give this one group: %s and priority: %d",
 			other.rank.policy.Name, other.rank.policy.Line, other.rank.policy.Group, other.rank.policy.Priority+1)
 	}
@@ -130,11 +160,7 @@ func (in *inspection) limitAmong(entries []entry, e *entry) *entry {
 		if in.steps--; in.steps < 0 {
 			return nil
 		}
-		disjoint := func(c condition) bool {
-			o := conditionOn(other, c.attribute)
-			return o != nil && !c.spec.Overlaps(&o.spec.Set, &in.steps)
-		}
-		if !other.rank.policy.Unlimited && !slices.ContainsFunc(e.stated(), disjoint) {
+		if !other.rank.policy.Unlimited && overlap(e, other, &in.steps) {
 			return other
 		}
 	}
@@ -200,7 +226,7 @@ func (in *inspection) globs(live []entry) {
 	for i := range live {
 		e := &live[i]
 		paths := in.pathOf(e)
-		if paths == nil {
+		if paths == nil || e.rank.widened { // a parameter is meant as one segment
 			continue
 		}
 		ofEndpoint := hasOneMethod(conditionOn(e, method)) // as "GET /users/*", which is likely meant as it is
@@ -223,7 +249,11 @@ func (in *inspection) globs(live []entry) {
 
 // hasOneMethod reports whether a condition on the method, which may be nil, names one method besides HEAD.
 func hasOneMethod(c *condition) bool {
-	return c != nil && (len(c.spec.Values) == 1 || (len(c.spec.Values) == 2 && slices.Contains(c.spec.Values, "HEAD")))
+	if c == nil {
+		return false
+	}
+	methods := c.spec.Written().Values
+	return len(methods) == 1 || (len(methods) == 2 && slices.Contains(methods, "HEAD"))
 }
 
 // plainTexts finds the hosts and paths that look like patterns, but are compared as plain text.
@@ -238,7 +268,7 @@ func (in *inspection) plainTexts(live []entry) {
 		if c := conditionOn(e, host); c != nil && c.kind != pattern.Named {
 			if at := slices.IndexFunc(c.spec.Values, func(name string) bool { return strings.HasPrefix(name, ".") }); at >= 0 {
 				name := c.spec.Values[at]
-				in.add(finding.NoEffect, e, "%q matches no host: for a domain and its subdomains, write [%q, %q]", name, name[1:], "*"+name)
+				in.add(finding.Refused, e, "%q matches no host: for a domain and its subdomains, write [%q, %q]", name, name[1:], "*"+name)
 			}
 		}
 		if e.rank.policy.When == nil {
@@ -246,7 +276,7 @@ func (in *inspection) plainTexts(live []entry) {
 		}
 		all := e.rank.policy.When.Comparisons()
 		if at := slices.IndexFunc(all, comparesWithGlob); at >= 0 {
-			in.add(finding.NoEffect, e, "when compares the star in %q as plain text: put the glob into match, or use startsWith or endsWith without a star",
+			in.add(finding.Refused, e, "when compares the star in %q as plain text: put the glob into match, or use startsWith or endsWith without a star",
 				all[at].Text)
 		}
 	}

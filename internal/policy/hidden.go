@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/weir-io/weir/internal/policy/document"
+	"github.com/weir-io/weir/internal/policy/finding"
 	"github.com/weir-io/weir/internal/policy/pattern"
 )
 
@@ -16,13 +17,14 @@ const (
 // hidden warns of policies that can never win their group: an enforcing one that comes before
 // them matches all that they do.
 func (x *index) hidden(file string) (warnings []string) {
-	for _, p := range x.hiddenProblems(file) {
+	for _, p := range x.hiddenFindings(file) {
 		warnings = append(warnings, p.String())
 	}
 	return warnings
 }
 
-func (x *index) hiddenProblems(file string) (warnings document.Problems) {
+// hiddenFindings refuses a hidden policy, unless it is a shadow or a written priority hides it.
+func (x *index) hiddenFindings(file string) (warnings []finding.Finding) {
 	steps := hiddenSteps
 	for i := range x.entries {
 		e := &x.entries[i]
@@ -38,9 +40,13 @@ func (x *index) hiddenProblems(file string) (warnings document.Problems) {
 				if e.route != nil {
 					path += fmt.Sprintf(".routes[%s]", e.route)
 				}
-				warnings = append(warnings, document.Problem{File: file, Line: p.Line, Column: p.Column, Path: path,
+				kind := finding.Warning
+				if by.rank.policy.Priority == p.Priority && !e.shadow {
+					kind = finding.Refused
+				}
+				warnings = append(warnings, finding.Finding{Kind: kind, Problem: document.Problem{File: file, Line: p.Line, Column: p.Column, Path: path,
 					Message: fmt.Sprintf("never applies: policy %q on line %d comes first in group %q and matches all that it does; give it a higher priority, or remove it",
-						by.rank.policy.Name, by.rank.policy.Line, p.Group)})
+						by.rank.policy.Name, by.rank.policy.Line, p.Group)}})
 				break
 			}
 		}

@@ -74,7 +74,7 @@ func newIndex(d *document.Document, keys hashKeys) *index {
 	x.entries = make([]entry, 0, len(d.Policies))
 	for i := range d.Policies {
 		p := &d.Policies[i]
-		e := entry{sure: -1, doc: int32(i), rank: rank{p, specificityOf(p)}, shadow: p.Mode == document.Shadow}
+		e := entry{sure: -1, doc: int32(i), rank: rank{p, specificityOf(p), p.Widened}, shadow: p.Mode == document.Shadow}
 		e.conditions = make([]condition, len(p.Match))
 		for j := range p.Match {
 			e.conditions[j] = x.condition(&p.Match[j])

@@ -209,7 +209,7 @@ func TestBadRoutes(t *testing.T) {
 			t.Errorf("%s: got %v, want %q", routes, err, want)
 		}
 	}
-	for _, routes := range []string{"['/a/{id}']", "['/a/:id']", "['/a/.*']", "['/a//b']", "['PSOT /a']"} {
+	for _, routes := range []string{"['/a/[id]']", "['/a/:id.json']", "['/a/.*']", "['/a//b']", "['PSOT /a']"} {
 		if d := parseAll(t, doc("shop", "name: a, routes: "+routes))[0]; len(d.Warnings) != 1 ||
 			strings.Contains(fmt.Sprint(d.Warnings), "but match") {
 			t.Errorf("%s: the warnings are %v, want one that is not about match", routes, d.Warnings)
@@ -224,6 +224,8 @@ func TestRoutesAreDescribed(t *testing.T) {
 		partial         bool
 	}{
 		{"routes: ['GET /a/*']", "GET /a/1", map[string]string{"method": "GET|HEAD", "path": "(?:/[aA]/[^/]+)/?"}, false},
+		{"routes: ['GET /a/{id}']", "GET /a/1", map[string]string{"method": "GET|HEAD", "path": "(?:/[aA]/[^/]+)/?"}, false},
+		{"match: {method: post, path: '/a/:id'}", "POST /a/1", map[string]string{"method": "post|POST", "path": "/a/[^/]+"}, false},
 		{"routes: ['GET /a/*']", "/a/1", map[string]string{"path": "(?:/[aA]/[^/]+)/?"}, false},
 		{"routes: ['/A/', '/b'], limits: unlimited", "GET /b", map[string]string{"path": "/A/|/b"}, false},
 		{"routes: ['PUT /1', 'POST /2']", "PUT /1", map[string]string{"method": "POST|PUT", "path": "(?:/1)/?|(?:/2)/?"}, true},

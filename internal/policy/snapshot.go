@@ -50,6 +50,7 @@ type domainPolicies struct {
 	// calendars is that of doc when it was compiled.
 	calendars string
 	warnings  []string
+	refusals  document.Problems // errors that only widened entries cause: a stored document may have them
 	findings  func() []finding.Finding
 	signals   []Signal // in the order of their names
 	metered   bool     // one of its policies is
@@ -221,8 +222,13 @@ func (d *domainPolicies) compiledFrom(doc *document.Document, warm Warm) bool {
 // compileDomain compiles one document.
 func compileDomain(d *document.Document, keys hashKeys, warm Warm) (*domainPolicies, document.Problems) {
 	c := &domainPolicies{name: d.Domain, doc: d, version: d.Version, sum: sha256.Sum256(d.Text), index: newIndex(d, keys)}
-	warnings, problems := c.ties(d.File)
-	problems = append(problems, c.guards(d.File)...)
+	warnings, refusals, problems := c.ties(d.File)
+	if slices.ContainsFunc(c.entries, func(e entry) bool { return e.rank.widened }) {
+		refusals = append(refusals, c.guards(d.File)...)
+	} else {
+		problems = append(problems, c.guards(d.File)...)
+	}
+	c.refusals = refusals
 	if len(problems) > 0 {
 		return nil, problems
 	}

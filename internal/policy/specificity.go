@@ -29,7 +29,7 @@ func specificityOf(p *document.Policy) (s specificity) {
 		}
 	}
 	for i := range p.Match {
-		switch c := &p.Match[i]; c.Kind {
+		switch c := p.Match[i].Written(); c.Kind {
 		case pattern.Value:
 			s.values++
 		case pattern.List, pattern.Named:
@@ -57,6 +57,7 @@ func (a *rank) addRoute(r *route.Route) {
 		}
 	}
 	name(httpattr.NamePath)
+	a.widened = a.widened || r.HasParameters()
 	if r.Path.Kind == pattern.Wild {
 		a.literal += r.Path.Globs[0].Chars
 	} else {
@@ -78,12 +79,25 @@ func (s specificity) compare(o specificity) int {
 type rank struct {
 	policy *document.Policy
 	specificity
+	// widened is set for a parameter in a path, and for a method or host in another letter case. A stored document may
+	// have a tie with such an entry, which the other one then wins.
+	widened bool
 }
 
 func (a rank) compare(b rank) int {
 	return cmp.Or(cmp.Compare(b.policy.Priority, a.policy.Priority), b.specificity.compare(a.specificity),
 		cmp.Compare(b.mode(), a.mode()), // shadow first
-		cmp.Compare(a.policy.Name, b.policy.Name))
+		falseFirst(a.widened, b.widened), cmp.Compare(a.policy.Name, b.policy.Name))
+}
+
+func falseFirst(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case b:
+		return -1
+	}
+	return 1
 }
 
 // bypassed reports whether an emergency has put a metered policy in shadow mode.
@@ -102,7 +116,7 @@ func (a rank) mode() document.Mode {
 // metersFor reports whether a bypassed policy keeps a request from a later one of its group, which would bill it again.
 func (a rank) metersFor(later rank) bool { return a.bypassed() && later.policy.Meter != nil }
 
-// ties reports whether only names tell two policies apart.
+// ties reports whether only names or spellings tell two policies apart.
 func (a rank) ties(b rank) bool {
 	return a.policy.Priority == b.policy.Priority && a.specificity == b.specificity && a.mode() == b.mode()
 }

@@ -29,11 +29,12 @@ type tieFinder struct {
 	steps    int
 	seen     map[[2]int32]bool
 	problems document.Problems
+	refusals document.Problems // ties of widened entries, which a stored document may have
 	warnings []string
 }
 
 // ties reports the ties of a document, and a warning if the search ran out of steps.
-func (x *index) ties(file string) (warnings []string, problems document.Problems) {
+func (x *index) ties(file string) (warnings []string, refusals, problems document.Problems) {
 	t := &tieFinder{index: x, file: file, steps: tieSteps, seen: map[[2]int32]bool{}}
 	for i := 0; i < len(x.entries) && x.entries[i].rank.policy.Mode != document.Off; {
 		a := &x.entries[i]
@@ -51,7 +52,7 @@ func (x *index) ties(file string) (warnings []string, problems document.Problems
 	if t.steps < 0 {
 		warnings = append(warnings, fmt.Sprintf("%s: too many policies of equal priority to compare them all; if a request matches two of a group, the first name wins: set priority", file))
 	}
-	return warnings, t.problems
+	return warnings, t.refusals, t.problems
 }
 
 func (t *tieFinder) done() bool { return t.steps < 0 || len(t.problems)+len(t.warnings) >= maxTies }
@@ -211,7 +212,11 @@ func (t *tieFinder) compare(a, b int32) {
 		return
 	}
 	p.Message = fmt.Sprintf("ties with policy %q on line %d: both are of group %q, one request can match both and neither is more specific: set priority", first.Name, first.Line, first.Group)
-	t.problems = append(t.problems, p)
+	if !t.index.entries[a].rank.widened && !t.index.entries[b].rank.widened {
+		t.problems = append(t.problems, p)
+	} else if len(t.refusals) < maxTies {
+		t.refusals = append(t.refusals, p)
+	}
 }
 
 // neverTogether reports whether the schedules of two policies are known to be never on at

@@ -197,7 +197,7 @@ func (p *Proxy) setSources() error {
 			return fmt.Errorf("attribute %.80s: %w", a.Name, err)
 		}
 		if s.Ignored() {
-			p.log.Warn("nodes derive an attribute themselves: its value is ignored", "attribute", s.Name)
+			return fmt.Errorf("attribute %s: nodes derive it themselves, and would ignore this value: give it another name", s.Name)
 		}
 		p.proxied = append(p.proxied, s)
 	}

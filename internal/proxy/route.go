@@ -22,8 +22,8 @@ type route struct {
 
 type routes []route
 
-// parseRoutes reads routes of the form "POST /login", "/v1/**" or "/users/{id}". It calls warn for each route that may
-// not match what its author meant.
+// parseRoutes reads routes of the form "POST /login", "/v1/**" or "/users/{id}". It refuses the notations of other routers,
+// and calls warn for each route whose method is not a standard one.
 func parseRoutes(texts []string, warn func(route, advice string)) (routes, error) {
 	var all routes
 	for _, text := range texts {
@@ -31,19 +31,20 @@ func parseRoutes(texts []string, warn func(route, advice string)) (routes, error
 		if err != nil {
 			return nil, fmt.Errorf("%.80q %w", text, err)
 		}
-		path, err := pattern.Parse(loosePath(glob), false)
+		path, err := pattern.Parse(loosePath(routesyntax.ExpandParameters(glob)), false)
 		if err != nil {
 			return nil, fmt.Errorf("route %.80q: %w", text, err)
 		}
 		text = strings.TrimSpace(text)
-		advice := []string{routesyntax.AdviseMethod(method, glob), routesyntax.AdviseExpanded(glob)}
-		if expanded, err := pattern.Parse(loosePath(routesyntax.ExpandParameters(glob)), false); err == nil {
-			path = expanded
-		} else { // earlier releases start with this route
-			advice = append(advice, fmt.Sprintf("its parameters count as plain text, since it would have %v: end it with /**", err))
+		ofMethod := routesyntax.AdviseMethod(method, glob)
+		if routesyntax.MeansEveryMethod(method) {
+			return nil, fmt.Errorf("route %.80q: %s", text, ofMethod)
 		}
-		if advice = slices.DeleteFunc(advice, func(why string) bool { return why == "" }); len(advice) > 0 {
-			warn(text, strings.Join(advice, "; "))
+		if why := routesyntax.AdviseExpanded(glob); why != "" {
+			return nil, fmt.Errorf("route %.80q: %s", text, why)
+		}
+		if ofMethod != "" { // it may be an extension, such as PURGE
+			warn(text, ofMethod)
 		}
 		all = append(all, route{text, method, pattern.One(path)})
 	}

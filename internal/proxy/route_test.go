@@ -3,11 +3,9 @@ package proxy_test
 import (
 	"bytes"
 	"log/slog"
-	"maps"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -68,24 +66,14 @@ func TestNamedSegmentsOfRoutesMatchAnySegment(t *testing.T) {
 	})
 }
 
-// Earlier releases start with each of these routes, so the advice is a warning.
-func TestRoutesOfOtherRoutersAreLogged(t *testing.T) {
+func TestOnlyExtensionMethodsOfRoutesAreLogged(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
-		advice := map[string]string{
-			"ANY /users/**":            `as in \"/users/**\"`,
-			"/users/[id]":              `write \"/users/*\"`,
-			"/orders/{id:[0-9]+}":      `write \"/orders/*\"`,
-			"GET /files/{path...}":     `write \"/files/**\"`,
-			"/v1/**,/v2/**":            `write \"/v1/**\" and \"/v2/**\"`,
-			"/a//b":                    `write \"/a/b\"`,
-			strings.Repeat("/{a}", 17): "a glob has at most 16",
+		status, log := startWithRoutes(t, []string{"PURGE /cache/**"}, []string{"PURGE /login"})
+		if got := strings.Count(log.String(), "is not a standard method"); got != 2 {
+			t.Errorf("the log has the advice %d times, want once for each setting:\n%s", got, log)
 		}
-		routes := slices.Collect(maps.Keys(advice))
-		_, log := startWithRoutes(t, routes, routes)
-		for route, want := range advice {
-			if got := strings.Count(log.String(), want); got != 2 {
-				t.Errorf("%s: the log has %s %d times, want once for each setting:\n%s", route, want, got, log)
-			}
+		if got := status("PURGE", "/cache/a"); got != 401 {
+			t.Errorf("PURGE /cache/a: got %d, want 401", got)
 		}
 	})
 }

@@ -86,6 +86,9 @@ func (cp *Compiler) try(was *Set, known *records.Table, version bucket.PolicyVer
 	if d.snapshot, _, err = cp.compile(cp.drafts.compiled(was.Snapshot), d.after, version, secret); err != nil {
 		return nil, err
 	}
+	if err := d.snapshot.CheckChange(d.changed); err != nil {
+		return nil, err
+	}
 	if err := cp.checkYAML(was.Docs, d.changed); err != nil {
 		return nil, err
 	}

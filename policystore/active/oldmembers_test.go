@@ -13,6 +13,7 @@ import (
 func TestNewerYAMLWaitsForTheUpgrade(t *testing.T) {
 	const head = "domain: shop\npolicies:\n- {name: a, key: [], limits: [{rate: 1/s}], match: {tier: free"
 	const plain, wrapped = head + " plan}}\n", head + "\n    plan}}\n"
+	const policy = "domain: shop\npolicies:\n- {name: a, key: [], limits: [{rate: 1/s}], "
 	for _, tt := range []struct {
 		name, stored, text string
 		protocol           uint32
@@ -21,6 +22,12 @@ func TestNewerYAMLWaitsForTheUpgrade(t *testing.T) {
 		{"a new form, mixed", "", wrapped, format.StandardYAML - 1, true},
 		{"an old form, mixed", "", plain, format.StandardYAML - 1, false},
 		{"a new form, upgraded", "", wrapped, format.StandardYAML, false},
+		{"a parameter of a route, mixed", "", policy + "routes: ['/u/{id}']}\n", format.StandardYAML - 1, true},
+		{"a parameter of a path, mixed", "", policy + "match: {path: '/u/:id'}}\n", format.StandardYAML - 1, true},
+		{"a method, mixed", "", policy + "match: {method: post}}\n", format.StandardYAML - 1, true},
+		{"a host, mixed", "", policy + "match: {host: A.example}}\n", format.StandardYAML - 1, true},
+		{"a star, mixed", "", policy + "routes: ['post /u/*']}\n", format.StandardYAML - 1, false},
+		{"a parameter, upgraded", "", policy + "routes: ['/u/{id}']}\n", format.StandardYAML, false},
 		{"the stored text, mixed", wrapped, wrapped, format.StandardYAML - 1, false},
 	} {
 		cp, set := founded(t, Config{Protocol: func() uint32 { return tt.protocol }})
@@ -46,5 +53,14 @@ func TestNewerYAMLWaitsForTheUpgrade(t *testing.T) {
 				t.Errorf("%s: %s: got %v, want refused = %v", tt.name, step, err, tt.refused)
 			}
 		}
+	}
+}
+
+func TestAChangeWithAUselessExemptionIsRefused(t *testing.T) {
+	const text = "domain: shop\npolicies:\n- {name: a, key: [], limits: [{rate: 1/s}]}\n- {name: b, routes: [/b], key: [], limits: unlimited}\n"
+	cp, set := founded(t, Config{})
+	err := cp.DryRun(set, set.State, &state.Change{Documents: []state.Document{{File: "a.yaml", Text: text}}}).Err()
+	if !errtest.Contains(err, "exempts nothing") {
+		t.Errorf("got %v, want a refusal", err)
 	}
 }

@@ -31,6 +31,9 @@ var (
 	pathList = regexp.MustCompile(`,?\s+/`)
 )
 
+// MeansEveryMethod reports whether a method of [Split] is a word such as ANY, which no request has.
+func MeansEveryMethod(method string) bool { return slices.Contains(anyMethod, method) }
+
 // AdviseMethod returns what to write if the results of [Split] have no standard method, or "" otherwise.
 func AdviseMethod(method, path string) string {
 	if method == "" || slices.Contains(standardMethods, method) {

@@ -183,12 +183,13 @@ func withStars(glob string) string {
 const withoutGlob = "one route for each alternative, with * for any text within a segment and ** across segments"
 
 // AdvisePath returns what to write for a policy's path that is in another notation than globs, or "" for any other path.
+// It accepts the segments of [ExpandParameters].
 func AdvisePath(path string) string {
-	t := translate(path)
+	t := translate(replaceNamed(path, variable))
 	return t.advice(path, `when: 'attr["path"].matches(`+quote(path)+")'")
 }
 
-// AdviseExpanded is [AdvisePath] for a path that passes through [ExpandParameters], and that no condition can replace.
+// AdviseExpanded is [AdvisePath] for a path that no condition can replace.
 // It also gives advice on empty segments and dot segments.
 func AdviseExpanded(text string) string {
 	t := translate(replaceNamed(text, variable))

@@ -18,8 +18,8 @@ func TestExpandParameters(t *testing.T) {
 		if why := AdviseExpanded(path); why != "" {
 			t.Errorf("AdviseExpanded(%q) = %q, want no advice", path, why)
 		}
-		if why := AdvisePath(path); !strings.Contains(why, "route template") {
-			t.Errorf("AdvisePath(%q) = %q, want advice on a route template", path, why)
+		if why := AdvisePath(path); why != "" {
+			t.Errorf("AdvisePath(%q) = %q, want no advice", path, why)
 		}
 	}
 	for _, path := range []string{"/v1/users:get", "/{id}.json", "/{path...}", "/{id:[0-9]+}", "/{a,b}", "/{}", "/:", "/:id*"} {

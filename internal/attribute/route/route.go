@@ -17,7 +17,9 @@ import (
 type Route struct {
 	// Method is in capitals. It is "" if the route has every method.
 	Method string
-	// Path is a plain path or a glob, as it was written.
+	// Written is the path as it was written.
+	Written string
+	// Path is a plain path or a glob. It has * for each parameter of Written.
 	Path pattern.Set
 	// Folded is Path for paths that have passed [urlpath.Fold].
 	Folded pattern.Set
@@ -34,9 +36,14 @@ func Split(text string) (method, path string, err error) {
 	return strings.ToUpper(parts[1]), parts[2], nil
 }
 
-// New returns the route for the results of [Split].
-func New(method, path string) (Route, error) {
-	written, err := pattern.Parse(path, false)
+// New returns the route for the results of [Split]. A whole segment {name} or :name matches any segment.
+func New(method, path string) (Route, error) { return compile(method, path, ExpandParameters(path)) }
+
+// NewLiteral is [New] with parameters as plain text.
+func NewLiteral(method, path string) (Route, error) { return compile(method, path, path) }
+
+func compile(method, written, path string) (Route, error) {
+	exact, err := pattern.Parse(path, false)
 	if err != nil {
 		return Route{}, err
 	}
@@ -44,11 +51,14 @@ func New(method, path string) (Route, error) {
 	if err != nil {
 		return Route{}, err
 	}
-	return Route{method, pattern.One(written.NoEmptySegments()), pattern.One(folded.NoEmptySegments())}, nil
+	return Route{method, written, pattern.One(exact.NoEmptySegments()), pattern.One(folded.NoEmptySegments())}, nil
 }
 
 // String returns the route as documents write it.
-func (r *Route) String() string { return strings.TrimSpace(r.Method + " " + r.Path.Values[0]) }
+func (r *Route) String() string { return strings.TrimSpace(r.Method + " " + r.Written) }
+
+// HasParameters reports whether the route has a segment {name} or :name that matches any segment.
+func (r *Route) HasParameters() bool { return r.Written != r.Path.Values[0] }
 
 // Methods returns the methods of the route, or nil if it has all.
 func (r *Route) Methods() []string {

@@ -19,28 +19,29 @@ func (r *reader) warn(at *strictyaml.Node, path, format string, args ...any) {
 	r.warnings = append(r.warnings, r.Problem(at, path, format, args...))
 }
 
-// adviseGlob warns of a path in another notation than globs, of a glob of paths that fits none, since its
-// stars do not cross slashes, and else of a pattern in another spelling than its attribute has.
+// adviseGlob reports a path in another notation than globs, a glob of paths that fits none, since its
+// stars do not cross slashes, and else a pattern in another spelling than its attribute has.
 func (r *reader) adviseGlob(attribute string, n *strictyaml.Node, path string, p pattern.Pattern) {
 	if attribute == httpattr.NamePath {
 		if why := route.AdvisePath(p.Text); why != "" {
-			r.warn(n, path, "%s", why)
+			r.adviseMisfit(n, path, attribute, p.Text, why)
 			return
 		}
 	}
 	if across, ok := p.Across(); ok && attribute == httpattr.NamePath && !p.FitsPath() {
-		r.warn(n, path, "%s matches no path, since paths begin with a slash and * does not cross one: write %s", strictyaml.Clip(p.Text), strictyaml.Clip(across))
+		r.adviseMisfit(n, path, attribute, p.Text, fmt.Sprintf(
+			"%s matches no path, since paths begin with a slash and * does not cross one: write %s", strictyaml.Clip(p.Text), strictyaml.Clip(across)))
 		return
 	}
 	r.adviseSpelling(n, path, attribute, p.Text, strings.Contains(p.Text, "*"))
 }
 
-// adviseDomain warns of a match that only requests of other domains would fit.
+// adviseDomain refuses a match that only requests of other domains would fit.
 func (r *reader) adviseDomain(f *strictyaml.Field, domain string, match []Condition) {
 	for i := range match {
 		c := &match[i]
 		if c.Attribute == "domain" && domain != Global && c.Kind != pattern.Named && !c.Matches(domain, &pattern.Address{}) {
-			r.warn(f.Key, f.Path, "the policy never applies, since the domain of its requests is always %q: "+
+			r.refuseChange(f.Key, f.Path, "the policy never applies, since the domain of its requests is always %q: "+
 				"move it to the document of the other domain, or of \"*\"", domain)
 		}
 	}
@@ -117,6 +118,26 @@ func forestalls(a, b *bucket.Limit) bool {
 		most = float64(a.Count) * (float64(window/a.Period) + 1)
 	}
 	return most <= float64(b.Count)
+}
+
+// Laxer reports whether one of p's limits allows more than a limit of other that counts the same thing: no smaller a
+// count, at a higher rate.
+func (p *Policy) Laxer(other *Policy) bool {
+	for i := range p.Limits {
+		for j := range other.Limits {
+			if l, o := &p.Limits[i], &other.Limits[j]; l.Cost == o.Cost && laxer(&l.Numbers, &o.Numbers) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func laxer(a, b *bucket.Limit) bool {
+	if a.Algorithm == bucket.Concurrency || b.Algorithm == bucket.Concurrency {
+		return a.Algorithm == b.Algorithm && a.Count > b.Count
+	}
+	return a.Count >= b.Count && float64(a.Count)*float64(length(b)) > float64(b.Count)*float64(length(a))
 }
 
 // length returns how long a window lasts at most.

@@ -3,6 +3,7 @@ package document
 import (
 	"strings"
 
+	"github.com/weir-io/weir/internal/attribute/httpattr"
 	"github.com/weir-io/weir/internal/attribute/reserved"
 	"github.com/weir-io/weir/internal/policy/strictyaml"
 )
@@ -34,15 +35,31 @@ func (r *reader) adviseName(at *strictyaml.Node, path, name string) {
 }
 
 // adviseMisfit says why weir does not produce a value for an attribute, unless why is empty. For the attributes
-// of the agent that is a note and no warning, since requests may send values of their own.
-func (r *reader) adviseMisfit(at *strictyaml.Node, path, attribute, why string) {
+// of the agent that is a note and no refusal, since requests may send values of their own.
+func (r *reader) adviseMisfit(at *strictyaml.Node, path, attribute, text, why string) {
 	switch {
 	case why == "":
 	case reserved.OfAgent(attribute):
 		r.noteOnce(why, r.Problem(at, path, "%s", why))
-	default:
+	case mayBeCallersOwn(attribute, text):
 		r.warn(at, path, "%s", why)
+		r.notOfHTTP = append(r.notOfHTTP, r.warnings[len(r.warnings)-1])
+	default:
+		r.refuseChange(at, path, "%s", why)
 	}
+}
+
+// mayBeCallersOwn reports whether a text is a relative path, or a host with a port. A caller may send those as
+// attributes of its own, as Envoy's descriptors do.
+func mayBeCallersOwn(attribute, text string) bool {
+	switch attribute {
+	case httpattr.NamePath:
+		isRegexp := strings.HasPrefix(text, "^") || strings.HasPrefix(text, ".*")
+		return !strings.HasPrefix(text, "/") && !isRegexp && !strings.Contains(text, "?") && !strings.Contains(text, "://")
+	case httpattr.NameHost:
+		return strings.Contains(text, ":") && !strings.Contains(text, "/")
+	}
+	return false
 }
 
 // noteOnce keeps the first note on a subject.

@@ -61,6 +61,8 @@ type Document struct {
 
 	Warnings Problems // what is valid and probably not meant
 	Notes    Problems // what a reader may not expect of it
+	// NotOfHTTP has those of Warnings that are about a path or host which no HTTP request has. A proxy refuses them.
+	NotOfHTTP Problems
 
 	respelled Problems // has the first value that is not in its usual spelling
 	newerYAML *Problem // see NewerYAML
@@ -95,6 +97,9 @@ type Policy struct {
 	Eventual      bool           // consistency: eventual
 	// By is what its denials say in by: "emergency:NAME" for a policy of an emergency, else nothing.
 	By string
+
+	// Widened is set if match has a parameter in a path, or a method or host in another letter case than requests have.
+	Widened bool
 
 	// namesPartitionMode is set if the document gives partition_mode.
 	namesPartitionMode bool

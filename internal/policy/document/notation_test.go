@@ -7,7 +7,7 @@ import (
 
 func TestEveryFieldWithPathsGivesAdviceOnOtherNotations(t *testing.T) {
 	for text, want := range map[string]string{
-		doc("shop", "name: a, routes: ['/users/{id}']"):           `write "/users/*"`,
+		doc("shop", "name: a, routes: ['/users/{id}']"):           "",
 		doc("shop", "name: a, routes: ['GET /users/[id]']"):       `write "/users/*"`,
 		doc("shop", "name: a, routes: ['ANY /users']"):            `as in "/users"`,
 		doc("shop", "name: a, match: {path: '/**.{css,js}'}"):     `write "/**.css" and "/**.js"`,

@@ -1,6 +1,7 @@
 package document
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -45,6 +46,8 @@ type reader struct {
 
 	change    bool     // see ParseChange
 	respelled Problems // see Document.respelled
+	widenings int      // values and routes that match more requests than in v0.10.0
+	widened   *Problem // the first of them
 
 	nameNotes map[string]Problem // by subject: see noteOnce
 
@@ -60,8 +63,9 @@ type reader struct {
 	foldedTemplates *canon.Templates // those of path for policies with routes; nil until one needs them
 
 	warnings      Problems
-	defaultBursts int     // token buckets without a burst
-	firstBurst    Problem // the note of the first of them
+	notOfHTTP     Problems // see Document.NotOfHTTP
+	defaultBursts int      // token buckets without a burst
+	firstBurst    Problem  // the note of the first of them
 }
 
 // Parse reads one document strictly. The error lists every problem with file, line and
@@ -136,7 +140,7 @@ func (r *reader) document(text []byte, firstLine int) (*Document, Problems) {
 		implyNetworks(d)
 	}
 	d.Warnings, d.Notes, d.respelled, d.size = r.warnings.Sorted(), r.notes(), r.respelled, r.Size()
-	d.newerYAML = r.Newer()
+	d.newerYAML, d.NotOfHTTP = cmp.Or(r.Newer(), r.widened), r.notOfHTTP
 	return d, r.Problems.Sorted()
 }
 
@@ -227,7 +231,9 @@ func (r *reader) policy(d *Document, n *strictyaml.Node, path string) {
 	p.Mode = Mode(r.word(fields["mode"], modeNames[:], int(Enforce)))
 	r.faultModes(&p, fields)
 	if f := fields["match"]; f != nil && !strictyaml.Blank(f.Value) {
+		before := r.widenings
 		p.Match = r.match(f)
+		p.Widened = r.widenings > before
 		r.adviseDomain(f, d.Domain, p.Match)
 	}
 	r.routes(&p, fields["routes"])

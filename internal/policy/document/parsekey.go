@@ -185,7 +185,7 @@ func (r *reader) clients(f *strictyaml.Field) string {
 	}
 	name := r.NameOf(fields["attribute"], "")
 	if reserved.OfClient(name) {
-		r.warn(fields["attribute"].Value, f.Path+".attribute",
+		r.refuseChange(fields["attribute"].Value, f.Path+".attribute",
 			"%s comes from a client's record, so no record is found by it: name an attribute that requests send",
 			strictyaml.Clip(name))
 	}
@@ -238,7 +238,7 @@ func (r *reader) readTemplates(f *strictyaml.Field) {
 				continue
 			}
 			if why := route.AdviseTemplate(s); why != "" {
-				r.warn(n, path, "%s", why)
+				r.refuseChange(n, path, "%s", why)
 			}
 		}
 		r.templates[a.Name] = t

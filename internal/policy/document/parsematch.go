@@ -64,7 +64,8 @@ func (r *reader) condition(f strictyaml.Field, s string) Condition {
 	if s == "*" {
 		return Condition{f.Name, pattern.AnyValue()}
 	}
-	return Condition{f.Name, pattern.One(r.pattern(f, f.Value, f.Path, s))}
+	p := r.pattern(f, f.Value, f.Path, s)
+	return Condition{f.Name, withUsualCase(f.Name, pattern.One(p), []pattern.Pattern{p})}
 }
 
 // list reads a condition that is a list.
@@ -86,17 +87,21 @@ func (r *reader) list(f strictyaml.Field, list *strictyaml.Node) Condition {
 			continue
 		}
 		p := r.pattern(f, v, path, s)
-		if seen[p.Text] {
-			r.Report(v, path, "repeated: %s is in the list already; keep one", strictyaml.Clip(p.Text))
+		text := p.Text
+		if f.Name == httpattr.NamePath { // "/u/{id}" does not repeat "/u/*"
+			text = s
+		}
+		if seen[text] {
+			r.Report(v, path, "repeated: %s is in the list already; keep one", strictyaml.Clip(text))
 			continue
 		}
-		seen[p.Text] = true
+		seen[text] = true
 		patterns = append(patterns, p)
 	}
 	if len(list.Items) == 0 {
 		r.Report(f.Key, f.Path, "an empty list matches nothing: give it a value or remove it")
 	}
-	return Condition{f.Name, pattern.AnyOf(patterns)}
+	return Condition{f.Name, withUsualCase(f.Name, pattern.AnyOf(patterns), patterns)}
 }
 
 // pattern reads one text that a value may fit.
@@ -115,7 +120,15 @@ func (r *reader) pattern(f strictyaml.Field, n *strictyaml.Node, path, s string)
 	case httpattr.NameReferer:
 		return p.CrossSlashesBehindHost()
 	}
+	if usual := usualCase(f.Name, s); usual != s {
+		r.noteWidened(n, path, usual)
+		r.adviseSpelling(n, path, f.Name, usual, strings.Contains(s, "*"))
+		return p
+	}
 	r.adviseGlob(f.Name, n, path, p)
+	if f.Name == httpattr.NamePath {
+		return r.withParameters(n, path, p)
+	}
 	return p
 }
 

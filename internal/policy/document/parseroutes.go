@@ -3,6 +3,7 @@ package document
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/weir-io/weir/internal/attribute/httpattr"
 	"github.com/weir-io/weir/internal/attribute/route"
@@ -58,11 +59,21 @@ func (r *reader) route(n *strictyaml.Node, path string) (route.Route, bool) {
 		return route.Route{}, false
 	}
 	one, err := route.New(method, glob)
+	if tooLong := err; tooLong != nil {
+		if one, err = route.NewLiteral(method, glob); err == nil {
+			r.refuseChange(n, path, tooManyParameters, tooLong)
+		}
+	}
 	if err != nil {
 		r.Report(n, path, "%v", err)
 		return route.Route{}, false
 	}
-	if why := route.AdviseMethod(method, glob); why != "" {
+	if one.HasParameters() {
+		r.noteWidened(n, path, strings.TrimSpace(method+" "+one.Path.Values[0]))
+	}
+	if why := route.AdviseMethod(method, glob); route.MeansEveryMethod(method) {
+		r.refuseChange(n, path, "%s", why)
+	} else if why != "" { // it may be an extension, such as PURGE
 		r.warn(n, path, "%s", why)
 	}
 	r.adviseGlob(httpattr.NamePath, n, path, pattern.Pattern{Text: glob})

@@ -141,9 +141,9 @@ func cleanPath(text string) string {
 	return path
 }
 
-// adviseSpelling warns of a value or glob that weir does not produce for an attribute.
+// adviseSpelling reports a value or glob that weir does not produce for an attribute.
 func (r *reader) adviseSpelling(at *strictyaml.Node, path, attribute, text string, glob bool) {
-	r.adviseMisfit(at, path, attribute, misfit(attribute, text, glob))
+	r.adviseMisfit(at, path, attribute, text, misfit(attribute, text, glob))
 }
 
 // Misfit returns why a value can never be one that weir produces for an attribute, "" if it can.
@@ -223,7 +223,7 @@ func isNetwork(text string) bool {
 	return err == nil
 }
 
-// adviseWhen warns of comparisons that cannot do what they seem to say.
+// adviseWhen refuses comparisons that cannot do what they seem to say.
 func (r *reader) adviseWhen(f *strictyaml.Field, c *when.Condition) {
 	at := f.Value
 	if c.Never() {
@@ -233,24 +233,24 @@ func (r *reader) adviseWhen(f *strictyaml.Field, c *when.Condition) {
 		_, notNumber := strconv.ParseFloat(x.Text, 64)
 		switch {
 		case isNetwork(x.Text) && !strings.HasPrefix(x.Attribute, "masked_remote_address"): // Envoy sends networks there
-			r.warn(at, f.Path, "the network %s is compared as a string, and so matches no address: "+
+			r.refuseChange(at, f.Path, "the network %s is compared as a string, and so matches no address: "+
 				"put it into a list and write inList(\"NAME\", attr[%q]), or use match", x.Text, x.Attribute)
 		case x.Relation == when.Order && notNumber == nil:
 			convert := "int"
 			if strings.Contains(x.Text, ".") {
 				convert = "double"
 			}
-			r.warn(at, f.Path, "%s is compared as a string, in which \"9\" is above \"10\": compare %s(attr[%q]) with a number",
+			r.refuseChange(at, f.Path, "%s is compared as a string, in which \"9\" is above \"10\": compare %s(attr[%q]) with a number",
 				strictyaml.Clip(x.Text), convert, x.Attribute)
 		case x.Relation == when.Equality:
 			r.adviseSpelling(at, f.Path, x.Attribute, x.Text, false)
 		case x.Relation == when.Part:
-			r.adviseMisfit(at, f.Path, x.Attribute, partMisfit(x))
+			r.adviseMisfit(at, f.Path, x.Attribute, x.Text, partMisfit(x))
 		}
 	}
 }
 
-// adviseAttributes warns of a policy that needs more attributes than a request may have.
+// adviseAttributes refuses a policy that needs more attributes than a request may have.
 func (r *reader) adviseAttributes(at *strictyaml.Node, path string, p *Policy) {
 	if len(p.Match)+len(p.Key) <= bounds.MaxAttributes {
 		return
@@ -268,7 +268,7 @@ func (r *reader) adviseAttributes(at *strictyaml.Node, path string, p *Policy) {
 		need(p.Key[i].Attribute)
 	}
 	if len(sent) > bounds.MaxAttributes {
-		r.warn(at, path, "the policy never applies: match and key need %d attributes, and a request has at most %d; name fewer",
+		r.refuseChange(at, path, "the policy never applies: match and key need %d attributes, and a request has at most %d; name fewer",
 			len(sent), bounds.MaxAttributes)
 	}
 }

@@ -2,8 +2,12 @@ package document_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/weir-io/weir/internal/policy/document"
+	"github.com/weir-io/weir/internal/test/errtest"
 )
 
 func TestWarningsOfValuesThatCannotFit(t *testing.T) {
@@ -13,6 +17,10 @@ func TestWarningsOfValuesThatCannotFit(t *testing.T) {
 			names = append(names, fmt.Sprint("a", i))
 		}
 		return "key: [" + strings.Join(names, ", ") + "]"
+	}
+	onlyWarned := []string{
+		`match: {host: "*.Shop.example:443"}`, `match: {path: "v1/**"}`, `when: 'attr["path"].startsWith("api/")'`,
+		`when: 'false'`, `when: '1 > 2'`, `when: 'attr.a == "b" && !(true || attr.c == "d")'`,
 	}
 	for _, tt := range []struct{ fields, want string }{
 		{`match: {geo.country: UK}`, `write "GB"`},
@@ -26,11 +34,11 @@ func TestWarningsOfValuesThatCannotFit(t *testing.T) {
 		{`match: {geo.continent: OC, geo.asn: "64496"}`, ""},
 		{`match: {geo.asn: as64496}`, `write "64496"`},
 		{`match: {geo.asn: Hoster}`, `a number`},
-		{`match: {host: Shop.example}`, `write "shop.example"`},
+		{`match: {host: Shop.example}`, ""},
 		{`match: {host: "*.Shop.example:443"}`, `write "*.shop.example"`},
 		{`match: {host: "https://shop.example/"}`, `write "shop.example"`},
 		{`match: {host: ["*.shop.example", "::1", 10.0.0.0/8, "2001:db8:*"]}`, ""},
-		{`match: {method: post}`, `write "POST"`},
+		{`match: {method: post}`, ""},
 		{`match: {method: /shop.v1.Orders/List}`, ""},
 		{`match: {path: "/find?q=1"}`, `write "/find"`},
 		{`match: {path: "/a%20b/**"}`, `write "/a b/**"`},
@@ -50,7 +58,7 @@ func TestWarningsOfValuesThatCannotFit(t *testing.T) {
 		{`match: {method: "^(get|post)$"}`, `["GET", "POST"]`},
 		{`match: {geo.country: "de, UK"}`, `["DE", "GB"]`},
 		{`match: {host: "a.example|*.b.example"}`, `["a.example", "*.b.example"]`},
-		{`match: {method: "p*"}`, `write "P*"`},
+		{`match: {method: "p*"}`, ""},
 		{`match: {method: ["P*", "get*", "list*", "/shop.v1.Orders/*", "a,b", PURGE]}`, ""},
 		{`match: {geo.country: "d*"}`, `write "D*"`},
 		{`match: {geo.continent: "a*"}`, `write "A*"`},
@@ -65,7 +73,7 @@ func TestWarningsOfValuesThatCannotFit(t *testing.T) {
 		{`match: {path: "^/api/"}`, `write "/api/**"`},
 		{`match: {path: '^/users/[0-9]+/a\.png$'}`, `write "/users/*/a.png"`},
 		{`match: {path: "/(a|b)/c"}`, `.matches("/(a|b)/c")`},
-		{`match: {path: "/users/{id}"}`, `write "/users/*"`},
+		{`match: {path: "/users/{id}"}`, ""},
 		{`match: {path: "/users/:id/files/{rest...}"}`, `write "/users/*/files/**"`},
 		{`match: {path: "/users/<int:id>"}`, `write "/users/*"`},
 		{`match: {path: "**?debug**"}`, `no query`},
@@ -88,7 +96,12 @@ func TestWarningsOfValuesThatCannotFit(t *testing.T) {
 		{key(32) + ", match: {a0: x}", ""},
 		{key(32) + ", match: {b: x}", "33 attributes"},
 	} {
-		got := parse(t, doc("shop", "name: a, "+tt.fields)).Warnings.Error()
+		text := doc("shop", "name: a, "+tt.fields)
+		_, err := document.ParseChange("test.yaml", []byte(text))
+		got := parse(t, text).Warnings.Error()
+		if refused := tt.want != "" && !slices.Contains(onlyWarned, tt.fields); !errtest.ContainsIf(refused, err, tt.want) {
+			t.Errorf("%s: ParseChange says %v, want refused = %t", tt.fields, err, refused)
+		}
 		if tt.want == "" && got != "" || !strings.Contains(got, tt.want) {
 			t.Errorf("%s: %q, want %q", tt.fields, got, tt.want)
 		}

@@ -18,6 +18,8 @@ const (
 	Glob
 	// Warning repeats a warning of the compilation that is about a route.
 	Warning
+	// Refused is an error in a change. A stored document that has it still loads.
+	Refused
 )
 
 // A Finding is one such part of a document, and says how to fix it.

@@ -65,7 +65,7 @@ func validate(text string) (offset int, why string) {
 	}
 	doc, err := document.ParseChange("", []byte(text))
 	if err == nil {
-		_, _, err = policy.Compile(nil, []*document.Document{doc}, 1, policy.Secret{})
+		_, _, err = policy.CompileChange([]*document.Document{doc})
 	}
 	if err == nil {
 		return 0, ""

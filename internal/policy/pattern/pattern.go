@@ -148,7 +148,8 @@ type Set struct {
 	Globs []*Glob
 	Nets  []netip.Prefix
 
-	lookup map[string]struct{} // Plain, if it is long
+	lookup  map[string]struct{} // Plain, if it is long
+	written *Set                // see Written
 }
 
 // AnyValue returns the set that every value fits.
@@ -196,6 +197,21 @@ func AnyOf(patterns []Pattern) Set {
 	return s
 }
 
+// Widened returns the set of all, which holds the patterns of s and further spellings of them.
+func (s Set) Widened(all []Pattern) Set {
+	wide := AnyOf(all)
+	wide.written = &s
+	return wide
+}
+
+// Written returns the set without the spellings that [Set.Widened] has added.
+func (s *Set) Written() *Set {
+	if s.written != nil {
+		return s.written
+	}
+	return s
+}
+
 // Matches reports whether a value fits the set. ip is the value's address, if it has
 // one; it is parsed only if the set asks for it.
 func (s *Set) Matches(value string, ip *Address) bool {
@@ -236,6 +252,7 @@ func (s *Set) GlobMatches(text string) bool {
 
 // String returns the set as a document has it: two sets that differ have different texts.
 func (s *Set) String() string {
+	s = s.Written()
 	if s.Kind == Named {
 		return "{list: " + s.Values[0] + "}"
 	}

@@ -34,6 +34,16 @@ func (p Proxy) checkDomain(path string, docs []*document.Document) error {
 	return fmt.Errorf("this proxy uses the domain %s, which is no longer in %s: to use another domain, restart the proxy", p.Domain, path)
 }
 
+// checkValues returns an error if the document of the proxy's domain names a path or host that no HTTP request has.
+func (p Proxy) checkValues(docs []*document.Document) error {
+	for _, d := range docs {
+		if p.exists() && d.Domain == p.Domain {
+			return d.NotOfHTTP.Err()
+		}
+	}
+	return nil
+}
+
 func (p Proxy) exists() bool { return p.Attributes != nil }
 
 // uses reports whether the proxy's checks meet the policies of a document.
@@ -59,8 +69,11 @@ func (p Proxy) withoutEffect(compiled *policy.Snapshot, docs []*document.Documen
 // An unsentAttribute is an attribute that policies look at, and that no check of the proxy has.
 type unsentAttribute struct{ name, warning string }
 
-// unsent returns each such attribute once, with the first policy that names it.
-func (p Proxy) unsent(docs []*document.Document) (all []unsentAttribute) {
+// unsent returns each such attribute once, with the first policy that names it. In the proxy's own domain, such an attribute
+// is an error, unless its policy is off. A document for all domains may have other callers.
+func (p Proxy) unsent(docs []*document.Document) (all []unsentAttribute, err error) {
+	var problems document.Problems
+	refused := map[string]bool{}
 	client, seen := document.DefaultClientAttribute, map[string]bool{}
 	for _, d := range docs {
 		if p.uses(d) && d.ClientAttribute != "" && (d.Domain != document.Global || client == document.DefaultClientAttribute) {
@@ -69,18 +82,27 @@ func (p Proxy) unsent(docs []*document.Document) (all []unsentAttribute) {
 	}
 	for _, d := range docs {
 		for i := 0; i < len(d.Policies) && p.uses(d); i++ {
-			for _, name := range attributesOf(&d.Policies[i]) {
-				if seen[name] {
+			of := &d.Policies[i]
+			isError := d.Domain == p.Domain && of.Mode != document.Off
+			for _, name := range attributesOf(of) {
+				if refused[name] || (seen[name] && !isError) {
 					continue
 				}
-				if why := cmp.Or(p.whyUnsent(name, client), p.whyUnread(name, &d.Policies[i])); why != "" {
+				switch why := cmp.Or(p.whyUnsent(name, client), p.whyUnread(name, of)); {
+				case why == "":
+				case isError:
+					refused[name] = true
+					problems = append(problems, document.Problem{
+						File: d.File, Line: of.Line, Column: of.Column, Message: fmt.Sprintf("policy %s %s", of.Name, why),
+					})
+				default:
 					seen[name] = true
-					all = append(all, unsentAttribute{name, fmt.Sprintf("%s: policy %s %s", d.File, d.Policies[i].Name, why)})
+					all = append(all, unsentAttribute{name, fmt.Sprintf("%s: policy %s %s", d.File, of.Name, why)})
 				}
 			}
 		}
 	}
-	return all
+	return all, problems.Err()
 }
 
 // whyUnsent says why no check has an attribute, "" if one can have it. client is the attribute that names a client's record.
@@ -130,7 +152,7 @@ func mayRead(text string, r *route.Route) bool {
 	if err != nil {
 		return true
 	}
-	read, err := route.New(method, route.ExpandParameters(path))
+	read, err := route.New(method, path)
 	if err != nil {
 		return true
 	}

@@ -35,8 +35,11 @@ type set struct {
 type namedList struct{ domain, name string }
 
 // Validate returns why the files of a path cannot be followed, nil if they can.
-func Validate(path string) error {
-	r := reader{path: path}
+func Validate(path string) error { return Proxy{}.Validate(path) }
+
+// Validate returns why the proxy cannot follow the files of a path, nil if it can.
+func (p Proxy) Validate(path string) error {
+	r := reader{path: path, proxy: p}
 	r.look()
 	_, err := r.load()
 	return err
@@ -59,7 +62,7 @@ func (r *reader) load() (*set, error) {
 		return nil, r.err
 	}
 	var skipped []string
-	parsed, err := document.Load(files.WithoutForeign(r.texts, func(name string) { skipped = append(skipped, name) }))
+	parsed, err := document.LoadChange(files.WithoutForeign(r.texts, func(name string) { skipped = append(skipped, name) }))
 	if err != nil {
 		return nil, err
 	}
@@ -75,11 +78,17 @@ func (r *reader) load() (*set, error) {
 		}
 	}
 	s := &set{docs: make(map[string]state.Document, len(parsed)), digests: map[string]string{}, skipped: skipped}
-	compiled, warnings, err := policy.Compile(nil, parsed, 1, policy.Secret{})
+	compiled, warnings, err := policy.CompileChange(parsed)
 	if err != nil {
 		return nil, err
 	}
-	s.warnings, s.unsent = append(warnings, r.proxy.withoutEffect(compiled, parsed)...), r.proxy.unsent(parsed)
+	if err := r.proxy.checkValues(parsed); err != nil {
+		return nil, err
+	}
+	if s.unsent, err = r.proxy.unsent(parsed); err != nil {
+		return nil, err
+	}
+	s.warnings = append(warnings, r.proxy.withoutEffect(compiled, parsed)...)
 	for _, d := range parsed {
 		doc := state.Document{Domain: d.Domain, File: d.File}
 		if len(d.Policies) > 0 {

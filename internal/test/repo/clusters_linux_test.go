@@ -15,6 +15,15 @@ import (
 
 const fivePerDay = "{domain: site, policies: [{name: daily, key: [user], limits: [{algorithm: sliding_log, rate: 5/24h}]}]}"
 
+// sendingUser makes a proxy with its own node send the attribute of fivePerDay, which it would otherwise refuse.
+// It returns any other command as it is.
+func sendingUser(command string) string {
+	if !strings.Contains(command, "--policies") || strings.Contains(command, "--attribute user=") {
+		return command
+	}
+	return strings.Replace(command, "weir proxy ", "weir proxy --attribute user=header:X-User ", 1)
+}
+
 // only returns the one command that a test of a cluster knows how to run.
 func only(t *testing.T, commands []string) string {
 	t.Helper()

@@ -49,7 +49,7 @@ func TestFirstDeploymentOnThreeHosts(t *testing.T) {
 				testFirstEmbeddedDeployment(t, hosts, func(*host, *process.Process) {})
 				return
 			}
-			nodes := startAll(hosts, func(*host) string { return c.command })
+			nodes := startAll(hosts, func(*host) string { return sendingUser(c.command) })
 			listAll(hosts, "shop")
 			hosts[0].await(nodes[0], "weir cluster wait --members 3")
 			wantOneCluster(t, hosts, "ann")

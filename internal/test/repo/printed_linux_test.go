@@ -187,7 +187,7 @@ func testOnOneHost(t *testing.T, command string) {
 			url = "https://127.0.0.1:"
 		}
 		_, port, _ := strings.Cut(flagValue(command, "--listen"), ":")
-		h.await(h.launch(command), "curl -sSf --cacert certs/ca.crt "+url+cmp.Or(port, "8000")+"/healthz")
+		h.await(h.launch(sendingUser(command)), "curl -sSf --cacert certs/ca.crt "+url+cmp.Or(port, "8000")+"/healthz")
 	}
 }
 

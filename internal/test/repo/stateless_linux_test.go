@@ -45,7 +45,7 @@ func testStatelessCommands(t *testing.T, l layout, commands []string) {
 				h.write(file, strings.Replace(fivePerDay, "site", "shop", 1))
 			}
 		}
-		nodes := startAll(hosts, func(*host) string { return command })
+		nodes := startAll(hosts, func(*host) string { return sendingUser(command) })
 		wantOneCluster(t, hosts, "ann")
 		if l != ipv4 || !strings.HasPrefix(command, "weir serve") {
 			continue

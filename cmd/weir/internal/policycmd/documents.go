@@ -44,7 +44,7 @@ func (f *fileArgs) documents(s *console.Streams) ([]*weirv1.Document, error) {
 func load(texts []document.Source) (docs []*document.Document, compiled *policy.Snapshot, warnings []string, problems document.Problems) {
 	docs, err := document.LoadChange(texts)
 	if err == nil {
-		compiled, warnings, err = policy.Compile(nil, docs, 1, policy.Secret{})
+		compiled, warnings, err = policy.CompileChange(docs)
 	}
 	if err != nil && !errors.As(err, &problems) {
 		problems = document.Problems{{Message: err.Error()}}

@@ -46,9 +46,9 @@ func seedDocuments(cfg *Config) (docs []policystore.Document, warnings []string,
 	if err != nil {
 		return nil, nil, fmt.Errorf("--policies: %w", err)
 	}
-	parsed, err := document.Load(texts)
+	parsed, err := document.LoadChange(texts)
 	if err == nil {
-		_, warnings, err = policy.Compile(nil, parsed, 1, policy.Secret{})
+		_, warnings, err = policy.CompileChange(parsed)
 	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("--policies: %s cannot seed a cluster:\n%w", cfg.Policies, err)
@@ -67,7 +67,7 @@ func seedOfText(text string, stateless bool) (docs []policystore.Document, warni
 		err = statelessdoc.Check(parsed)
 	}
 	if err == nil {
-		_, warnings, err = policy.Compile(nil, []*document.Document{parsed}, 1, policy.Secret{})
+		_, warnings, err = policy.CompileChange([]*document.Document{parsed})
 	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("the text in Config.SeedDocument cannot seed a cluster:\n%w", err)
