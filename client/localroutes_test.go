@@ -3,6 +3,7 @@ package client_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -132,7 +133,8 @@ func testDrawnRoutesRankAsAtANode(t *testing.T) {
 		domain := fmt.Sprint("drawn", len(documents))
 		text := drawRoutes(random, domain)
 		_, err := o.node.Admin.ApplyPolicies(t.Context(), &weirv1.ApplyPoliciesRequest{Documents: []*weirv1.Document{{Text: text}}})
-		if err != nil && strings.Contains(err.Error(), "ties with policy") {
+		isReason := func(reason string) bool { return strings.Contains(err.Error(), reason) }
+		if err != nil && slices.ContainsFunc([]string{"ties with policy", "never applies", "exempts nothing"}, isReason) {
 			continue
 		} else if err != nil {
 			t.Fatal(err)
@@ -156,7 +158,7 @@ func testDrawnRoutesRankAsAtANode(t *testing.T) {
 // drawRoutes returns a document with one group of four policies, of which one is unlimited.
 func drawRoutes(random *rand.Rand, domain string) string {
 	methods := []string{"", "", "GET ", "POST "}
-	paths := []string{"/**", "/graphql", "/v1/**", "/v1/*", "/v1/orders/*", "/v1/orders/new", "/v1/static/**"}
+	paths := []string{"/**", "/graphql", "/v1/**", "/v1/*", "/v1/orders/*", "/v1/{kind}/:id", "/v1/orders/new", "/v1/static/**"}
 	document := "domain: " + domain + "\npolicies:\n"
 	for _, name := range []string{"a", "b", "c", "free"} {
 		var routes []string

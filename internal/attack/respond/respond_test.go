@@ -227,3 +227,22 @@ func TestClientsThatCameWithTheAttackAreNoVictims(t *testing.T) {
 		}
 	}
 }
+
+// A client chooses its paths, so none may become a pattern for other paths, or void the proposal for the other subjects.
+func TestPathsThatLookLikePatterns(t *testing.T) {
+	const far = "203.0.113.7"
+	for _, target := range []string{"/{a}/b", "/:a/*"} {
+		in, events := scene("client_ip", far, far)
+		in.Target = target
+		if p := respond.Propose("d", in, events); !strings.Contains(p.Reason, "can match exactly") {
+			t.Errorf("target %s: got the reason %q, want a refusal of the target", target, p.Reason)
+		}
+	}
+	in, events := scene("path", "/a/b", far)
+	for _, path := range []string{"/{a}/b", "/a/[id]"} {
+		in.Subjects = append(in.Subjects, detect.Subject{Attribute: "path", Value: path})
+	}
+	if p := respond.Propose("d", in, events); p.State != "proposed" || p.AttackDenied == 0 {
+		t.Errorf("got %s (%s) with %d denials, want a proposal for /a/b", p.State, p.Reason, p.AttackDenied)
+	}
+}

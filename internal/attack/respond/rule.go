@@ -45,7 +45,7 @@ func newRule(domain string, in *detect.Incident) (*rule, error) {
 	}
 	seen, size := map[string]bool{}, len(strings.Join(r.paths, ","))
 	for _, s := range in.Subjects {
-		text, ok := exactly(s.Value, r.attribute == detect.ClientIP)
+		text, ok := exactly(r.attribute, s.Value)
 		switch {
 		case !ok || s.Attribute != r.attribute:
 			r.unknown++
@@ -66,7 +66,8 @@ func newRule(domain string, in *detect.Incident) (*rule, error) {
 var escaper = strings.NewReplacer("*", `\*`, `\`, `\\`)
 
 // exactly returns, in YAML, the pattern that fits a value and nothing else.
-func exactly(value string, address bool) (string, bool) {
+func exactly(attribute, value string) (string, bool) {
+	address := attribute == detect.ClientIP
 	if value == "" || !utf8.ValidString(value) || label.Hashed(value) {
 		return "", false
 	}
@@ -76,6 +77,9 @@ func exactly(value string, address bool) (string, bool) {
 	if strings.Contains(value, "*") { // without a star, a backslash is no escape
 		value = escaper.Replace(value)
 	}
+	if attribute == detect.Path && !document.IsPlainGlob(value) {
+		return "", false
+	}
 	p, err := pattern.Parse(value, address)
 	return strconv.QuoteToASCII(p.Text), err == nil
 }
@@ -83,7 +87,7 @@ func exactly(value string, address bool) (string, bool) {
 // targetPatterns returns the patterns of a target in YAML, nil if there are none.
 func targetPatterns(target string) []string {
 	start, open := strings.CutSuffix(target, "*")
-	text, ok := exactly(start, false)
+	text, ok := exactly(detect.Path, start)
 	switch {
 	case !ok:
 		return nil

@@ -36,6 +36,15 @@ func (r *reader) withParameters(at *strictyaml.Node, path string, p pattern.Patt
 	return expanded.NoEmptySegments()
 }
 
+// IsPlainGlob reports whether match accepts a text for the attribute path, and finds no parameter in it.
+func IsPlainGlob(text string) bool {
+	isRefused := route.AdvisePath(text) != "" || misfit(httpattr.NamePath, text, strings.Contains(text, "*")) != ""
+	if isRefused && !mayBeCallersOwn(httpattr.NamePath, text) {
+		return false
+	}
+	return route.ExpandParameters(text) == text && !strings.HasSuffix(text, "\n")
+}
+
 // usualCase returns a method or a host in the letter case that HTTP requests have. It returns any other text as it is.
 func usualCase(attribute, text string) string {
 	switch {
