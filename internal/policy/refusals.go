@@ -72,11 +72,11 @@ func (in *inspection) priorities(live []entry) {
 		e := &live[i]
 		p := e.rank.policy
 		for j := 0; j < len(live) && in.alone(e) && !told[e.doc]; j++ {
-			if steps--; steps < 0 {
-				return
-			}
 			other := &live[j]
 			o := other.rank.policy
+			if steps -= 1 + len(p.Limits)*len(o.Limits); steps < 0 {
+				return
+			}
 			// The priority of a policy that has rivals is about those.
 			seemsToWin := p.Priority > o.Priority && (p.Priority != 0 || in.alone(other))
 			if seemsToWin && p.Laxer(o) && !capsAll(e, other) && !neverTogether(p.Schedules, o.Schedules) && overlap(e, other, &steps) {
