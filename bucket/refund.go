@@ -79,8 +79,8 @@ func (p *partition) refund(now int64, name Hash, c *Charge, by *Limit, receipt R
 			back = valid && l.Unbook(&sl.State, at, c.Hits, c.Extra.Skipped, receipt)
 			return back
 		}
-		if movedSince(c, l, sl.State.A) {
-			receipt = Receipt(sl.State.A)
+		if movedSince(c, l, sl.State.Window().Start) {
+			receipt = Receipt(sl.State.Window().Start)
 		}
 		if valid && c.Extra != nil && l.NamesWindow(receipt, c.Extra.Issued) {
 			n := min(stillCounted(l, c.Hits, c.Extra.Issued, at), p.Hits(sl, at))

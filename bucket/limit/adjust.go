@@ -24,12 +24,12 @@ func (l *Limit) Report(st *State, m *Place, now, n int64) bool {
 		l.setBacklog(st, now, v)
 	case FixedWindow:
 		if l.over(st, now) {
-			st.A, st.C = l.window(now)
-			st.B = 0
+			st.Window().Start, st.Window().End = l.window(now)
+			st.Window().Hits = 0
 		}
-		st.B = min(st.B+min(n, maxDebt), maxDebt)
+		st.Window().Hits = min(st.Window().Hits+min(n, maxDebt), maxDebt)
 	case twoWindows:
-		l.reportTwoWindows(st, now, n)
+		l.reportTwoWindows(st.pair(), now, n)
 	case SlidingLog:
 		h := readHeld(st)
 		l.expire(&h, &m.Arena, now)
@@ -46,10 +46,10 @@ func (l *Limit) Report(st *State, m *Place, now, n int64) bool {
 func (l *Limit) GiveBackFrom(st *State, m *Place, now, taken, n int64) {
 	switch counter := l.counter(); {
 	case l.countsNothing():
-	case l.IsBalance(), l.Drains(), counter == FixedWindow && st.A <= taken:
+	case l.IsBalance(), l.Drains(), counter == FixedWindow && st.Window().Start <= taken:
 		l.GiveBack(st, m, now, n)
 	case counter == twoWindows:
-		l.refundTwoWindows(st, now, n, taken)
+		l.refundTwoWindows(st.pair(), now, n, taken)
 	case counter == SlidingLog: // the time is too coarse to name a cell, and earlier cells free less than later ones
 		h := readHeld(st)
 		l.expire(&h, &m.Arena, now)
@@ -81,11 +81,11 @@ func (l *Limit) GiveBack(st *State, m *Place, now, n int64) {
 		}
 		l.setBacklog(st, now, v.sub(back))
 	case FixedWindow:
-		if now < st.C {
-			st.B = max(st.B-n, 0)
+		if now < st.Window().End {
+			st.Window().Hits = max(st.Window().Hits-n, 0)
 		}
 	case twoWindows:
-		l.giveBackTwoWindows(st, now, n)
+		l.giveBackTwoWindows(st.pair(), now, n)
 	case SlidingLog:
 		h := readHeld(st)
 		l.expire(&h, &m.Arena, now)

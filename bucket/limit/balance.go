@@ -23,14 +23,14 @@ func (l *Limit) countsNothing() bool { return l.Count == 0 && !l.IsBalance() }
 
 // addSpent adds n hits to the state of a balance. A negative n gives hits back, at most those that were spent.
 func (l *Limit) addSpent(st *State, now, n int64) {
-	spent := min(max(st.B+min(n, maxDebt), 0), maxDebt)
+	spent := min(max(st.Window().Hits+min(n, maxDebt), 0), maxDebt)
 	start, end := l.window(now)
 	switch {
 	case spent == 0:
 		*st = State{}
 	case l.shut():
-		st.A, st.B = end, spent
+		st.kept().until, st.kept().hits = end, spent
 	default:
-		*st = State{A: start, B: spent, C: end}
+		*st.Window() = Window{Start: start, Hits: spent, End: end}
 	}
 }

@@ -61,9 +61,9 @@ func (l *Limit) Possible(st *State) bool {
 	case l.shut():
 		return true
 	case l.drains():
-		return st.B < l.Count && st.C == 0
+		return st.Queue().Ticks < l.Count && st.Queue().Unsent == 0
 	case l.Algorithm == FixedWindow:
-		return st.C >= st.A && (st.C-st.A <= 2*int64(MaxPeriod) || l.Calendar == Prepaid)
+		return st.Window().End >= st.Window().Start && (st.Window().End-st.Window().Start <= 2*int64(MaxPeriod) || l.Calendar == Prepaid)
 	default:
 		return true
 	}
@@ -72,10 +72,10 @@ func (l *Limit) Possible(st *State) bool {
 // OuterCells returns the oldest and the newest cell in the chunk of a state, which a charge reads. They are nil if it has no
 // chunk. It does not read them.
 func (l *Limit) OuterCells(st *State, a *Arena) (oldest, newest *Cell) {
-	if !l.Holds() || st.A <= 0 {
+	if !l.Holds() || st.ring().place <= 0 {
 		return nil, nil
 	}
 	class, first, size := ringOf(st)
-	chunk, mask := a.cells[st.A-1:], 1<<class-1
+	chunk, mask := a.cells[st.ring().place-1:], 1<<class-1
 	return &chunk[first], &chunk[(first+size-1)&mask]
 }

@@ -19,8 +19,8 @@ func (b *Budget) Spare(n, least int, size int64) int {
 // of the smallest chunk, which its next permit takes.
 func (l *Limit) ChunkBytes(st *State) int64 {
 	switch {
-	case l.Holds() && st.A > 0:
-		return cellBytes << (st.B >> classShift)
+	case l.Holds() && st.ring().place > 0:
+		return cellBytes << (st.ring().shape >> classShift)
 	case l.Algorithm == Concurrency:
 		return cellBytes << minClass
 	}
@@ -29,7 +29,7 @@ func (l *Limit) ChunkBytes(st *State) int64 {
 
 // Growth returns the bytes of the larger chunk that a state of l needs for one more entry, 0 if it needs none.
 func (l *Limit) Growth(st *State) int64 {
-	if !l.Holds() || st.A == 0 {
+	if !l.Holds() || st.ring().place == 0 {
 		return 0
 	}
 	var h held
@@ -56,9 +56,9 @@ func (h *Heap) Compact(states iter.Seq2[*Limit, *State]) {
 	}
 	packed := Arena{cells: make([]Cell, 0, need)}
 	for l, st := range states {
-		if l.Holds() && st.A > 0 {
+		if l.Holds() && st.ring().place > 0 {
 			chunk := readHeld(st)
-			st.A = int64(len(packed.cells)) + 1
+			st.ring().place = int64(len(packed.cells)) + 1
 			packed.cells = append(packed.cells, chunk.cells(old)...)
 			packed.live++
 		}

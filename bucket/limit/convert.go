@@ -14,7 +14,7 @@ type usage struct {
 // st stays old's. permit names permits.
 func (l *Limit) Convert(old *Limit, how Carry, st *State, m *Place, now int64, permit func(n int64) Receipt) bool {
 	if l.prolongs(old, st, now) { // the key has been idle since the edit, so its hits are those of the window's last moment
-		now = st.C - 1
+		now = st.Window().End - 1
 	}
 	old.Settle(st, &m.Arena, now) // a longer period must not count what was over
 	same := old.Algorithm == l.Algorithm
@@ -62,7 +62,7 @@ func (l *Limit) Convert(old *Limit, how Carry, st *State, m *Place, now int64, p
 		return false
 	}
 	if spans && !l.shut() {
-		fresh.A = min(start, fresh.C)
+		fresh.Window().Start = min(start, fresh.Window().End)
 	}
 	old.Clear(st, &m.Arena)
 	*st = fresh
@@ -109,16 +109,16 @@ func (l *Limit) used(st *State, a *Arena, now int64) usage {
 	var n int64
 	switch {
 	case l.shut():
-		u.until, n, u.most = st.A, st.B, st.C
+		u.until, n, u.most = st.kept().until, st.kept().hits, st.kept().of
 	case l.drains():
 		v, ns := l.backlog(st, now)
 		u.until = now + ns
 		u.hits = new(big.Rat).SetFrac(v.big(), big.NewInt(int64(l.Period)))
 		return u
 	case l.Algorithm == FixedWindow:
-		u.until, n = st.C, st.B
+		u.until, n = st.Window().End, st.Window().Hits
 	case l.TwoWindows:
-		n, u.until = l.usedTwoWindows(*st, now)
+		n, u.until = l.usedTwoWindows(*st.pair(), now)
 	default:
 		h := readHeld(st)
 		u.until, n = l.ends(h.at(a, h.size-1)), h.sum
@@ -138,14 +138,14 @@ func (l *Limit) adopt(old *Limit, st *State, m *Place, now int64, u usage, permi
 	n := roundUp(least(u.hits, max(l.MaxCount(), old.MaxCount()))).Int64()
 	switch {
 	case l.shut():
-		st.A, st.B, st.C = u.until, n, u.most
+		st.kept().until, st.kept().hits, st.kept().of = u.until, n, u.most
 	case l.FirstHit:
 		l.join(st, now, l.began(old, now, u.until), n)
 	case l.Algorithm == FixedWindow:
-		st.A, st.C = l.window(now)
-		st.B = n
+		st.Window().Start, st.Window().End = l.window(now)
+		st.Window().Hits = n
 	case l.TwoWindows:
-		l.reportTwoWindows(st, now, n)
+		l.reportTwoWindows(st.pair(), now, n)
 	default:
 		if l.Algorithm != SlidingWindow {
 			n = min(n, MaxHeld)

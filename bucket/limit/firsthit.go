@@ -2,17 +2,19 @@ package limit
 
 import "time"
 
-// A window that begins with a key's first hit is a fixed window whose state is [A, A+Period). Nodes that
+// A window that begins with a key's first hit is a fixed window whose state is [Start, Start+Period). Nodes that
 // count apart, in a split or before a replay, each begin a window of their own. Two windows that both
 // last are joined into the one that began first, as a single counter would have it.
 
 // over reports whether the next hit of a fixed window's state begins another window. A window of the
 // first hit ends when all its hits are given back, since the state may be freed then.
-func (l *Limit) over(st *State, now int64) bool { return now >= st.C || l.FirstHit && st.B == 0 }
+func (l *Limit) over(st *State, now int64) bool {
+	return now >= st.Window().End || l.FirstHit && st.Window().Hits == 0
+}
 
 // holdsHitsOf reports whether hits of a window that began at start count in a fixed window's state.
 func (l *Limit) holdsHitsOf(st *State, start int64) bool {
-	return st.A == start || l.Calendar == Prepaid || l.FirstHit && st.A < start && start < st.C
+	return st.Window().Start == start || l.Calendar == Prepaid || l.FirstHit && st.Window().Start < start && start < st.Window().End
 }
 
 // join adds n hits of a window that began at start, unless that window has ended.
@@ -21,16 +23,16 @@ func (l *Limit) join(st *State, now, start, n int64) {
 		return
 	}
 	if l.over(st, now) {
-		*st = State{A: start}
+		*st.Window() = Window{Start: start}
 	}
-	st.A, st.B = min(st.A, start), min(st.B+n, maxDebt)
-	st.C = st.A + int64(l.Period)
+	st.Window().Start, st.Window().Hits = min(st.Window().Start, start), min(st.Window().Hits+n, maxDebt)
+	st.Window().End = st.Window().Start + int64(l.Period)
 }
 
 // align ends the window of a share no later than that of the owner's bucket, which has reset to go.
 func (l *Limit) align(st *State, now int64, reset time.Duration) {
-	if end := now + int64(reset); l.FirstHit && reset > 0 && end < st.C {
-		st.A, st.C = max(end-int64(l.Period), 0), end
+	if end := now + int64(reset); l.FirstHit && reset > 0 && end < st.Window().End {
+		st.Window().Start, st.Window().End = max(end-int64(l.Period), 0), end
 	}
 }
 

@@ -5,20 +5,6 @@ import (
 	"time"
 )
 
-// A State is what one bucket remembers, read by its limit's algorithm. The zero
-// state is a fresh key's, for every algorithm.
-//
-//	algorithm         A               B                      C
-//	token, leaky      arrival time    its part below 1 ns    -
-//	fixed window      window's start  hits                   window's end
-//	log, concurrency  chunk           its class, first, size sum of hits
-//	rate of nothing   end of the use  hits used before it    of how many
-//
-// A sliding window is a log. inline.go describes a log without a chunk, and twowindows.go an earlier form of sliding windows.
-//
-// Times are nanoseconds since the Unix epoch.
-type State struct{ A, B, C int64 }
-
 // The generic cell rate algorithm (ITU-T I.371, virtual scheduling) keeps one number:
 // the theoretical arrival time TAT at which the bucket would be full again. With
 // emission interval T = Period/Count, tolerance τ = Burst·T and backlog
@@ -30,12 +16,12 @@ type State struct{ A, B, C int64 }
 // lowered, or whose clock was ahead, may hold more than τ: it is not cut here, or
 // RetryAfter would be a promise that the next look breaks.
 func (l *Limit) backlog(st *State, now int64) (v wide, ns int64) {
-	if st.A < now || st.A == now && st.B == 0 {
+	if st.Queue().Arrival < now || st.Queue().Arrival == now && st.Queue().Ticks == 0 {
 		return wide{}, 0
 	}
-	ns = st.A - now
-	v = mul(uint64(ns), uint64(l.Count)).add(wide{lo: uint64(st.B)})
-	if st.B > 0 {
+	ns = st.Queue().Arrival - now
+	v = mul(uint64(ns), uint64(l.Count)).add(wide{lo: uint64(st.Queue().Ticks)})
+	if st.Queue().Ticks > 0 {
 		ns++
 	}
 	return v, ns
@@ -48,7 +34,7 @@ func (l *Limit) tolerance() wide { return mul(uint64(l.Burst), uint64(l.Period))
 // rounded up.
 func (l *Limit) setBacklog(st *State, now int64, v wide) int64 {
 	whole, ticks := v.div(uint64(l.Count))
-	st.A, st.B = now+int64(whole), int64(ticks)
+	st.Queue().Arrival, st.Queue().Ticks = now+int64(whole), int64(ticks)
 	if ticks > 0 {
 		whole++
 	}
@@ -57,10 +43,10 @@ func (l *Limit) setBacklog(st *State, now int64, v wide) int64 {
 
 // arrival returns the arrival time rounded up, as receipts name it.
 func (l *Limit) arrival(st *State) int64 {
-	if st.B > 0 {
-		return st.A + 1
+	if st.Queue().Ticks > 0 {
+		return st.Queue().Arrival + 1
 	}
-	return st.A
+	return st.Queue().Arrival
 }
 
 // late reports whether a request that joins a queue of ns nanoseconds would wait too long.

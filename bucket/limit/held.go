@@ -5,11 +5,11 @@ import "time"
 // held reads the state of a log or a concurrency limit: a ring of cells, sorted by time, and the sum of their hits.
 // The ring lies in a chunk:
 //
-//	A  place of the chunk, 0 for none
-//	B  class of the chunk (8 bits), first cell (20 bits), number of cells (20 bits)
-//	C  sum of hits
+//	place  of the chunk, 0 for none
+//	shape  class of the chunk (8 bits), first cell (20 bits), number of cells (20 bits)
+//	sum    of the hits
 //
-// A log without a chunk keeps its cells in the state itself, and its A is negative: see inline.go.
+// A log without a chunk keeps its cells in the state itself, and its place is negative: see inline.go.
 type held struct {
 	place       int64
 	class       int
@@ -19,7 +19,7 @@ type held struct {
 	inline [1 << inlineClass]Cell
 }
 
-// classShift is where the class of a chunk lies in B.
+// classShift is where the class of a chunk lies in its shape.
 const classShift = 40
 
 func readHeld(st *State) (h held) {
@@ -29,17 +29,17 @@ func readHeld(st *State) (h held) {
 
 // read fills in a zero held.
 func (h *held) read(st *State) {
-	if st.A <= 0 {
+	if st.ring().place <= 0 {
 		h.readInline(st)
 		return
 	}
-	h.place, h.sum = st.A, st.C
+	h.place, h.sum = st.ring().place, st.ring().sum
 	h.class, h.first, h.size = ringOf(st)
 }
 
-// ringOf returns the numbers in B of a state with a chunk.
+// ringOf returns the numbers in the shape of a state with a chunk.
 func ringOf(st *State) (class, first, size int) {
-	b := uint64(st.B)
+	b := uint64(st.ring().shape)
 	return int(b >> classShift), int(b >> 20 & 0xfffff), int(b & 0xfffff)
 }
 
@@ -48,7 +48,7 @@ func (h *held) write(st *State) {
 		h.writeInline(st)
 		return
 	}
-	st.A, st.B, st.C = h.place, int64(h.class)<<classShift|int64(h.first)<<20|int64(h.size), h.sum
+	st.ring().place, st.ring().shape, st.ring().sum = h.place, int64(h.class)<<classShift|int64(h.first)<<20|int64(h.size), h.sum
 }
 
 // cells returns the cells of the ring.

@@ -6,7 +6,7 @@ package limit
 // nothing was charged since.
 func (l *Limit) Refund(by *Limit, st *State, a *Arena, now, last, n int64, receipt Receipt) bool {
 	if l.IsBalance() && (by == nil || by.IsBalance()) {
-		spent := st.B
+		spent := st.Window().Hits
 		l.addSpent(st, now, -n)
 		return spent > 0
 	}
@@ -21,7 +21,7 @@ func (l *Limit) Refund(by *Limit, st *State, a *Arena, now, last, n int64, recei
 	case FixedWindow:
 		return l.refundFixed(st, now, n, receipt)
 	case twoWindows:
-		return l.refundTwoWindows(st, now, n, timeNear(now, receipt))
+		return l.refundTwoWindows(st.pair(), now, n, timeNear(now, receipt))
 	case SlidingLog:
 		taken := timeNear(now, receipt)
 		return taken <= max(now, last) && l.refundLog(st, a, now, n, taken)

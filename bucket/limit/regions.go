@@ -31,7 +31,7 @@ func (s *Sum) Add(of *Limit, st *State, a *Arena, last int64) {
 	case of.Holds() && l.Holds():
 		s.addLog(of, st, a)
 	case of.TwoWindows && l.Holds():
-		s.addLog(of, new(InlineState(of.spread(*st, s.now))), nil)
+		s.addLog(of, new(InlineState(of.spread(*st.pair(), s.now))), nil)
 	case !sameShape(of, l) && l.Forgets(last) <= s.now:
 	case of.Holds():
 		h := readHeld(st)
@@ -40,9 +40,10 @@ func (s *Sum) Add(of *Limit, st *State, a *Arena, last int64) {
 	case !sameShape(of, l):
 		s.addNow(roundUp(least(of.used(st, a, s.now).hits, maxDebt)).Int64())
 	case l.TwoWindows:
-		l.addTwoWindows(&s.state, s.now, l.windowCells(st))
-	case st.A <= s.now: // a region whose clock is ahead may be in the next window
-		s.state = State{A: st.A, B: s.state.B + min(st.B, maxDebt), C: st.C}
+		l.addTwoWindows(s.state.pair(), s.now, l.windowCells(st.pair()))
+	case st.Window().Start <= s.now: // a region whose clock is ahead may be in the next window
+		sum, w := s.state.Window(), st.Window()
+		*sum = Window{Start: w.Start, Hits: sum.Hits + min(w.Hits, maxDebt), End: w.End}
 	}
 }
 

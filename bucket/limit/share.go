@@ -17,7 +17,7 @@ const NoRightRetry = time.Second
 // each delivery to the owner would give the node its rights again.
 type Share struct {
 	spent  State // of a token or leaky bucket: a state of Part(burst)
-	unsent State // of a token or leaky bucket: C is the hits since spent was last empty
+	unsent State // of a token or leaky bucket: Unsent is the hits since spent was last empty
 	burst  int64 // of a token or leaky bucket: that of the part by which spent counts
 	last   int64 // time of the latest hit
 	right  int64 // on which that hit was taken, of the limit as written
@@ -39,10 +39,10 @@ func (l *Limit) allowance(sh *Share, now, right int64, base *Status) (Limit, Sta
 	}
 	part, spent := l.Part(l.fraction(right, base.Limit)), sh.spent
 	if part.Burst != sh.burst { // ticks have another length now
-		spent = State{A: l.arrival(&spent)}
+		spent = DrainedAt(l.arrival(&spent))
 	}
-	if full := now + int64(base.Reset); full > spent.A {
-		spent = State{A: full}
+	if full := now + int64(base.Reset); full > spent.Queue().Arrival {
+		spent = DrainedAt(full)
 	}
 	return part, spent
 }
@@ -91,7 +91,7 @@ func (l *Limit) ReportShare(sh *Share, m *Place, now, n, right int64, base *Stat
 	}
 	ok = part.Report(&spent, m, now, n)
 	if l.drains() {
-		spent = State{A: l.arrival(&spent)}
+		spent = DrainedAt(l.arrival(&spent))
 	}
 	return ok && l.spend(sh, m, now, n, right, base, spent)
 }
@@ -101,9 +101,9 @@ func (l *Limit) spend(sh *Share, m *Place, now, n, right int64, base *Status, sp
 	owner := *l
 	if l.drains() {
 		if l.NeutralShare(sh, nil, now) {
-			sh.unsent.C = 0
+			sh.unsent.Queue().Unsent = 0
 		}
-		sh.unsent.C = min(sh.unsent.C+n, maxDebt)
+		sh.unsent.Queue().Unsent = min(sh.unsent.Queue().Unsent+n, maxDebt)
 		if base.Limit > l.Burst { // the limit is scaled up: what it admits is no debt
 			period, _ := l.tolerance().div(uint64(base.Limit))
 			owner.Period = time.Duration(period)
@@ -112,7 +112,7 @@ func (l *Limit) spend(sh *Share, m *Place, now, n, right int64, base *Status, sp
 	l.align(&spent, now, base.Reset)
 	sh.spent, sh.last, sh.right, sh.burst = spent, now, right, l.fraction(right, base.Limit)
 	if l.FirstHit {
-		l.join(&sh.unsent, now, spent.A, n)
+		l.join(&sh.unsent, now, spent.Window().Start, n)
 		return true
 	}
 	if l.Algorithm != Concurrency {
@@ -130,7 +130,7 @@ func (l *Limit) GiveBackShare(sh *Share, m *Place, now, n int64) {
 	now = max(now, sh.last)
 	part := *l
 	if l.drains() {
-		part, sh.unsent.C = l.Part(sh.burst), max(sh.unsent.C-n, 0)
+		part, sh.unsent.Queue().Unsent = l.Part(sh.burst), max(sh.unsent.Queue().Unsent-n, 0)
 	}
 	part.GiveBack(&sh.spent, m, now, n)
 	l.GiveBack(&sh.unsent, m, now, n)
@@ -142,11 +142,11 @@ func (l *Limit) RefundShare(sh *Share, m *Place, now, n int64, receipt Receipt) 
 	now = max(now, sh.last)
 	part := *l
 	if l.drains() {
-		if sh.unsent.C < n {
+		if sh.unsent.Queue().Unsent < n {
 			return false
 		}
 		l.GiveBack(&sh.unsent, m, now, n)
-		part, sh.unsent.C = l.Part(sh.burst), sh.unsent.C-n
+		part, sh.unsent.Queue().Unsent = l.Part(sh.burst), sh.unsent.Queue().Unsent-n
 	} else if !l.Refund(nil, &sh.unsent, &m.Arena, now, sh.last, n, receipt) {
 		return false
 	}
@@ -187,15 +187,15 @@ func (l *Limit) Close(sh *Share, a *Arena, now int64) (t Tally) {
 		t.Cells = l.AppendCells(nil, st, a, now)
 	case l.drains():
 		if !l.NeutralShare(sh, a, now) { // a refund on a smaller right may have emptied spent alone
-			add(sh.last, st.C)
+			add(sh.last, st.Queue().Unsent)
 		}
 		v, _ := l.backlog(st, now)
 		t.Debt = max(int64(min(v.divUp(uint64(l.Period)), maxDebt))-l.Burst, 0)
 	case l.Neutral(st, a, now):
 	case l.FirstHit:
-		add(st.A, st.B)
+		add(st.Window().Start, st.Window().Hits)
 	default:
-		add(sh.last, st.B)
+		add(sh.last, st.Window().Hits)
 	}
 	l.Clear(&sh.unsent, a)
 	return t
@@ -208,7 +208,7 @@ func (l *Limit) ConvertShare(old *Limit, how Carry, sh *Share, m *Place, now int
 	t, right := old.Close(sh, &m.Arena, now), max(sh.right, 1)
 	// A token or leaky bucket counts in fractions of the right, and Convert in those of the limit.
 	if old.drains() {
-		sh.spent = State{A: now + old.fraction(right, max(old.arrival(&sh.spent)-now, 0))}
+		sh.spent = DrainedAt(now + old.fraction(right, max(old.arrival(&sh.spent)-now, 0)))
 	}
 	if !l.Convert(old, how, &sh.spent, m, now, permit) {
 		old.Clear(&sh.spent, &m.Arena)
@@ -219,8 +219,8 @@ func (l *Limit) ConvertShare(old *Limit, how Carry, sh *Share, m *Place, now int
 	sh.right = old.fraction(right, l.Most())
 	if l.drains() {
 		backlog, _ := mul(uint64(max(l.arrival(&sh.spent)-now, 0)), uint64(old.Most())).div(uint64(right))
-		sh.spent, sh.burst = State{A: now + int64(min(backlog, uint64(l.Window(now))))}, sh.right
-		sh.unsent.C, sh.last = l.Used(&sh.unsent, &m.Arena, now), now // they have drained until now
+		sh.spent, sh.burst = DrainedAt(now+int64(min(backlog, uint64(l.Window(now))))), sh.right
+		sh.unsent.Queue().Unsent, sh.last = l.Used(&sh.unsent, &m.Arena, now), now // they have drained until now
 	}
 }
 

@@ -13,7 +13,7 @@ func (s Span) valid() bool { return s.From > 0 && s.From <= s.To && s.To-s.From 
 // prolongs reports whether the window of st, which old has kept, has ended at now, but belongs to the span of l.
 func (l *Limit) prolongs(old *Limit, st *State, now int64) bool {
 	months := l.Calendar == Month && old.Calendar == Month && !old.shut()
-	return months && st.B > 0 && st.C <= now && l.Span.From <= st.A && now < l.Span.To
+	return months && st.Window().Hits > 0 && st.Window().End <= now && l.Span.From <= st.Window().Start && now < l.Span.To
 }
 
 // startAcross returns when the window begins in which l goes on counting the hits of st, or -1 if they belong to a
@@ -26,9 +26,9 @@ func (l *Limit) startAcross(old *Limit, st *State, now int64) (start int64, span
 		return 0, false
 	}
 	start, _ = l.window(now)
-	counted := st.A
+	counted := st.Window().Start
 	if old.shut() { // its state has the end of the window
-		counted, _ = old.window(st.A - 1)
+		counted, _ = old.window(st.kept().until - 1)
 	}
 	if counted < start && now < l.Span.To && !l.Span.Inherits {
 		return -1, true

@@ -37,7 +37,7 @@ func (l *Limit) Step(s *Status, st *State, m *Place, now, n int64, take bool) (o
 	case l.Algorithm == FixedWindow:
 		l.stepFixed(s, st, now, n, take)
 	case l.TwoWindows:
-		l.stepTwoWindows(s, st, now, n, take)
+		l.stepTwoWindows(s, st.pair(), now, n, take)
 	default:
 		return l.stepHeld(s, st, m, now, n, take)
 	}
@@ -64,15 +64,15 @@ func micros(d time.Duration, more int64) time.Duration {
 // Neutral reports whether a state says at now what a fresh key's would say.
 func (l *Limit) Neutral(st *State, a *Arena, now int64) bool {
 	if l.shut() {
-		return st.A <= now
+		return st.kept().until <= now
 	}
 	switch l.counter() {
 	case TokenBucket, LeakyBucket:
-		return st.A < now || (st.A == now && st.B == 0)
+		return st.Queue().Arrival < now || (st.Queue().Arrival == now && st.Queue().Ticks == 0)
 	case FixedWindow:
-		return st.B == 0 || now >= st.C
+		return st.Window().Hits == 0 || now >= st.Window().End
 	case twoWindows:
-		hits, _ := l.usedTwoWindows(*st, now)
+		hits, _ := l.usedTwoWindows(*st.pair(), now)
 		return hits == 0
 	default:
 		h := readHeld(st)
@@ -107,7 +107,7 @@ func (l *Limit) counter() Algorithm {
 
 // Settle drops what a log or a list of permits need not remember at now.
 func (l *Limit) Settle(st *State, a *Arena, now int64) {
-	if !l.Holds() || st.A == 0 {
+	if !l.Holds() || st.ring().place == 0 {
 		return
 	}
 	h := readHeld(st)
@@ -120,7 +120,7 @@ func (l *Limit) Settle(st *State, a *Arena, now int64) {
 
 // Clear frees what a state holds in the arena and makes it a fresh key's.
 func (l *Limit) Clear(st *State, a *Arena) {
-	if l.Holds() && st.A > 0 {
+	if l.Holds() && st.ring().place > 0 {
 		h := readHeld(st)
 		h.drop(a)
 	}

@@ -9,7 +9,7 @@ import (
 // time by what was counts.
 func (l *Limit) Suppose(st, was *State, m *Place, now, taken, n int64) {
 	if l.IsBalance() {
-		l.addSpent(st, now, was.B-n)
+		l.addSpent(st, now, was.Window().Hits-n)
 		return
 	}
 	switch l.counter() {
@@ -17,15 +17,15 @@ func (l *Limit) Suppose(st, was *State, m *Place, now, taken, n int64) {
 		l.supposeGCRA(st, was, now, taken, n)
 	case FixedWindow:
 		if start, _ := l.window(taken); l.holdsHitsOf(st, start) {
-			st.B = max(st.B-n, 0)
+			st.Window().Hits = max(st.Window().Hits-n, 0)
 		}
 		if l.FirstHit {
-			l.join(st, now, was.A, was.B)
-		} else if was.A == st.A {
-			st.B = min(st.B+was.B, maxDebt)
+			l.join(st, now, was.Window().Start, was.Window().Hits)
+		} else if was.Window().Start == st.Window().Start {
+			st.Window().Hits = min(st.Window().Hits+was.Window().Hits, maxDebt)
 		}
 	case twoWindows:
-		l.supposeTwoWindows(st, was, now, taken, n)
+		l.supposeTwoWindows(st.pair(), was.pair(), now, taken, n)
 	default:
 		l.supposeHeld(st, was, m, now, taken, n)
 	}

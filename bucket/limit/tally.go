@@ -55,7 +55,7 @@ func (l *Limit) Add(of *Limit, st *State, m *Place, now, shift int64, t Tally) (
 			}
 		}
 	case twoWindows:
-		l.addTwoWindows(st, now, t.Cells)
+		l.addTwoWindows(st.pair(), now, t.Cells)
 	default:
 		return l.addHeld(st, m, now, shift, t.Cells)
 	}

@@ -8,11 +8,11 @@ func (l *Limit) Book(s *Status, st *State, now, n int64, wait time.Duration) {
 	var skipped int64
 	if turn := now + int64(wait); n > 0 && l.arrival(st) < turn {
 		skipped = turn - max(l.arrival(st), now)
-		*st = State{A: turn}
+		*st = DrainedAt(turn)
 	}
 	if n > 0 {
 		l.Report(st, nil, now, n)
-		*st = State{A: l.arrival(st)} // in whole nanoseconds, the time that a turn frees fits another of its size
+		*st = DrainedAt(l.arrival(st)) // in whole nanoseconds, the time that a turn frees fits another of its size
 	}
 	l.stepGCRA(s, st, now, 0, false)
 	s.Allowed, s.RetryAfter, s.Wait, s.Skipped = true, 0, wait, time.Duration(skipped)

@@ -2,11 +2,8 @@ package limit
 
 import "time"
 
-// Release v0.10.0 and earlier ones estimate a sliding window of more than fewHits hits from two windows of a grid:
-//
-//	A  time of the latest hit
-//	B  hits of its window
-//	C  hits of the window before, which are assumed to be evenly spread
+// Release v0.10.0 and earlier ones estimate a sliding window of more than fewHits hits from two windows of a grid,
+// and assume that the hits of the earlier one were evenly spread. [pair] is their state.
 //
 // Stored counts have this form until their next charge. A node also keeps it while a peer reads no other. This file has
 // its arithmetic, and the conversions between it and a log.
@@ -20,14 +17,14 @@ func (l *Limit) HasTwoForms() bool { return l.Algorithm == SlidingWindow && l.Co
 // roll brings a state to now and returns when the window that holds now
 // began. A period without a hit forgets all hits before it. The time of the latest hit
 // stays, so a state that was rolled is not to be stored without a new hit.
-func (l *Limit) roll(st *State, now int64) (start int64) {
+func (l *Limit) roll(st *pair, now int64) (start int64) {
 	start, _ = gridWindow(l.Period, now)
 	switch {
-	case st.A >= start:
-	case now-st.A >= int64(l.Period):
-		st.B, st.C = 0, 0
+	case st.latest >= start:
+	case now-st.latest >= int64(l.Period):
+		st.current, st.before = 0, 0
 	default:
-		st.B, st.C = 0, st.B
+		st.current, st.before = 0, st.current
 	}
 	return start
 }
@@ -35,128 +32,128 @@ func (l *Limit) roll(st *State, now int64) (start int64) {
 // share returns what of the last Period lies in the window before the one from start on,
 // in nanoseconds, and the hits that this part counts, rounded up: a sum of whole numbers
 // is at most a whole number exactly if the unrounded sum is.
-func (l *Limit) share(w *State, start, now int64) (left, before int64) {
+func (l *Limit) share(w *pair, start, now int64) (left, before int64) {
 	left = min(start+int64(l.Period)-now, int64(l.Period))
-	return left, int64(mul(uint64(w.C), uint64(left)).divUp(uint64(l.Period)))
+	return left, int64(mul(uint64(w.before), uint64(left)).divUp(uint64(l.Period)))
 }
 
 // usedTwoWindows returns the hits that a state counts at now, and when the last of them ends.
-func (l *Limit) usedTwoWindows(w State, now int64) (hits, until int64) {
+func (l *Limit) usedTwoWindows(w pair, now int64) (hits, until int64) {
 	_, before := l.share(&w, l.roll(&w, now), now)
-	return w.B + before, w.A + int64(l.Period)
+	return w.current + before, w.latest + int64(l.Period)
 }
 
 // stepTwoWindows takes n hits: the window before counts with the
 // share of it that the last Period still covers. Durations are not rounded yet.
-func (l *Limit) stepTwoWindows(s *Status, st *State, now, n int64, take bool) {
+func (l *Limit) stepTwoWindows(s *Status, st *pair, now, n int64, take bool) {
 	w := *st
 	start := l.roll(&w, now)
 	left, before := l.share(&w, start, now)
-	room := l.Count - w.B - before // negative in debt
+	room := l.Count - w.current - before // negative in debt
 	*s = Status{Limit: l.Count, Allowed: n <= room}
 	switch {
 	case s.Allowed && take && n > 0:
-		w.A = now
-		w.B += n
+		w.latest = now
+		w.current += n
 		room -= n
 		*st = w
 		s.Receipt = Receipt(start)
 	case !s.Allowed && n > l.Count:
 		s.RetryAfter = Never
 	case !s.Allowed:
-		s.RetryAfter = min(l.retryTwoWindows(&w, uint64(left), n), time.Duration(w.A-now)+l.Period)
+		s.RetryAfter = min(l.retryTwoWindows(&w, uint64(left), n), time.Duration(w.latest-now)+l.Period)
 	}
 	s.Remaining = max(room, 0)
-	if w.B > 0 {
-		s.Reset = time.Duration(w.A-now) + l.Period
-	} else if w.C > 0 {
-		s.Reset = min(time.Duration(left), time.Duration(w.A-now)+l.Period)
+	if w.current > 0 {
+		s.Reset = time.Duration(w.latest-now) + l.Period
+	} else if w.before > 0 {
+		s.Reset = min(time.Duration(left), time.Duration(w.latest-now)+l.Period)
 	}
 }
 
 // retryTwoWindows returns the time until n hits fit, as far as the two windows tell: in this
 // one, as less of the one before counts, or in the next, in which this is the one before.
-func (l *Limit) retryTwoWindows(w *State, left uint64, n int64) time.Duration {
+func (l *Limit) retryTwoWindows(w *pair, left uint64, n int64) time.Duration {
 	period := uint64(l.Period)
-	if room := l.Count - w.B - n; room >= 0 && w.C > 0 {
-		if fits, _ := mul(uint64(room), period).div(uint64(w.C)); fits > 0 {
+	if room := l.Count - w.current - n; room >= 0 && w.before > 0 {
+		if fits, _ := mul(uint64(room), period).div(uint64(w.before)); fits > 0 {
 			return time.Duration(left - min(fits, left))
 		}
 	}
-	if w.B == 0 {
+	if w.current == 0 {
 		return time.Duration(left)
 	}
-	fits, _ := mul(uint64(l.Count-n), period).div(uint64(w.B))
+	fits, _ := mul(uint64(l.Count-n), period).div(uint64(w.current))
 	return time.Duration(left + period - min(fits, period))
 }
 
-func (l *Limit) reportTwoWindows(st *State, now, n int64) {
+func (l *Limit) reportTwoWindows(st *pair, now, n int64) {
 	l.roll(st, now)
-	st.A, st.B = now, min(st.B+min(n, maxDebt), maxDebt)
+	st.latest, st.current = now, min(st.current+min(n, maxDebt), maxDebt)
 }
 
 // refundTwoWindows gives n hits back to the window in which they were taken, while it counts.
-func (l *Limit) refundTwoWindows(st *State, now, n, taken int64) bool {
-	start, end := gridWindow(l.Period, st.A) // of the latest hit
+func (l *Limit) refundTwoWindows(st *pair, now, n, taken int64) bool {
+	start, end := gridWindow(l.Period, st.latest) // of the latest hit
 	switch {
-	case now-st.A >= int64(l.Period) || taken >= end:
+	case now-st.latest >= int64(l.Period) || taken >= end:
 		return false
-	case taken >= start && st.B > 0:
-		st.B = max(st.B-n, 0)
-	case taken < start && taken >= start-int64(l.Period) && st.C > 0 && now < end:
-		st.C = max(st.C-n, 0)
+	case taken >= start && st.current > 0:
+		st.current = max(st.current-n, 0)
+	case taken < start && taken >= start-int64(l.Period) && st.before > 0 && now < end:
+		st.before = max(st.before-n, 0)
 	default:
 		return false
 	}
 	return true
 }
 
-func (l *Limit) giveBackTwoWindows(st *State, now, n int64) {
-	_, end := gridWindow(l.Period, st.A)
-	more := max(n-st.B, 0) // than the window of the latest hit has
-	st.B = max(st.B-n, 0)
+func (l *Limit) giveBackTwoWindows(st *pair, now, n int64) {
+	_, end := gridWindow(l.Period, st.latest)
+	more := max(n-st.current, 0) // than the window of the latest hit has
+	st.current = max(st.current-n, 0)
 	if now < end {
-		st.C = max(st.C-more, 0)
+		st.before = max(st.before-more, 0)
 	}
 }
 
 // addTwoWindows adds hits to their windows, if those are the two newest of the state.
-func (l *Limit) addTwoWindows(st *State, now int64, cells []Cell) {
+func (l *Limit) addTwoWindows(st *pair, now int64, cells []Cell) {
 	period := int64(l.Period)
 	newest := min(cells[len(cells)-1].At, now)
 	if now-newest >= period {
 		return
 	}
-	if now-st.A >= period {
-		*st = State{A: newest}
-	} else if newest > st.A {
+	if now-st.latest >= period {
+		*st = pair{latest: newest}
+	} else if newest > st.latest {
 		l.roll(st, newest)
-		st.A = newest
+		st.latest = newest
 	}
-	start, _ := gridWindow(l.Period, st.A)
+	start, _ := gridWindow(l.Period, st.latest)
 	for _, c := range cells {
 		if c.At >= start {
-			st.B = min(st.B+int64(c.Val), maxDebt)
+			st.current = min(st.current+int64(c.Val), maxDebt)
 		} else if c.At >= start-period {
-			st.C = min(st.C+int64(c.Val), maxDebt)
+			st.before = min(st.before+int64(c.Val), maxDebt)
 		}
 	}
 }
 
 // windowCells returns a cell for each of the two windows of a state.
-func (l *Limit) windowCells(st *State) []Cell {
-	start, _ := gridWindow(l.Period, st.A)
-	return []Cell{{start - 1, uint64(min(st.C, maxDebt))}, {st.A, uint64(min(st.B, maxDebt))}}
+func (l *Limit) windowCells(st *pair) []Cell {
+	start, _ := gridWindow(l.Period, st.latest)
+	return []Cell{{start - 1, uint64(min(st.before, maxDebt))}, {st.latest, uint64(min(st.current, maxDebt))}}
 }
 
-func (l *Limit) supposeTwoWindows(st, was *State, now, taken, n int64) {
+func (l *Limit) supposeTwoWindows(st, was *pair, now, taken, n int64) {
 	l.refundTwoWindows(st, now, n, taken)
-	if was.A > st.A {
-		l.roll(st, was.A)
-		st.A = was.A
+	if was.latest > st.latest {
+		l.roll(st, was.latest)
+		st.latest = was.latest
 	}
-	l.roll(was, st.A)
-	st.B, st.C = min(st.B+was.B, maxDebt), min(st.C+was.C, maxDebt)
+	l.roll(was, st.latest)
+	st.current, st.before = min(st.current+was.current, maxDebt), min(st.before+was.before, maxDebt)
 }
 
 // NamesWindow reports whether l is a log, and a receipt for hits of a time is one that two windows gave. It then names
@@ -171,7 +168,7 @@ func (l *Limit) NamesWindow(receipt Receipt, taken int64) bool {
 
 // spread returns the cells of a log that counts at now what two windows do. The hits of each window are spread evenly
 // over the part of it that still counts, up to the latest hit.
-func (l *Limit) spread(w State, now int64) (cells []Cell) {
+func (l *Limit) spread(w pair, now int64) (cells []Cell) {
 	add := func(hits, from, to int64) {
 		parts := min(hits, cellsPerCount)
 		for i := range parts {
@@ -179,11 +176,11 @@ func (l *Limit) spread(w State, now int64) (cells []Cell) {
 			cells = append(cells, Cell{from + part(to-from, i+1), uint64(part(hits, i+1) - part(hits, i))})
 		}
 	}
-	w.B, w.C = min(w.B, maxDebt), min(w.C, maxDebt)
-	start := l.roll(&w, max(now, w.A))
-	_, before := l.share(&w, start, max(now, w.A))
-	add(before, max(max(now, w.A)-int64(l.Period), 0), min(start, w.A))
-	add(w.B, start, w.A)
+	w.current, w.before = min(w.current, maxDebt), min(w.before, maxDebt)
+	start := l.roll(&w, max(now, w.latest))
+	_, before := l.share(&w, start, max(now, w.latest))
+	add(before, max(max(now, w.latest)-int64(l.Period), 0), min(start, w.latest))
+	add(w.current, start, w.latest)
 	return cells
 }
 
@@ -207,10 +204,12 @@ func (l *Limit) TwoWindowsOf(cells []Cell, now int64) State {
 	// Only a share of the window before counts, so it gets more hits than the log has left of it.
 	whole, _ := mul(uint64(before), uint64(l.Period)).div(uint64(end - now))
 	before = int64(min(whole, uint64(max(before, l.Count))))
+	var st State
+	*st.pair() = pair{latest, current, before}
 	if current == 0 {
-		return State{A: latest, B: before}
+		*st.pair() = pair{latest: latest, current: before}
 	}
-	return State{A: latest, B: current, C: before}
+	return st
 }
 
 // ChangeForm turns a state of a sliding window from two windows into a log, or back. It returns the limit of that state.
@@ -218,7 +217,7 @@ func (l *Limit) ChangeForm(st *State, m *Place, now int64) *Limit {
 	other := *l
 	other.TwoWindows = !l.TwoWindows
 	if l.TwoWindows {
-		cells := l.spread(*st, now)
+		cells := l.spread(*st.pair(), now)
 		*st = State{}
 		other.replaceCells(st, m, cells)
 	} else {
@@ -234,10 +233,10 @@ func (l *Limit) InTwoWindows(t Tally) Tally {
 	if !l.HasTwoForms() || len(t.Cells) <= 2 {
 		return t
 	}
-	var w State
+	var w pair
 	l.addTwoWindows(&w, t.Cells[len(t.Cells)-1].At, t.Cells)
 	t.Cells = l.windowCells(&w)
-	if w.C == 0 {
+	if w.before == 0 {
 		t.Cells = t.Cells[1:]
 	}
 	return t

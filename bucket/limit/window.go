@@ -26,35 +26,36 @@ func (l *Limit) window(now int64) (start, end int64) {
 // stepFixed takes n hits of a fixed window. A window once entered is never left for
 // an earlier one. Durations are not rounded yet.
 func (l *Limit) stepFixed(s *Status, st *State, now, n int64, take bool) {
-	w := *st
-	if l.over(&w, now) {
-		w.A, w.C = l.window(now)
-		w.B = 0
+	next := *st
+	w := next.Window()
+	if l.over(&next, now) {
+		w.Start, w.End = l.window(now)
+		w.Hits = 0
 	}
-	room := l.Count - w.B // negative in debt
+	room := l.Count - w.Hits // negative in debt
 	*s = Status{Limit: l.Count, Allowed: n <= room}
 	switch {
 	case s.Allowed && take && n > 0:
-		w.B += n
+		w.Hits += n
 		room -= n
-		*st = w
-		s.Receipt = Receipt(w.A)
+		*st = next
+		s.Receipt = Receipt(w.Start)
 	case !s.Allowed && (n > l.Count || l.Calendar == Prepaid):
 		s.RetryAfter = Never
 	case !s.Allowed:
-		s.RetryAfter = time.Duration(w.C - now)
+		s.RetryAfter = time.Duration(w.End - now)
 	}
 	s.Remaining = max(room, 0)
-	if w.B > 0 && l.Calendar != Prepaid {
-		s.Reset = time.Duration(w.C - now)
+	if w.Hits > 0 && l.Calendar != Prepaid {
+		s.Reset = time.Duration(w.End - now)
 	}
 }
 
 // refundFixed gives n hits back to the window of a receipt, while it lasts.
 func (l *Limit) refundFixed(st *State, now, n int64, receipt Receipt) bool {
-	if !l.holdsHitsOf(st, timeNear(now, receipt)) || now >= st.C || st.B == 0 {
+	if !l.holdsHitsOf(st, timeNear(now, receipt)) || now >= st.Window().End || st.Window().Hits == 0 {
 		return false
 	}
-	st.B = max(st.B-n, 0)
+	st.Window().Hits = max(st.Window().Hits-n, 0)
 	return true
 }

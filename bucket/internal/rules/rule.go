@@ -153,8 +153,8 @@ func Convert(from, to *Rule, st *limit.State, m *limit.Place, at int64, permit f
 		return true
 	}
 	if from.Limit.Algorithm == limit.FixedWindow && from.Limit.Count != 0 && to.factor == 0 {
-		abovePlan := st.B - (to.Limit.Count - to.Terms.Granted)
-		st.B -= min(from.Terms.Extra.EndedBy(to.Terms.Extra, at, st.C), max(min(abovePlan, st.B), 0))
+		abovePlan := st.Window().Hits - (to.Limit.Count - to.Terms.Granted)
+		st.Window().Hits -= min(from.Terms.Extra.EndedBy(to.Terms.Extra, at, st.Window().End), max(min(abovePlan, st.Window().Hits), 0))
 	}
 	how, old := to.carryFrom(from), &from.Limit
 	regranted := to.Terms.Granted != from.Terms.Granted && to.Limit.Algorithm == limit.FixedWindow && to.factor == 0

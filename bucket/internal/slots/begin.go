@@ -76,11 +76,11 @@ func (t *Table) adopt(i int, rule *rules.Rule, now int64) {
 	t.change(i, func(s *Slot, has *rules.Rule) bool {
 		since := rules.ConvertsAt(has, rule, s.Last, at)
 		s.Last = at // converting forgets what is over by then
-		divided := rule.Limit.Span.Inherits && has.Limit.Calendar == limit.Month && s.State.A < rule.Limit.Span.From
+		divided := rule.Limit.Span.Inherits && has.Limit.Calendar == limit.Month && s.State.Window().Start < rule.Limit.Span.From
 		before := s.State
 		if rules.Convert(has, rule, &s.State, &limit.Place{Heap: &t.heap}, since, t.commons.permit) {
 			if divided && t.known != nil && has.Meter.Days != 0 && rule.Limit.Count != 0 {
-				s.State.B = min(s.State.B, t.known.UsedInSpan(s.name, has, rule, at))
+				s.State.Window().Hits = min(s.State.Window().Hits, t.known.UsedInSpan(s.name, has, rule, at))
 			}
 			if t.converter != nil {
 				t.converter.Converted(s.name, has, rule, before, &s.State, at)

@@ -43,13 +43,13 @@ func (s *Slot) BeganCold() bool { return s.Gen&StartedCold != 0 }
 func (s *Slot) Resets() uint32 { return s.Gen &^ StartedCold }
 
 // Window returns the hits and the end of a fixed window.
-func (s *Slot) Window() (hits, ends int64) { return s.State.B, s.State.C }
+func (s *Slot) Window() (hits, ends int64) { return s.State.Window().Hits, s.State.Window().End }
 
 // Spent returns the hits of a prepaid balance.
-func (s *Slot) Spent() int64 { return s.State.B }
+func (s *Slot) Spent() int64 { return s.State.Window().Hits }
 
 // Drained returns when a token or leaky bucket has no backlog any more.
-func (s *Slot) Drained() int64 { return s.State.A }
+func (s *Slot) Drained() int64 { return s.State.Queue().Arrival }
 
 // Use records that hits were taken at a time.
 func (s *Slot) Use(at int64) { s.Last, s.Until = at, max(s.Until, 0) }

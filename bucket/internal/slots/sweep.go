@@ -109,7 +109,7 @@ const longestWindow = int64((terms.LongestPeriod + 1) * 24 * time.Hour)
 // that has prolonged its window only with its next charge.
 func (t *Table) mayBeProlonged(s *Slot, rule *rules.Rule, now int64) bool {
 	meteredMonth := rule.Meter.Days != 0 && rule.Limit.Calendar == limit.Month && rule.Limit.Count != 0
-	return meteredMonth && s.State.B > 0 && now-s.State.A < longestWindow
+	return meteredMonth && s.State.Window().Hits > 0 && now-s.State.Window().Start < longestWindow
 }
 
 // sweepBatch is how many slots SweepAll looks at in one hold of a partition's lock.

@@ -132,14 +132,14 @@ func (s *Schedule) Return(bucket rules.Hash, rule *rules.Rule, st *limit.State, 
 		return false
 	}
 	freed = s.free.join(freed)
-	if freed.to < st.A {
+	if freed.to < st.Queue().Arrival {
 		s.free.insert(freed, now)
 		return true
 	}
 	if freed.from < arrival(*st) {
-		*st = limit.State{A: max(freed.from, now)}
+		*st = limit.DrainedAt(max(freed.from, now))
 	}
-	s.free.dropFrom(bucket, st.A)
+	s.free.dropFrom(bucket, st.Queue().Arrival)
 	return true
 }
 
@@ -160,7 +160,7 @@ func (s *Schedule) Converted(bucket rules.Hash, was, is *rules.Rule, before limi
 		return
 	}
 	if !paces(old) {
-		before = limit.State{A: times.LastTurn}
+		before = limit.DrainedAt(times.LastTurn)
 	}
 	lastTurn := min(times.LastTurn, arrival(before)) // the last turns may have been given back
 	if lastTurn > now && *st != before {
@@ -168,7 +168,7 @@ func (s *Schedule) Converted(bucket rules.Hash, was, is *rules.Rule, before limi
 		if paces(old) {
 			rules.Convert(was, is, &atLastTurn, &limit.Place{Heap: s.table.Heap()}, lastTurn, nil) // a bucket needs no memory
 		}
-		*st = limit.State{A: max(arrival(*st), arrival(atLastTurn), lastTurn+drainTime(l, 1))}
+		*st = limit.DrainedAt(max(arrival(*st), arrival(atLastTurn), lastTurn+drainTime(l, 1)))
 		times.NotBefore = lastTurn
 	}
 	times.Edited = arrival(*st)
@@ -183,7 +183,7 @@ func samePace(a, b *limit.Limit) bool {
 }
 
 // arrival returns the end of a bucket's backlog, rounded up.
-func arrival(st limit.State) int64 { return st.A + min(st.B, 1) }
+func arrival(st limit.State) int64 { return st.Queue().Arrival + min(st.Queue().Ticks, 1) }
 
 // drainTime returns the nanoseconds in which n hits drain, rounded up.
 func drainTime(l *limit.Limit, n int64) int64 {
