@@ -9,12 +9,13 @@ import "time"
 // over reports whether the next hit of a fixed window's state begins another window. A window of the
 // first hit ends when all its hits are given back, since the state may be freed then.
 func (l *Limit) over(st *State, now int64) bool {
-	return now >= st.Window().End || l.FirstHit && st.Window().Hits == 0
+	return now >= st.Window().End || (l.FirstHit && st.Window().Hits == 0)
 }
 
 // holdsHitsOf reports whether hits of a window that began at start count in a fixed window's state.
 func (l *Limit) holdsHitsOf(st *State, start int64) bool {
-	return st.Window().Start == start || l.Calendar == Prepaid || l.FirstHit && st.Window().Start < start && start < st.Window().End
+	w := st.Window()
+	return w.Start == start || l.Calendar == Prepaid || (l.FirstHit && w.Start < start && start < w.End)
 }
 
 // join adds n hits of a window that began at start, unless that window has ended.

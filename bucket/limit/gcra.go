@@ -16,7 +16,7 @@ import (
 // lowered, or whose clock was ahead, may hold more than τ: it is not cut here, or
 // RetryAfter would be a promise that the next look breaks.
 func (l *Limit) backlog(st *State, now int64) (v wide, ns int64) {
-	if st.Queue().Arrival < now || st.Queue().Arrival == now && st.Queue().Ticks == 0 {
+	if st.Queue().Arrival < now || (st.Queue().Arrival == now && st.Queue().Ticks == 0) {
 		return wide{}, 0
 	}
 	ns = st.Queue().Arrival - now

@@ -149,7 +149,7 @@ func guard(text string, firstLine int, report func(line, column int, message str
 			say(number, 1, "the line is not UTF-8: save the file as UTF-8")
 		}
 		for i := range len(bare) {
-			if c := bare[i]; c < ' ' && c != '\t' || c == 0x7f {
+			if c := bare[i]; (c < ' ' && c != '\t') || c == 0x7f {
 				say(number, i+1, fmt.Sprintf("the line holds the control character %q: remove it", c))
 				break
 			}

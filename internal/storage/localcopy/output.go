@@ -51,7 +51,8 @@ func (o *output) write(last bool) error {
 		return nil // the file of the last process stays until this one has something to say
 	}
 	large := o.size > 2*o.wholeSize+slackBytes
-	if o.file == nil || o.version != o.versionOfStore() || !last && (large || !o.obsolete.IsZero() && time.Since(o.obsolete) > keepObsolete) {
+	obsolete := !o.obsolete.IsZero() && time.Since(o.obsolete) > keepObsolete
+	if o.file == nil || o.version != o.versionOfStore() || (!last && (large || obsolete)) {
 		o.abandon()
 		if err := o.begin(o.versionOfStore()); err != nil {
 			return err
