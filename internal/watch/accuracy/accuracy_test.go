@@ -13,6 +13,7 @@ import (
 	"github.com/weir-io/weir/internal/limiter"
 	"github.com/weir-io/weir/internal/limiter/charge"
 	"github.com/weir-io/weir/internal/watch"
+	"github.com/weir-io/weir/internal/watch/oracle"
 )
 
 const (
@@ -71,6 +72,28 @@ func TestExactOwners(t *testing.T) {
 				t.Errorf("%d checks are counted, and %d were made", got.judged, asked)
 			}
 		})
+	}
+}
+
+func TestBurstsAtASlidingWindow(t *testing.T) {
+	window := oracle.Limit{Count: 300, Period: 5 * time.Second}
+	for _, c := range oracle.Callers {
+		r, due, hits := newRig(t, "{rate: 300/5s}"), int64(0), int64(0)
+		r.run(150*time.Second, 100, func() {
+			now := r.buckets.Now()
+			if now < due {
+				return
+			}
+			if hits > 0 {
+				q := request("7")
+				q.Hits = hits
+				r.any().check(q)
+			}
+			var wait time.Duration
+			wait, hits = c.Next(window, now)
+			due = now + int64(wait)
+		})
+		r.wantExact(10)
 	}
 }
 
