@@ -52,7 +52,7 @@ func (s *swarm) askPool(place, customer int) *weirv1.CheckResponse {
 
 // openPool applies the day's limits.
 func (s *swarm) openPool() {
-	s.run("policy", "apply", "--yes", s.file(otherDomain+fmt.Sprintf(borrowPolicies, s.today(), guaranteed, capBurst)))
+	s.run("policy", "apply", "--yes", "--force", s.file(otherDomain+fmt.Sprintf(borrowPolicies, s.today(), guaranteed, capBurst)))
 	s.settle()
 }
 

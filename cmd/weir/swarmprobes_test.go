@@ -54,7 +54,7 @@ func (s *swarm) probe(place int, key string, hits uint32) (*weirv1.CheckResponse
 // applyProbeLimit changes the policy of the probes, and waits until all members decide unused keys exactly by it.
 func (s *swarm) applyProbeLimit(limit int) {
 	s.t.Helper()
-	s.run("policy", "apply", "--yes", s.probeDomain(limit))
+	s.run("policy", "apply", "--yes", "--force", s.probeDomain(limit))
 	s.awaitExact("unused keys", func(int) string { return unusedKey() }, limit, true)
 }
 
@@ -200,7 +200,7 @@ func (s *swarm) requireSpentKeysDenied(places []int) {
 
 // requirePolicyChange requires that one command changes the limit of the probes at all of some members, within some time.
 func (s *swarm) requirePolicyChange(places []int, limit int, follow time.Duration) {
-	_, err := weir(s.t, "policy", "apply", "--yes", s.probeDomain(limit), "--addr", s.configs[places[0]].GRPCAddr)
+	_, err := weir(s.t, "policy", "apply", "--yes", "--force", s.probeDomain(limit), "--addr", s.configs[places[0]].GRPCAddr)
 	if err != nil {
 		s.t.Errorf("during the fault, a policy change failed: %v", err)
 		return

@@ -78,6 +78,9 @@ func (p *server) awaitBills(what string, checks []repeatedCheck, hits int64) {
 		}
 		used, marks := map[string]int64{}, map[string]string{}
 		for _, row := range rows {
+			if row.GetLimitName() != "quota" {
+				continue
+			}
 			used[row.GetKey()["user"]] += row.GetUsed()
 			marks[row.GetKey()["user"]] += row.GetMark()
 		}

@@ -180,7 +180,7 @@ const (
 policies:
   - name: users
     key: [user]
-    limits: [{name: quota, algorithm: token_bucket, rate: 10000/366d, burst: 10000}, {name: window, rate: 10000/366d}]
+    limits: [{name: quota, algorithm: token_bucket, rate: 10000/366d, burst: 10000}, {name: window, algorithm: sliding_window, rate: 10000/366d}]
 `
 )
 
