@@ -51,6 +51,10 @@ func (c *company) edit(*life) {
 		p.zone = oneOf(c, lifeZones...)
 	case 2:
 		p.id = c.newID("plan")
+		refill := &weirv1.ApplyPoliciesRequest{Documents: []*weirv1.Document{{Text: p.text()}}, Force: true}
+		if _, err := c.cluster.Nodes[0].Admin.ApplyPolicies(c.Context(), refill); err != nil {
+			c.Fatal(err)
+		}
 	case 3:
 		p.unit = c.newID("unit")
 	case 4, 5, 6:
