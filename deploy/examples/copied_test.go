@@ -158,7 +158,7 @@ func tryQuotaFields(t *testing.T, addr string) {
 	}{
 		{"/v1/a", "", []string{"by-address"}},
 		{"/v1/a", "X-Api-Key: k1\r\n", []string{"by-key"}},
-		{"/v1/a", "X-Api-Key:\r\n", []string{"by-key"}},
+		{"/v1/a", "X-Api-Key:\r\n", []string{"by-address"}},
 		{"/v1/a", "X-Api-Key: " + strings.Repeat("k", 4000) + "\r\n", []string{"by-key"}},
 		{"/v1/caf%E9", "X-Api-Key: caf\xe9\r\n", []string{"by-key"}},
 		{"/v1/a", "Expect: 100-continue\r\n", []string{"by-address"}},
