@@ -21,7 +21,7 @@ policies:
   - {name: steps, match: {path: /steps/*}, key: [client, path], limits: [{algorithm: token_bucket, rate: 2/h}]}
   - {name: marker, match: {path: /marker}, key: [client], limits: [{algorithm: token_bucket, rate: 1000000/s}]}
 """
-AFTER = (BEFORE.replace("5/h", "2/h").replace("cost: 2", "cost: 3").replace("/match/a*", "/match/*b")
+AFTER = (BEFORE.replace("5/h", "2/h").replace("cost: 2", "cost: 3").replace("/match/a*", "/match/**b")
          .replace("[client, path]", "[client, {path: [lower]}]").replace("1000000/s", "0/s"))
 SEEN = ["/rate", "/cost", "/match/ab", "/steps/x"]
 # Of six requests of a new caller to these paths in turn, so many pass under the later policies.
