@@ -77,7 +77,7 @@ func sparse() []load.Stream {
 
 // asked returns the streams that are asked for all the time.
 func (s *Scenario) asked() []load.Stream {
-	if most, judged := s.Bounds[Degraded]; judged && most == 0 && !s.HalfSpeed {
+	if most, bounded := s.Bounds[Degraded]; bounded && most == 0 && !s.HalfSpeed {
 		return append([]load.Stream{windowStream}, s.askedAtRandom()...)
 	}
 	return s.askedAtRandom()

@@ -181,7 +181,8 @@ func (r *Report) print(s *console.Streams) {
 		s.Printf("  the first failure: %v\n", r.failure)
 	}
 	if r.Exact {
-		s.Printf("\n  Three nodes, one limit: every policy admitted what one exact limiter would have.\n  A large sliding window may admit up to 1 %% less, and never more.\n")
+		s.Printf("\n  Three nodes, one limit: every policy admitted what one exact limiter would have.\n" +
+			"  A large sliding window may admit up to 1 %% less, and never more.\n")
 		return
 	}
 	const shown = 12
