@@ -127,6 +127,18 @@ func (s *Store) Release(now int64, c *Charge, receipt Receipt) (n int64, in Part
 	return n, Serving
 }
 
+// ReleaseInCopy frees permits at a node that cannot decide as their owner, so that its verdicts on rights no longer count
+// them. The owner needs the release too. A renewal changes nothing.
+func (s *Store) ReleaseInCopy(now int64, c *Charge, receipt Receipt) {
+	if c.Intent == Renew || receipt&ofReserve != 0 {
+		return
+	}
+	p := s.of(c)
+	p.Lock()
+	defer p.Unlock()
+	p.release(p.Time(limit.Clamp(now)), c.Bucket(), c.Intent, receipt)
+}
+
 // releaseKey returns the key under which the store remembers a release that has found no permit. The bucket's name is
 // changed, so that the key differs from that of a check whose id equals the receipt.
 func releaseKey(name Hash, receipt Receipt) takes.Key {

@@ -216,3 +216,22 @@ func TestANearlyFullStoreIsRestoredWhole(t *testing.T) {
 		t.Errorf("restored %+v, want the buckets of %+v", got, want)
 	}
 }
+
+// A caller takes 90 of 100 hits per minute before the loss, and 45 more after 30 s. An exact bucket then has 15 left.
+func TestReplayAddsWhatIsLeftOfAnOpenBacklog(t *testing.T) {
+	r := rule(1, bucket.Limit{Algorithm: bucket.TokenBucket, Count: 100, Period: time.Minute, Burst: 100}, 1, bucket.FailLocal)
+	r.ColdStart, r.PartitionMode = bucket.ColdFresh, bucket.PartitionOpen
+	k, now := key(1), at
+	before, restarted := newStore(), newStore()
+	take(before, now, k, r, 90)
+	copied := coldCopy(t, before, now, k.Partition())
+	restarted.SetHeader(k.Partition(), bucket.Header{Time: now, ColdSince: now})
+	now += int64(30 * time.Second)
+	take(restarted, now, k, r, 45)
+	if _, err := restarted.Replay(now, k.Partition(), copied); err != nil {
+		t.Fatal(err)
+	}
+	if got := peek(restarted, now, k, r); got.Remaining != 15 {
+		t.Errorf("got %+v, want 15 remaining", got)
+	}
+}

@@ -49,12 +49,15 @@ func (n *Node) Decide(ctx context.Context, b *charge.Batch) {
 	}
 	r := batches.Get().(*route.Batch)
 	defer batches.Put(r)
+	restricted := n.exhausted.restrict(asked.now, b, rest)
 	n.carryOut(ctx, r, r.Take(&n.routing, n.moment(ctx), b, rest))
 	unsure := withheld + r.Unsure()
 	if again := n.reportAhead(ctx, b, rest); len(again) > 0 {
 		n.carryOut(ctx, r, r.Take(&n.routing, n.moment(ctx), b, again))
 	}
 	answered := n.clock.Now()
+	denyRestricted(answered, n.stores.Overlay, b, restricted)
+	n.exhausted.record(answered, b, rest)
 	n.denials.record(asked, answered, b, rest)
 	n.learnCounts(n.endOfCall(asked.mono, answered), b, rest)
 	if unsure > 0 {
@@ -75,7 +78,11 @@ func givesBack(charges []bucket.Charge) bool {
 	return false
 }
 
-func (n *Node) voidDenials(charges []bucket.Charge) { n.denials.void(time.Since(n.began), charges) }
+// voidDenials forgets the denials that charges which make room may have made untrue.
+func (n *Node) voidDenials(charges []bucket.Charge) {
+	n.denials.void(time.Since(n.began), charges)
+	n.exhausted.forget(charges)
+}
 
 // batches keeps the memory of batches that were forwarded.
 var batches = sync.Pool{New: func() any { return new(route.Batch) }}

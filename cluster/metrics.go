@@ -38,8 +38,8 @@ func newMetrics(n *Node) *metrics {
 		}),
 		unreplicated: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "weir_unreplicated_calls_total",
-			Help: "Metered reservations, settlements and keyed calls that this node decided as their owner although the replica " +
-				"was missing or late, once for each limit. A crash of this node can lose them.",
+			Help: "Releases, and metered reservations, settlements and keyed calls, that this node decided as their owner although the " +
+				"replica was missing or late, once for each limit. A crash of this node can lose them.",
 		}),
 		queueItems:      desc("weir_peer_queue_items", "Charges that wait to be sent to a peer.", "peer"),
 		breakerState:    desc("weir_peer_breaker_state", "Whether the circuit breaker of a peer is open: 0 closed, 1 open.", "peer"),

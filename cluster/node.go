@@ -96,6 +96,8 @@ type Node struct {
 	led     atomic.Int64 // when CanAnswer saw a leader last, nanoseconds since began
 
 	estimates estimates
+	exhausted exhausted
+	releases  pendingReleases
 
 	// sendsMerge is set once this node has begun to tell the members that they have lost a merge.
 	sendsMerge atomic.Bool
@@ -141,6 +143,7 @@ func New(cfg Config) (*Node, error) {
 		peers: map[string]*peer.Peer{}, oneWay: oneWayPeers{all: map[event.Process]oneWayPeer{}},
 	}
 	n.estimates.due, n.estimates.last, n.estimates.done = make(chan struct{}, 1), make(chan struct{}), make(chan struct{})
+	n.releases.waiting = make(chan struct{}, 1)
 	n.stores.Overlay.OnDefer = cfg.AtRisk
 	n.routing = route.Config{Stores: n.stores, Hop: cfg.ForwardTimeout, Overloaded: overload(cfg.Overloaded), HoldsAnswers: true}
 	n.view.Store(&view{View: route.View{Table: &ring.Table{}, Self: ring.None, Named: ring.None}})
@@ -195,6 +198,7 @@ func (n *Node) Start() error {
 	n.control.Start()
 	n.wg.Go(func() { n.watchCold(ctx) })
 	n.wg.Go(func() { n.reportEstimates(ctx) })
+	n.wg.Go(func() { n.retryReleases(ctx) })
 	n.wg.Go(func() { n.serve() })
 	n.wg.Go(func() { n.cfg.Listener.ServeStreams(n.serveFrames) })
 	n.wg.Go(func() { n.keeper.run(ctx) })
@@ -317,6 +321,7 @@ func (n *Node) leader() string {
 // and calls of peers may finish, until ctx ends.
 func (n *Node) Close(ctx context.Context) error {
 	n.finishReports(ctx)
+	n.deliverReleases(ctx)
 	n.control.Finish(ctx)
 	if g := n.gossip.Load(); g != nil {
 		if left := timeLeft(ctx); left > 0 {

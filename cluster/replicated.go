@@ -1,6 +1,6 @@
 package cluster
 
-// This file delays the answers to metered calls until replicas have them: see docs/adr/0073.
+// This file delays the answers to metered calls and releases until replicas have them: see docs/adr/0073.
 
 import (
 	"context"
@@ -29,25 +29,27 @@ func (n *Node) awaitBatch(ctx context.Context, b *charge.Batch) {
 	n.awaitOwn(ctx, partitions)
 }
 
-// awaitOwn waits for the replicas of some partitions, for at most half of the time that the caller has left.
-func (n *Node) awaitOwn(ctx context.Context, partitions []int) {
+// awaitOwn waits for the replicas of some partitions, for at most half of the time that the caller has left. It reports
+// whether they have the changes.
+func (n *Node) awaitOwn(ctx context.Context, partitions []int) (copied bool) {
 	if len(partitions) == 0 {
-		return
+		return true
 	}
 	most := time.Duration(math.MaxInt64)
 	if end, ok := ctx.Deadline(); ok {
 		most = time.Until(end) / 2
 	}
-	n.awaitReplicas(ctx, partitions, most)
+	copied, _ = n.awaitReplicas(ctx, partitions, most)
+	return copied
 }
 
-// awaitReplicas reports whether the node has stopped replicating before the replicas had the changes.
-func (n *Node) awaitReplicas(ctx context.Context, partitions []int, most time.Duration) (stopped bool) {
-	copied, stopped := n.control.AwaitReplicas(ctx, partitions, most)
+// awaitReplicas reports whether the replicas have the changes, and whether the node has stopped replicating before that.
+func (n *Node) awaitReplicas(ctx context.Context, partitions []int, most time.Duration) (copied, stopped bool) {
+	copied, stopped = n.control.AwaitReplicas(ctx, partitions, most)
 	if !copied {
 		n.metrics.unreplicated.Add(float64(len(partitions)))
 	}
-	return stopped
+	return copied, stopped
 }
 
 // sendHeld sends the held part of a receiver's round, if there is one, when the replicas have its charges.
@@ -57,12 +59,16 @@ func (s *frameServer) sendHeld(receiver *route.Receiver, f *wire.Frame, r *excha
 	if part == nil {
 		return
 	}
+	released := receiver.HeldReleases()
 	spans.answered(f, part)
 	n.inboxes.hold(r, part)
 	held := s.held.Add(1)
 	send := func(most time.Duration) {
-		stopped := n.awaitReplicas(context.Background(), partitions, most) // if this stream ends, the frame may come on another
+		copied, stopped := n.awaitReplicas(context.Background(), partitions, most) // if this stream ends, the frame may come on another
 		s.held.Add(-1)
+		if !copied {
+			n.repeatAfterLease(released)
+		}
 		if stopped { // the sender fails over, and the calls count once there
 			return
 		}

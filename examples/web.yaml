@@ -13,6 +13,7 @@ policies:
   - name: login                         # guessing passwords is slow work
     routes: ["POST /login/**"]
     key: [client_ip]
+    partition_mode: balanced
     limits:
       - {name: tries, algorithm: sliding_log, rate: 10/1h}
   - name: search                        # what costs the server most, for all together

@@ -88,7 +88,7 @@ func startInstance(ctx context.Context, cfg Config, kept *statelessState, openSt
 	n := &instance{cfg: cfg, done: make(chan struct{}), fail: fail, kept: kept, openStore: openStore, startOver: make(chan stateless.Restart, 1)}
 	n.log, n.troubles = condition.Attach(cfg.Logger)
 	n.refusals = noverdict.New(n.log)
-	var system *clock.System
+	system, _ := n.cfg.Clock.(*clock.System)
 	if n.cfg.Clock == nil {
 		system = clock.NewSystem()
 		n.cfg.Clock = system

@@ -19,6 +19,7 @@ import (
 	"github.com/weir-io/weir/internal/api/openapi"
 	"github.com/weir-io/weir/internal/api/ownerhint"
 	"github.com/weir-io/weir/internal/api/resp"
+	"github.com/weir-io/weir/internal/base/clock"
 	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/internal/dashboard"
 	"github.com/weir-io/weir/internal/limiter"
@@ -97,7 +98,7 @@ func (n *instance) makeLimiter() {
 		Decider: n.decider(), Keys: m.Cluster, Distance: m.Cluster.CheckTime,
 		CheckTimeout: c.CheckTimeout, InlineLimits: c.InlineLimits, Recorder: n.security.Recorder, Regions: n.regions.Links,
 		Clock: c.Clock, Metrics: n.metrics, Logger: n.log, Shed: &n.shed,
-		EditedSince: n.editedSince, InlineMode: c.inlineMode(),
+		EditedSince: n.editedSince,
 	}))
 }
 
@@ -124,7 +125,7 @@ func (n *instance) makeAdmin() {
 // dashboard.
 func (n *instance) mountOperations(grpc *grpcapi.Server, http *httpapi.Server, gate *admission.Gate) {
 	c, m := &n.cfg, n.member
-	principals, audit := authapi.New(m.Store, c.Clock), admin.NewAudit(n.security.Audit, m.Store.AuditHead)
+	principals, audit := authapi.New(m.Store, clock.Dates(c.Clock)), admin.NewAudit(n.security.Audit, m.Store.AuditHead)
 	weirv1.RegisterAdminServer(grpc, n.admin)
 	weirv1.RegisterAuthServer(grpc, principals)
 	weirv1.RegisterAuditServer(grpc, audit)

@@ -12,7 +12,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/internal/base/listen"
@@ -95,14 +94,6 @@ func randomID() string {
 		host = "node"
 	}
 	return fmt.Sprintf("%.57s-%s", host, strings.ToLower(rand.Text()[:6]))
-}
-
-// inlineMode returns the partition mode of limits in code, which is the default of the node's policies.
-func (c *Config) inlineMode() (mode bucket.PartitionMode) {
-	if c.Stateless {
-		mode = bucket.PartitionOpen
-	}
-	return mode
 }
 
 // statelessHooks returns what the cluster needs of a stateless node, or nil for any other node.

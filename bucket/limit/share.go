@@ -47,6 +47,15 @@ func (l *Limit) allowance(sh *Share, now, right int64, base *Status) (Limit, Sta
 	return part, spent
 }
 
+// Delivered returns how many hits of a window, a log or permits a share still counts although the owner was told of them.
+func (l *Limit) Delivered(sh *Share, a *Arena, now int64) int64 {
+	if l.drains() {
+		return 0
+	}
+	now = max(now, sh.last)
+	return max(l.Used(&sh.spent, a, now)-l.Used(&sh.unsent, a, now), 0)
+}
+
 // StepShare is [Limit.Step] on rights: right is how much of l.Most() the decider holds, and base is
 // what its copy of the owner's bucket says to the same hits. Hits that base refuses are refused.
 // Remaining is what this decider would still admit.
@@ -187,7 +196,7 @@ func (l *Limit) Close(sh *Share, a *Arena, now int64) (t Tally) {
 		t.Cells = l.AppendCells(nil, st, a, now)
 	case l.drains():
 		if !l.NeutralShare(sh, a, now) { // a refund on a smaller right may have emptied spent alone
-			add(sh.last, st.Queue().Unsent)
+			add(sh.last, l.unsentHits(sh))
 		}
 		v, _ := l.backlog(st, now)
 		t.Debt = max(int64(min(v.divUp(uint64(l.Period)), maxDebt))-l.Burst, 0)
@@ -199,6 +208,17 @@ func (l *Limit) Close(sh *Share, a *Arena, now int64) (t Tally) {
 	}
 	l.Clear(&sh.unsent, a)
 	return t
+}
+
+// unsentHits returns the hits of a token or leaky bucket's share that the owner counts as if they came with the last one.
+// On the whole right, they have drained at the full rate, so only their backlog is left.
+func (l *Limit) unsentHits(sh *Share) int64 {
+	hits := sh.unsent.Queue().Unsent
+	if sh.right < l.Most() {
+		return hits
+	}
+	v, _ := l.backlog(&sh.unsent, sh.last)
+	return min(hits, int64(min(v.divUp(uint64(l.Period)), maxDebt)))
 }
 
 // ConvertShare is [Limit.Convert] for a share of old. Neither limit has a Count of 0. Hits are forgotten

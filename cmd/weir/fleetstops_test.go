@@ -17,7 +17,7 @@ import (
 const (
 	stopsDocument = `domain: stops
 policies:
-  - {name: plain, key: [plain], limits: [{algorithm: fixed_window, rate: 60/d}]}
+  - {name: plain, key: [plain], partition_mode: balanced, limits: [{algorithm: fixed_window, rate: 60/d}]}
   - {name: strict, key: [strict], partition_mode: strict, limits: [{algorithm: fixed_window, rate: 60/d}]}
   - {name: metered, key: [metered], meter: true, limits: [{algorithm: fixed_window, rate: 1000/d}]}
 `

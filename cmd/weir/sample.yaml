@@ -11,6 +11,7 @@ policies:
   - name: login                         # guessing passwords is slow work
     match: {path: /login}
     key: [user]
+    partition_mode: balanced            # a network split gives few further tries
     limits:
       - {name: tries, algorithm: sliding_log, rate: 5/1m}
   - name: exports                       # two at a time, five minutes at most

@@ -106,8 +106,6 @@ func (l *inlineLimit) is(domain string, in *Inline) bool {
 
 // inlineLimits are the inline limits that requests used lately.
 type inlineLimits struct {
-	mode bucket.PartitionMode
-
 	mu    sync.RWMutex
 	known map[inlineID]*inlineLimit // guarded by mu
 }
@@ -141,7 +139,7 @@ func (t *inlineLimits) add(id inlineID, own bucket.Hash) *inlineLimit {
 	}
 	id.domain, id.name = strings.Clone(id.domain), strings.Clone(id.name) // a front end may reuse them
 	rule := &bucket.Rule{
-		Limit: id.limit, Hash: own, FailMode: bucket.FailLocal, PartitionMode: t.mode, ColdStart: bucket.ColdFresh,
+		Limit: id.limit, Hash: own, FailMode: bucket.FailLocal, PartitionMode: bucket.PartitionOpen, ColdStart: bucket.ColdFresh,
 		Domain: bucket.SharedDomain, WarmSince: id.warm,
 	}
 	if id.documented {

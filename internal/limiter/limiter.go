@@ -59,8 +59,6 @@ type Config struct {
 	// InlineLimits allows requests that bring their limit along. Clients then choose what
 	// they are held to, and how many buckets there are.
 	InlineLimits bool
-	// InlineMode is the partition mode of inline limits. The zero value means balanced.
-	InlineMode bucket.PartitionMode
 	// Metrics is where the metrics are registered; nil = nowhere.
 	Metrics prometheus.Registerer
 	// Logger is warned of checks in domains without policies, and of attributes that are ignored; nil discards.
@@ -121,7 +119,7 @@ func New(cfg Config) *Limiter {
 		l.clock = clock.NewSystem()
 	}
 	l.metrics.shed, l.namer = cfg.Shed, cfg.Namer
-	l.editedSince, l.inline.mode = cfg.EditedSince, cfg.InlineMode
+	l.editedSince = cfg.EditedSince
 	l.now = l.clock.Now
 	l.unknownLog.log, l.overriddenLog.log = cfg.Logger, cfg.Logger
 	return l

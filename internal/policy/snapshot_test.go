@@ -52,9 +52,14 @@ func TestCompileFaultModes(t *testing.T) {
 		cold      bucket.ColdStart
 	}
 	for fields, want := range map[string]modes{
-		"name: x":                         {bucket.PartitionBalanced, bucket.FailLocal, bucket.ColdFresh},
-		"name: x, partition_mode: open":   {bucket.PartitionOpen, bucket.FailLocal, bucket.ColdFresh},
-		"name: x, partition_mode: strict": {bucket.PartitionStrict, bucket.FailClosed, bucket.ColdFresh},
+		"name: x":                                         {bucket.PartitionOpen, bucket.FailLocal, bucket.ColdFresh},
+		"name: x, fail_mode: open":                        {bucket.PartitionOpen, bucket.FailOpen, bucket.ColdFresh},
+		"name: x, fail_mode: closed":                      {bucket.PartitionBalanced, bucket.FailClosed, bucket.ColdFresh},
+		"name: x, cold_start: half":                       {bucket.PartitionBalanced, bucket.FailLocal, bucket.ColdHalf},
+		"name: x, partition_mode: balanced":               {bucket.PartitionBalanced, bucket.FailLocal, bucket.ColdFresh},
+		"name: x, partition_mode: open, cold_start: half": {bucket.PartitionOpen, bucket.FailLocal, bucket.ColdHalf},
+		"name: x, partition_mode: open":                   {bucket.PartitionOpen, bucket.FailLocal, bucket.ColdFresh},
+		"name: x, partition_mode: strict":                 {bucket.PartitionStrict, bucket.FailClosed, bucket.ColdFresh},
 	} {
 		s, _, err := policy.Compile(nil, parseAll(t, doc("a", fields)), 9, secret)
 		if err != nil {

@@ -213,7 +213,7 @@ func (b *builder) laid(docs []*document.Document) (*policy.Snapshot, error) {
 	if len(b.now.Emergencies) == 0 {
 		return compile(docs)
 	}
-	all, err := overlay(docs, b.now.Emergencies, b.compiler.cfg.Stateless)
+	all, err := overlay(docs, b.now.Emergencies)
 	if err == nil {
 		var snapshot *policy.Snapshot
 		if snapshot, err = compile(all); err == nil {

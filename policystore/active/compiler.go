@@ -20,8 +20,7 @@ type Config struct {
 	// Snapshots says that this node keeps cold copies of counts. If it does not, plans warn of
 	// policies that rely on them.
 	Snapshots bool
-	// Stateless refuses the policies that need disks, accepts those that name a missing list, and applies
-	// [document.Document.UseStatelessDefaults].
+	// Stateless refuses the policies that need disks, and accepts those that name a missing list.
 	Stateless bool
 	// Protocol returns the newest peer protocol that all members speak; nil = that of this release.
 	Protocol func() uint32
@@ -123,9 +122,6 @@ func (cp *Compiler) parsed(domain string, v *state.Version) (*document.Document,
 	if doc == nil {
 		if doc, err = parse(v.File, []byte(text)); err != nil {
 			return nil, err
-		}
-		if cp.cfg.Stateless {
-			doc.UseStatelessDefaults()
 		}
 	}
 	doc.LimitHistory, doc.LimitBirths = []byte(v.LimitHistory), []byte(v.LimitBirths)

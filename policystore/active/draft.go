@@ -144,9 +144,6 @@ func (cp *Compiler) tryDocument(file string, in *state.Document) (*document.Docu
 		if doc, err = parseChange(file, []byte(in.Text)); err != nil {
 			return nil, err
 		}
-		if cp.cfg.Stateless {
-			doc.UseStatelessDefaults()
-		}
 	}
 	if in.Domain != "" && in.Domain != doc.Domain {
 		return nil, document.Problems{{File: file, Path: "domain", Message: fmt.Sprintf("the text says %q, the request %q: make them the same", doc.Domain, in.Domain)}}

@@ -88,7 +88,7 @@ func (cp *Compiler) dryRunEmergency(was *Set, st *state.State, change *state.Cha
 		change.Plan = append(change.Plan, "~ "+target+": bypassed")
 	}
 	probe := &weirv1.StoredEmergency{Emergency: &weirv1.Emergency{Name: c.GetName(), Bypass: c.GetBypass()}, Documents: c.GetDocuments()}
-	docs, err := overlay(was.Docs, []*weirv1.StoredEmergency{probe}, cp.cfg.Stateless)
+	docs, err := overlay(was.Docs, []*weirv1.StoredEmergency{probe})
 	if err == nil && cp.cfg.Stateless { // a missing list counts as empty there
 		err = statelessdoc.Check(docs...)
 	} else if err == nil {
@@ -122,7 +122,7 @@ func running(st *state.State, now int64) (active []*weirv1.StoredEmergency, next
 
 // overlay returns documents with emergencies on top: their policies are added, in groups of
 // their own, and those to be bypassed deny nothing. Documents that no emergency names are the same.
-func overlay(docs []*document.Document, active []*weirv1.StoredEmergency, stateless bool) ([]*document.Document, error) {
+func overlay(docs []*document.Document, active []*weirv1.StoredEmergency) ([]*document.Document, error) {
 	if len(active) == 0 {
 		return docs, nil
 	}
@@ -137,9 +137,6 @@ func overlay(docs []*document.Document, active []*weirv1.StoredEmergency, statel
 			extra, err := parse(stored.GetFile(), []byte(text))
 			if err != nil {
 				return nil, err
-			}
-			if stateless {
-				extra.UseStatelessDefaults()
 			}
 			for i := range extra.Policies {
 				p := &extra.Policies[i]

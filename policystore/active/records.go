@@ -68,7 +68,7 @@ func (set *Set) userOf(domain, list string, after *records.Table) string {
 // allDocuments returns the documents in force with emergencies on top, and the candidates of
 // rollouts, whether or not this node has loaded them. Texts that cannot be parsed are left out.
 func (set *Set) allDocuments() []*document.Document {
-	docs, err := overlay(set.Docs, set.Emergencies, false) // no caller reads the modes
+	docs, err := overlay(set.Docs, set.Emergencies)
 	if err != nil {
 		docs = set.Docs
 	}

@@ -52,7 +52,7 @@ func (b *builder) load(snapshot *policy.Snapshot, r policy.Rollout) (*policy.Sna
 		// The bill follows the current document, so the candidate's quotas keep its months until the promotion.
 		doc.Calendars = terms.ReadCalendars(doc.Calendars).Postpone(b.to.Calendars(r.Domain), afterAnyRollout).Encode()
 	}
-	laid, err := overlay([]*document.Document{doc}, b.now.Emergencies, b.compiler.cfg.Stateless)
+	laid, err := overlay([]*document.Document{doc}, b.now.Emergencies)
 	if err != nil {
 		return nil, err
 	}

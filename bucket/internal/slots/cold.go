@@ -113,6 +113,9 @@ func (t *Table) Amend(name rules.Hash, of *limit.Limit, was *limit.State, now in
 		if l.Convert(of, limit.Additive, was, &m, at, t.commons.permit) {
 			if l.Count != 0 || l.IsBalance() {
 				assumed := t.cold.Assumed(rule)
+				if l.Drains() && assumed.Hits == 0 && rule.PartitionMode == rules.PartitionOpen {
+					assumed.At = at // only what is left of the copy's backlog is added
+				}
 				l.Suppose(&s.State, was, &m, at, assumed.At, assumed.Hits)
 			}
 			of = l

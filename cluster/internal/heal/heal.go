@@ -269,7 +269,7 @@ type arrival struct {
 }
 
 // after returns how much longer a message was on its way than another one of its sender, in nanoseconds.
-// Decision time may jump ahead at this node, or pass at half speed at both: neither is a delay.
+// Decision time may jump ahead at this node, or pass more slowly at both: neither is a delay.
 func (a arrival) after(o arrival) int64 {
 	return min(a.at.Mono-o.at.Mono, a.at.Now-o.at.Now) - (a.sent - o.sent)
 }

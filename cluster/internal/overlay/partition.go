@@ -74,6 +74,10 @@ func (p *partition) charge(status *bucket.Status, store *bucket.Store, name buck
 		e.rule = q.Rule
 	}
 	l := &e.rule.Limit
+	if e.rule.PartitionMode == bucket.PartitionOpen && q.base.Allowed {
+		// The base may have the delivered hits too. So only the others must fit what it has left, and all must fit the limit.
+		q.base.Remaining = min(q.base.Remaining+l.Delivered(&e.share, &p.heap.Arena, q.now), q.base.Limit)
+	}
 	switch {
 	case !q.take:
 	case q.Intent == bucket.Return:

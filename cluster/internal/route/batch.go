@@ -2,6 +2,7 @@ package route
 
 import (
 	"fmt"
+	"iter"
 	"slices"
 	"time"
 
@@ -146,6 +147,17 @@ func (b *Batch) Released() (n uint64, err error) {
 		}
 	}
 	return n, err
+}
+
+// Undecided yields the places of the charges of [Batch.Each] that no node has decided.
+func (b *Batch) Undecided() iter.Seq[int] {
+	return func(yield func(int) bool) {
+		for i := range b.portions {
+			if p := &b.portions[i]; p.state != decided && !yield(int(p.item)) {
+				return
+			}
+		}
+	}
 }
 
 // some reports whether a portion is in a state.

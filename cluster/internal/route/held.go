@@ -6,6 +6,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/cluster/internal/wire"
 	"github.com/weir-io/weir/internal/base/chargekind"
+	"github.com/weir-io/weir/internal/limiter/charge"
 )
 
 // needsReplica reports whether the answer to a charge waits until the replica has it: see docs/adr/0073.
@@ -20,11 +21,20 @@ func needsReplica(c *bucket.Charge) bool {
 
 // AppendAwaited appends the partitions of this node whose replicas must have some charges before those are answered.
 func (v *View) AppendAwaited(partitions []int, charges []bucket.Charge) []int {
+	return v.appendOwn(partitions, charges, needsReplica)
+}
+
+// AppendReleased is AppendAwaited for releases. A replica that lacks one would hold its permit after a failover.
+func (v *View) AppendReleased(partitions []int, charges []bucket.Charge) []int {
+	return v.appendOwn(partitions, charges, func(c *bucket.Charge) bool { return c.Intent != bucket.Renew })
+}
+
+func (v *View) appendOwn(partitions []int, charges []bucket.Charge, waits func(*bucket.Charge) bool) []int {
 	if len(v.Table.Members) < 2 {
 		return partitions
 	}
 	for i := range charges {
-		if c := &charges[i]; needsReplica(c) && v.ownsPartition(c.Hash.Partition()) {
+		if c := &charges[i]; waits(c) && v.ownsPartition(c.Hash.Partition()) {
 			partitions = append(partitions, c.Hash.Partition())
 		}
 	}
@@ -35,6 +45,7 @@ func (v *View) AppendAwaited(partitions []int, charges []bucket.Charge) []int {
 type heldPart struct {
 	part       []byte
 	partitions []int
+	released   []charge.Permit
 	most       time.Duration
 }
 
@@ -44,17 +55,31 @@ func (r *Receiver) Held() (part []byte, partitions []int, most time.Duration) {
 	return r.held.part, r.held.partitions, r.held.most
 }
 
+// HeldReleases returns the permits whose releases [Receiver.Held] confirms.
+func (r *Receiver) HeldReleases() []charge.Permit { return r.held.released }
+
+// PermitOf returns the permit that the charge of a release and its receipt name.
+func PermitOf(c *bucket.Charge, receipt bucket.Receipt) charge.Permit {
+	return charge.Permit{Hash: c.Hash, Limit: c.Rule.Hash, Receipt: receipt}
+}
+
 // answerOrHold adds a decision to the round's part, or to the held one.
 func (r *Receiver) answerOrHold(m *Moment, place uint32, d *decision) {
 	it, h := &r.frame.Items[place], &r.held
 	before := len(h.partitions)
-	applied := d.Outcome == wire.Decided && (it.Kind == wire.Refund || (it.Kind == wire.Take && d.Allowed))
-	if r.cfg.HoldsAnswers && applied && int(place) < r.asked {
-		h.partitions = m.View.AppendAwaited(h.partitions, r.frame.Charges[it.First:it.End])
+	switch charges := r.frame.Charges[it.First:it.End]; {
+	case !r.cfg.HoldsAnswers || d.Outcome != wire.Decided || int(place) >= r.asked:
+	case it.Kind == wire.Refund || (it.Kind == wire.Take && d.Allowed):
+		h.partitions = m.View.AppendAwaited(h.partitions, charges)
+	case it.Kind == wire.Release && d.Released > 0:
+		h.partitions = m.View.AppendReleased(h.partitions, charges)
 	}
 	if len(h.partitions) == before {
 		r.answer(place, &d.Answer, d.basis)
 		return
+	}
+	for i := it.First; i < it.End && it.Kind == wire.Release; i++ {
+		h.released = append(h.released, PermitOf(&r.frame.Charges[i], r.frame.Receipts[i]))
 	}
 	// The answer must arrive while its sender still waits, so the replica gets half of the time that is left.
 	most := (it.Hop - r.age - (m.Since - r.came) - m.RoundTrip) / 2

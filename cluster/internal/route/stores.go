@@ -127,6 +127,9 @@ func (s *Stores) decide(m *Moment, r request) (d decision) {
 		return s.onRights(m, &r)
 	default:
 		d.Outcome = wire.NoRight
+		for i := 0; i < len(r.charges) && r.kind == wire.Release; i++ { // the asked node repeats it for the owner
+			s.Own.ReleaseInCopy(m.Now, &r.charges[i], r.receipts[i])
+		}
 	}
 	return d
 }

@@ -23,6 +23,7 @@ type key struct {
 	exact         []int64 // virtual times of the hits that a full owner admitted
 	short         []int64 // virtual times of the degraded hits that an owner counted in a log without room to grow
 	degraded      int     // hits admitted on rights
+	undetected    int     // of those, in the first second of an outage
 	denied        int     // checks that a full owner denied while there was room
 	returned      int     // hits that a full owner gave back
 	mayReturn     int     // hits that any decider may have given back
@@ -42,6 +43,8 @@ type key struct {
 func (k *key) limit() int    { return int(k.charge.Rule.Limit.Most()) }
 func (k *key) admitted() int { return len(k.exact) + k.degraded }
 func (k *key) strict() bool  { return k.charge.Rule.PartitionMode == bucket.PartitionStrict }
+
+func (k *key) openMode() bool { return k.charge.Rule.PartitionMode == bucket.PartitionOpen }
 
 // cold reports whether the key's count is still missing after a cold start. With ColdFresh nothing is supposed then.
 func (k *key) cold() bool {
@@ -169,6 +172,9 @@ func (w *world) enter(k *key, it *charge.Item, status *bucket.Status, unsure int
 				k.short = append(k.short, w.now)
 			}
 		}
+		if w.outage != nil && w.now < w.outage.began+int64(time.Second+deadline) {
+			k.undetected++
+		}
 		if status.Degraded != bucket.OwnRight && w.log.leader == "" {
 			w.reach(actedWithoutQuorum)
 		}
@@ -240,9 +246,9 @@ type runResult struct {
 	Answered, Degraded int
 	Over, Under        int // hits admitted above the limit, and denied by owners below it, of all keys
 	Full               int // keys that reached their limit
-	// Worst and WorstStrict are the most that one key was admitted, in percent of its limit.
-	Worst, WorstStrict int
-	Slowest            time.Duration
+	// Worst, WorstStrict and WorstOpen are the most that one key of each mode was admitted, in percent of its limit.
+	Worst, WorstStrict, WorstOpen int
+	Slowest                       time.Duration
 }
 
 // Verdict returns what the clients saw so far.
@@ -257,6 +263,8 @@ func (w *world) Verdict() runResult {
 		worst := &v.Worst
 		if k.strict() {
 			worst = &v.WorstStrict
+		} else if k.openMode() {
+			worst = &v.WorstOpen
 		}
 		*worst = max(*worst, 100*k.admitted()/k.limit())
 	}

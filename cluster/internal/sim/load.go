@@ -50,6 +50,9 @@ func (w *world) newKey(limit int64) *key {
 	if number%5 == 4 {
 		rule.PartitionMode, rule.FailMode = bucket.PartitionStrict, bucket.FailClosed
 	}
+	if number%5 == 2 {
+		rule.PartitionMode = bucket.PartitionOpen
+	}
 	k := &key{number: number, charge: bucket.Charge{Hash: bucket.Hash{Hi: w.rand.Uint64(), Lo: w.rand.Uint64()}, Rule: rule, Hits: 1}}
 	l.keys = append(l.keys, k)
 	w.ledger.open(k)

@@ -24,6 +24,18 @@ const (
 // outages lists every outageKind.
 var outages = []outageKind{crash, split, shatter, bridged, replaced, blackout}
 
+// sides returns how many groups of nodes decide without each other.
+func (o outageKind) sides(voters int) int {
+	switch o {
+	case split, replaced:
+		return 2
+	case shatter:
+		return voters
+	default:
+		return 1
+	}
+}
+
 // begin starts an outage, and returns the places of the members whose rights come on top of a limit.
 func (w *world) begin(o outageKind) (apart []int) {
 	order := slices.Clone(w.nodes)
@@ -85,7 +97,7 @@ func (w *world) suffer(o outageKind) error {
 		return err
 	}
 	began, table := w.now, w.log.table
-	w.outage = &outage{kind: o, began: began, before: table, apart: w.begin(o)}
+	w.outage = &outage{kind: o, began: began, before: table, sides: o.sides(w.cfg.Voters), apart: w.begin(o)}
 	if err := w.Run(w.between(12*time.Second, 20*time.Second)); err != nil {
 		return err
 	}
@@ -145,17 +157,22 @@ type outage struct {
 	kind   outageKind
 	began  int64
 	before *ring.Table
+	sides  int   // that decide without each other
 	apart  []int // places of the members whose rights come on top of a limit
 }
 
 // ceiling checks that a key was admitted no more than its limit, the rights of the members apart from
-// the quorum, and the hits that were lost.
+// the quorum, and the hits that were lost. An open key gets its limit on each side in place of those rights. Until the
+// nodes know who is silent, they may not agree on who decides it.
 func (o *outage) ceiling(k *key, lost int) error {
 	ceiling := k.limit() + lost
 	for _, place := range o.apart {
 		if owns := int16(place) == o.before.Rows[k.charge.Hash.Partition()].Owner; !k.strict() && (o.kind != shatter || !owns) {
 			ceiling += int(ring.Right(len(o.before.Members), place, k.charge.Hash.Hi, int64(k.limit())))
 		}
+	}
+	if k.openMode() {
+		ceiling = o.sides*k.limit() + lost + k.undetected
 	}
 	if k.admitted() > ceiling {
 		return fmt.Errorf("%d admitted, the ceiling is %d: %v", k.admitted(), ceiling, k)

@@ -1167,7 +1167,7 @@ components:
       type: object
       required: [released]
       properties:
-        released: {type: integer, format: int64, minimum: 0, description: Permits that were held; the others had expired or were released before.}
+        released: {type: integer, format: int64, minimum: 0, description: "Permits that were held; the others had expired, were released before, or will be freed when their owner responds."}
     Renewed:
       type: object
       required: [ttl]

@@ -24,6 +24,7 @@ type System struct {
 	start time.Time
 	read  func() reading // nil = the machine's clocks
 	pace  atomic.Pointer[pace]
+	lead  atomic.Int64 // nanoseconds by which the time is ahead of a wall clock that was set back
 
 	mu    sync.Mutex
 	slept time.Duration // guarded by mu: as of the last Follow
@@ -43,6 +44,10 @@ const (
 	// drift is how much faster or slower time passes to make up for smaller differences: one part
 	// of so many.
 	drift = 2000
+	// setBackDrift is the same after the wall clock was set back. Limits then admit 99.5 % of their rates.
+	setBackDrift = 200
+	// aloneDrift is the same for a member whose time is ahead of the majority's. It owns no keys meanwhile.
+	aloneDrift = 2
 	// handOver is how long a new pace is known before it counts. No reading that has begun with the
 	// old one takes longer, so none goes back.
 	handOver = 10 * time.Millisecond
@@ -119,11 +124,12 @@ type Majority struct{ Wall, Now time.Duration }
 // how much the wall clock is ahead, or behind if that is negative, if it has just been set.
 //
 // Time for which the machine slept counts at once. A wall clock that was set forward counts after it
-// has stayed so for [Confirmed]. One that was set back makes the time pass at half speed until both
+// has stayed so for [Confirmed]. One that was set back makes the time pass 0.5 % more slowly until both
 // meet. Smaller differences are made up for without notice.
 //
 // If majority returns one, a step forward counts at once, and the majority's wall clock replaces the
 // machine's if they differ by more than 250 ms. So a wrong clock on one machine changes no decision.
+// A time that is ahead of the majority's passes at half speed.
 func (s *System) Follow(majority func() (Majority, bool)) (set time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -158,8 +164,10 @@ func (s *System) Follow(majority func() (Majority, bool)) (set time.Duration) {
 	case ahead > minStep && s.ahead == 0:
 		s.ahead = max(r.mono, 1)
 	case ahead > minStep: // it may be set back again
+	case ahead < -minStep && agreed && m.Now < -minStep:
+		gain = -aloneDrift
 	case ahead < -minStep:
-		gain = -2
+		gain = -setBackDrift
 	case ahead > time.Millisecond:
 		gain = drift
 	case ahead < -time.Millisecond:
@@ -169,6 +177,11 @@ func (s *System) Follow(majority func() (Majority, bool)) (set time.Duration) {
 		from := r.mono + handOver
 		s.pace.Store(&pace{now.after, line{mono: from, now: now.after.at(from), gain: gain}})
 	}
+	lead := time.Duration(0)
+	if ahead < -minStep {
+		lead = -ahead
+	}
+	s.lead.Store(int64(lead))
 	differ := ahead > minStep || ahead < -minStep
 	if differ && !s.told {
 		set = ahead
@@ -177,12 +190,26 @@ func (s *System) Follow(majority func() (Majority, bool)) (set time.Duration) {
 	return set
 }
 
+// Dates returns a clock by which credentials begin and expire. Unlike c, it goes back when the wall clock is set back.
+func Dates(c Clock) Clock {
+	if s, ok := c.(*System); ok {
+		return dates{s}
+	}
+	return c
+}
+
+type dates struct{ system *System }
+
+func (d dates) Now() int64 { return d.system.Now() - d.system.lead.Load() }
+
 // Advance moves the time forward at once, for a process that knows of a later time than the wall clock shows.
 // [System.Follow] then treats the wall clock as one that was set back.
 func (s *System) Advance(by time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.jump(s.pace.Load(), s.look().mono, max(by, 0))
+	by = max(by, 0)
+	s.jump(s.pace.Load(), s.look().mono, by)
+	s.lead.Add(int64(by))
 }
 
 // jump moves the time forward at once. s.mu is held.

@@ -77,16 +77,33 @@ func TestClockSetForward(t *testing.T) {
 	}
 }
 
-// A clock that was set back gives no key a fresh window, and comes right in twice the time.
+// A clock that was set back gives no key a fresh window, and slows no limit by 1 %. Dates follow it at once.
 func TestClockSetBack(t *testing.T) {
 	m := &machine{reading: reading{wall: 1e18}}
 	c := m.clock()
-	m.wall -= int64(time.Minute)
-	if set := m.pass(t, c, time.Minute); set != -time.Minute || m.behind(c) > -25*time.Second || m.behind(c) < -35*time.Second {
-		t.Errorf("after a minute: %v behind, and the clock was set by %v", m.behind(c), set)
+	m.wall -= int64(10 * time.Second)
+	before := c.Now()
+	set := m.pass(t, c, 100*time.Second)
+	if passed := time.Duration(c.Now() - before); set != -10*time.Second || passed <= 99*time.Second || passed >= 100*time.Second {
+		t.Errorf("in 100 s, %v passed, and the clock was set by %v", passed, set)
 	}
-	if m.pass(t, c, 10*time.Minute); m.behind(c) < -2*time.Millisecond || m.behind(c) > 2*time.Millisecond {
-		t.Errorf("after 11 minutes: %v behind", m.behind(c))
+	if off := time.Duration(Dates(c).Now() - m.wall); off.Abs() > 10*time.Millisecond {
+		t.Errorf("dates are off by %v", off)
+	}
+	m.pass(t, c, 45*time.Minute)
+	if m.behind(c).Abs() > 2*time.Millisecond || Dates(c).Now() != c.Now() {
+		t.Errorf("after 47 minutes: %v behind", m.behind(c))
+	}
+}
+
+func TestTimeAheadOfTheMajorityPassesAtHalfSpeed(t *testing.T) {
+	m := &machine{reading: reading{wall: 1e18}}
+	c := m.clock()
+	c.Advance(time.Minute)
+	c.Follow(func() (Majority, bool) { return Majority{Now: -time.Minute}, true })
+	m.mono, m.wall = m.mono+time.Minute, m.wall+int64(time.Minute)
+	if ahead := -m.behind(c); ahead.Round(time.Second) != 30*time.Second {
+		t.Errorf("after a minute: %v ahead, want 30s", ahead)
 	}
 }
 

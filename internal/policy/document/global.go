@@ -107,6 +107,9 @@ func (p *Policy) meaning() []string {
 		n := &plain.Limits[i].Numbers
 		plain.Limits[i].Rate = fmt.Sprintf("%d/%d/%d", n.Count, n.Period, n.Calendar)
 	}
+	if !p.namesPartitionMode { // a region of release v0.10.0 has this default, and must get the same digest
+		plain.PartitionMode = bucket.PartitionBalanced
+	}
 	if p.Meter != nil && p.Meter.DefaultDays {
 		plain.Meter = new(*p.Meter)
 		plain.Meter.Days = digestDays

@@ -254,6 +254,9 @@ func (r *reader) policy(d *Document, n *strictyaml.Node, path string) {
 			r.adviseForestalled(&p, f)
 		}
 	}
+	if !p.namesPartitionMode {
+		p.PartitionMode = p.defaultPartitionMode()
+	}
 	r.adviseAttributes(n, path, &p)
 	p.Adapt = r.adapt(&p, fields["adapt"])
 	p.LeaveFree = r.leaveFree(fields["leave_free"])

@@ -58,17 +58,22 @@ func windowsOf(events []oracle.Event, skew time.Duration) (windows []window) {
 	return windows
 }
 
-// ceilings makes the figures of the fullest windows of the balanced and the strict stream: those in which the
+// ceilings makes the figures of the fullest windows of the balanced, the strict and the open stream: those in which the
 // fault began, those that lie within it, and the rest.
 func (r *run) ceilings(windows []window) {
 	from, till := r.fault()
 	copied, demoted := r.atRisk()
 	offered, room := 0, 0
 	for _, w := range windows {
-		first, during, after := BalancedFirst, BalancedDuring, BalancedAfter
-		if w.stream == strictStream.Name {
+		var first, during, after report.Figure
+		switch w.stream {
+		case balancedStream.Name:
+			first, during, after = BalancedFirst, BalancedDuring, BalancedAfter
+		case strictStream.Name:
 			first, during, after = StrictFirst, StrictLater, StrictLater
-		} else if w.stream != balancedStream.Name {
+		case openStream.Name:
+			first, during, after = OpenFirst, OpenDuring, OpenAfter
+		default:
 			continue
 		}
 		offered, room = offered+w.offered, room+w.limit

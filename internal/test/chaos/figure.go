@@ -17,6 +17,9 @@ var (
 	BalancedAfter  = report.Figure{Name: "balanced, from the repair on", Unit: "L"}
 	StrictFirst    = report.Figure{Name: "strict, window of the fault, less what was lost", Unit: "L"}
 	StrictLater    = report.Figure{Name: "strict, later windows", Unit: "L"}
+	OpenFirst      = report.Figure{Name: "open, window of the fault, less what was lost", Unit: "L"}
+	OpenDuring     = report.Figure{Name: "open, windows during the fault", Unit: "L"}
+	OpenAfter      = report.Figure{Name: "open, from the repair on", Unit: "L"}
 )
 
 // Figures of the oracle. False denials are of answers that are not degraded, and of keys that did not
@@ -50,6 +53,7 @@ var (
 	QuotasLate    = report.Figure{Name: "quotas wrong or degraded 10 s after a repair"}
 	QuotasAtFirst = report.Figure{Name: "quotas wrong or degraded at first after a repair"}
 	QuotasBack    = report.Figure{Name: "quotas counted for the last time after a repair", Unit: "s"}
+	WithinDenied  = report.Figure{Name: "denials of callers within their limits, in the default mode", Unit: "%"}
 	ModestAsked   = report.Figure{Name: "verdicts at 30 % of the limit", Least: true}
 	ModestDenied  = report.Figure{Name: "denials at 30 % of the limit"}
 )
@@ -97,11 +101,11 @@ var (
 // figures are all of them, in the order of a report.
 var figures = []report.Figure{
 	TwoOwners, Unexplained, StrictLoose, FailedSteps,
-	Offered, BalancedFirst, BalancedDuring, BalancedAfter, StrictFirst, StrictLater,
+	Offered, BalancedFirst, BalancedDuring, BalancedAfter, StrictFirst, StrictLater, OpenFirst, OpenDuring, OpenAfter,
 	Accuracy, AccuracyBefore, AccuracyFull, AccuracyDegraded,
 	FalseDenials, FalseDenialsBefore, FalseDenialsSure, FalseDenialsAfter, FalseDenialsAll, FalseDenialsDegraded, FalseDenialsReal, ColdDenials,
 	FalseAllowsFull, FalseAllowsDegraded, Excess, OverAdmitted, IdleExcess, Uncounted, Unreported, Shortfall,
-	QuotasWrong, QuotasLate, QuotasAtFirst, QuotasBack, ModestAsked, ModestDenied,
+	QuotasWrong, QuotasLate, QuotasAtFirst, QuotasBack, WithinDenied, ModestAsked, ModestDenied,
 	Availability, AvailabilityBefore, Within100, Within25, BadSeconds, Unanswered, Degraded, DegradedDuring, OnRights, Recovered, P99Before, P99During, Slowdown, Interrupted, KeptEach,
 	Moved, GapP99, LongestGap, Settled, Vacated, Written, WriteFailed, Forced, Tables, Counted, Lag, Goroutines, Files, Memory, Processor, Late,
 }

@@ -47,12 +47,12 @@ func (r *run) judge(ctx context.Context, dir string) (*report.Result, error) {
 	if r.s.judges(ModestDenied) {
 		r.judgeModest()
 	}
-	if r.s.HalfSpeed {
+	if r.s.SetsBack {
 		if _, err := r.decisions(ctx, events, skew); err != nil {
 			return nil, err
 		}
 		r.values[FalseDenialsReal] = r.values[FalseDenials]
-		events, skew = halved(events, r.marks[0].at+int64(noticeTime)), noticeTime/2
+		events, skew = slowed(events, r.marks[0].at+int64(noticeTime)), noticeTime/2
 	}
 	findings, err := r.decisions(ctx, events, skew)
 	if err == nil && r.s.Pairs {
@@ -102,12 +102,12 @@ func (r *run) result() *report.Result {
 	return res
 }
 
-// halved returns events by a clock that runs at half speed from a moment on.
-func halved(events []oracle.Event, from int64) []oracle.Event {
+// slowed returns events by a clock that runs 0.5 % more slowly from a moment on.
+func slowed(events []oracle.Event, from int64) []oracle.Event {
 	events = slices.Clone(events)
 	for i := range events {
 		e := &events[i]
-		e.Send, e.Recv = e.Send-max(0, e.Send-from)/2, e.Recv-max(0, e.Recv-from)/2
+		e.Send, e.Recv = e.Send-max(0, e.Send-from)/200, e.Recv-max(0, e.Recv-from)/200
 	}
 	return events
 }
@@ -153,7 +153,8 @@ func (r *run) decisions(ctx context.Context, events []oracle.Event, skew time.Du
 	v[Excess], v[OverAdmitted], v[Shortfall], v[IdleExcess] = excess, 100*excess/max(reachable, 1), under, judged.Limit(idleStream.Name).Excess
 	err = rig.Until(ctx, "the partitions of keys", func() error {
 		for _, e := range events {
-			if e.Limit == balancedStream.Name || e.Limit == strictStream.Name || wrong[e.ID] && !e.Degraded {
+			hasCeiling := e.Limit == balancedStream.Name || e.Limit == strictStream.Name || e.Limit == openStream.Name
+			if hasCeiling || (wrong[e.ID] && !e.Degraded) {
 				if err := r.foresee(ctx, key{e.Limit, e.Key}); err != nil {
 					return err
 				}
@@ -179,6 +180,8 @@ func (r *run) mistakes(answered []oracle.Event, wrong func(*oracle.Event) bool) 
 	}
 	before := where(answered, func(e *oracle.Event) bool { return e.Recv < r.marks[0].at })
 	v[AccuracyBefore], v[FalseDenialsBefore] = 100-share(before), share(where(before, fits))
+	within := where(answered, func(e *oracle.Event) bool { return e.Limit == withinStream.Name })
+	v[WithinDenied] = percent(len(where(within, func(e *oracle.Event) bool { return !e.Allowed })), len(within))
 	fitting := where(full, fits)
 	warm := where(fitting, func(e *oracle.Event) bool { return r.fates[key{e.Limit, e.Key}] != cold })
 	healed := r.repaired() + int64(healTime)

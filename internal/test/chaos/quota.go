@@ -18,8 +18,8 @@ const quotaDocument = `domain: quota
 policies:
   - {name: default, match: {path: /default}, key: [user], limits: [{algorithm: fixed_window, rate: 1000/366d}]}
   - {name: strict, match: {path: /strict}, key: [user], partition_mode: strict, limits: [{algorithm: fixed_window, rate: 1000/366d}]}
-  - {name: window, match: {path: /window}, key: [user], limits: [{algorithm: fixed_window, rate: 15/10s}]}
-  - {name: bucket, match: {path: /bucket}, key: [user], limits: [{algorithm: token_bucket, rate: 15/10s, burst: 15}]}
+  - {name: window, match: {path: /window}, key: [user], partition_mode: balanced, limits: [{algorithm: fixed_window, rate: 15/10s}]}
+  - {name: bucket, match: {path: /bucket}, key: [user], partition_mode: balanced, limits: [{algorithm: token_bucket, rate: 15/10s, burst: 15}]}
 `
 
 const (

@@ -22,10 +22,10 @@ type Scenario struct {
 	Sparse bool
 	// Outlasts is how much longer than a second a struck owner goes on, because it still hears most voters.
 	Outlasts time.Duration
-	// HalfSpeed says that the cluster's time passes at half speed from the first step on.
-	HalfSpeed bool
-	Steps     []Step
-	Bounds    Bounds // beside those of [always], or in their place
+	// SetsBack says that the cluster's time passes 0.5 % more slowly from the first step on.
+	SetsBack bool
+	Steps    []Step
+	Bounds   Bounds // beside those of [always], or in their place
 }
 
 // Bounds are the most, or least, that figures may be, in their units.
@@ -46,7 +46,7 @@ const second = time.Second
 
 // always are the bounds of every scenario.
 var always = Bounds{
-	TwoOwners: 0, Unexplained: 0, StrictLoose: 0, FailedSteps: 0, Offered: 1.5,
+	TwoOwners: 0, Unexplained: 0, StrictLoose: 0, FailedSteps: 0, Offered: 1.5, WithinDenied: 0.1,
 	AccuracyBefore: 99.99, Lag: 100, Availability: 99.9, Recovered: 30, Goroutines: 10, Files: 10, Memory: 576,
 }
 
@@ -55,7 +55,7 @@ var scenarios = []Scenario{
 	{
 		Number: 1, Title: "the owner of a hot key is killed",
 		Steps:  []Step{{Do: Kill, To: Owner}, {Wait: 15 * second, Do: Begin, To: Owner}, {Do: Settle}},
-		Bounds: Bounds{Unanswered: 1, LongestGap: 10, BalancedFirst: 1, BalancedDuring: 1, StrictFirst: 1, StrictLater: 1, Availability: 99.99},
+		Bounds: Bounds{Unanswered: 1, LongestGap: 10, BalancedFirst: 1, BalancedDuring: 1, OpenDuring: 1, StrictFirst: 1, StrictLater: 1, Availability: 99.99},
 	},
 	{
 		Number: 2, Title: "the owner and the replica of a hot key are killed together",
@@ -73,13 +73,13 @@ var scenarios = []Scenario{
 		// At the repair the two rights of the minority change hands, and may be spent once more.
 		Bounds: Bounds{
 			BalancedFirst: 1.4, BalancedDuring: 1.4, BalancedAfter: 1.8, StrictFirst: 1, StrictLater: 1, OnRights: 1,
-			P99During: 100, Counted: 5, Uncounted: 0, FalseDenialsAfter: 0.1,
+			OpenDuring: 2, P99During: 100, Counted: 5, Uncounted: 0, FalseDenialsAfter: 0.1,
 		},
 	},
 	{
 		Number: 5, Title: "the cluster is cut into 2, 2 and 1 nodes for 30 s, with one voter each", Clients: []Role{Leader, Voter, Other2},
 		Steps:  []Step{{Do: CutOff, To: Minority}, {Do: CutOff, To: Leader}, {Wait: 30 * second, Do: Mend}, {Do: Settle}},
-		Bounds: Bounds{BalancedFirst: 1.8, BalancedDuring: 1, StrictFirst: 1, StrictLater: 1, OnRights: 1, Tables: 0, Counted: 5, Uncounted: 0},
+		Bounds: Bounds{BalancedFirst: 1.8, BalancedDuring: 1, OpenDuring: 3, StrictFirst: 1, StrictLater: 1, OnRights: 1, Tables: 0, Counted: 5, Uncounted: 0},
 	},
 	{
 		Number: 6, Title: "an owner does not reach the leader for 10 s, then the leader does not reach the owner", Clients: []Role{Leader, Voter, Other},
@@ -92,7 +92,7 @@ var scenarios = []Scenario{
 	{
 		Number: 7, Title: "the link between two followers is cut for 15 s", Clients: []Role{Leader, Voter, Other},
 		Steps:  []Step{{Do: CutTo, To: Voter, And: Other}, {Do: CutTo, To: Other, And: Voter}, {Wait: 15 * second, Do: Mend}, {Do: Settle}},
-		Bounds: Bounds{DegradedDuring: 0, BalancedDuring: 1, BalancedAfter: 1, StrictLater: 1, Forced: 0, P99During: 100},
+		Bounds: Bounds{DegradedDuring: 0, BalancedDuring: 1, OpenDuring: 1, BalancedAfter: 1, StrictLater: 1, Forced: 0, P99During: 100},
 	},
 	{
 		Number: 8, Title: "all links lose 30 % of their packets for 30 s", Sparse: true,
@@ -115,7 +115,7 @@ var scenarios = []Scenario{
 		Bounds: Bounds{Vacated: 30, OverAdmitted: 1, FalseDenials: 0.1},
 	},
 	{
-		Number: 12, Title: "all clocks are set back by an hour", HalfSpeed: true,
+		Number: 12, Title: "all clocks are set back by an hour", SetsBack: true,
 		Steps:  []Step{{Do: SetClock, To: Each, By: -time.Hour}, {Wait: 15 * second, Do: Settle}},
 		Bounds: Bounds{Excess: 0, FalseDenials: 0.1, Degraded: 0, Moved: 0},
 	},
@@ -140,7 +140,7 @@ var scenarios = []Scenario{
 		Steps: []Step{
 			{Do: Kill, To: Voters}, {Wait: 5 * second, Do: NoWrite}, {Wait: 295 * second, Short: 25 * second, Do: Begin, To: Voters}, {Do: Write}, {Do: Settle},
 		},
-		Bounds: Bounds{BalancedFirst: 1, BalancedDuring: 0.6, StrictFirst: 1, StrictLater: 1, OnRights: 1, Uncounted: 0, WriteFailed: 2, Written: 30},
+		Bounds: Bounds{BalancedFirst: 1, BalancedDuring: 0.6, OpenDuring: 1, StrictFirst: 1, StrictLater: 1, OnRights: 1, Uncounted: 0, WriteFailed: 2, Written: 30},
 	},
 	{
 		Number: 19, Title: "raft.db is damaged, on a node without a vote and on a voter", Clients: []Role{Leader, Voter2, Other2},
@@ -159,7 +159,7 @@ var scenarios = []Scenario{
 	{
 		Number: 32, Title: "one node is unplugged from the others for 15 s", Clients: []Role{Leader, Voter, Other},
 		Steps:  []Step{{Do: Unplug, To: Other}, {Wait: 15 * second, Do: Mend}, {Do: Settle}},
-		Bounds: Bounds{BalancedDuring: 1.2, StrictFirst: 1, StrictLater: 1, OnRights: 1, Counted: 5, Uncounted: 0},
+		Bounds: Bounds{BalancedDuring: 1.2, OpenDuring: 2, StrictFirst: 1, StrictLater: 1, OnRights: 1, Counted: 5, Uncounted: 0},
 	},
 	{
 		Number: 33, Title: "a node gets a second SIGTERM while it drains",

@@ -24,7 +24,7 @@ var (
 		Limit: oracle.Limit{Algorithm: oracle.TokenBucket, Count: 2, Period: time.Second, Burst: 4},
 	}
 	pageStream = load.Stream{
-		Name: "pages", Weight: 30, Keys: 10_000, Skew: 1.1,
+		Name: "pages", Weight: 18, Keys: 10_000, Skew: 1.1,
 		Limit: oracle.Limit{Algorithm: oracle.FixedWindow, Count: 20, Period: 10 * time.Second},
 	}
 	searchStream = load.Stream{
@@ -35,10 +35,16 @@ var (
 		Name: "busy", Weight: 3, Keys: 20,
 		Limit: oracle.Limit{Algorithm: oracle.FixedWindow, Count: 50, Period: time.Hour},
 	}
-	// These two are judged by the ceilings of their partition modes. Each of five members has a right of 2.
+	// These three are judged by the ceilings of their partition modes. Each of five members has a right of 2.
 	ceilingLimit   = oracle.Limit{Algorithm: oracle.FixedWindow, Count: 10, Period: 5 * time.Second}
 	balancedStream = load.Stream{Name: "balanced", Weight: 20, Keys: 10, Limit: ceilingLimit}
 	strictStream   = load.Stream{Name: "strict", Weight: 20, Keys: 10, Limit: ceilingLimit}
+	openStream     = load.Stream{Name: "open", Weight: 6, Keys: 3, Limit: ceilingLimit}
+	// withinStream has the default algorithm. At 1,000 checks per second, its keys are offered two thirds of their limit.
+	withinStream = load.Stream{
+		Name: "within", Weight: 6, Keys: 6,
+		Limit: oracle.Limit{Algorithm: oracle.SlidingWindow, Count: 300, Period: 20 * time.Second},
+	}
 	// The requests of pairStream meet the policy "wide" too, which denies none and mostly has another owner.
 	pairStream = load.Stream{Name: "pair", Weight: 300, Keys: 40, Limit: ceilingLimit}
 	// ledgerStream denies none and forgets none, so its counts show whether the hits of all sides were added up.
@@ -63,7 +69,7 @@ const wideOnly = "pair-wide"
 
 // base are the streams of a scenario that says nothing else, and streams are all there are.
 var (
-	base    = []load.Stream{hotStream, pageStream, searchStream, busyStream, balancedStream, strictStream}
+	base    = []load.Stream{hotStream, pageStream, searchStream, busyStream, balancedStream, strictStream, openStream, withinStream}
 	streams = append([]load.Stream{idleStream, pairStream, ledgerStream, eventualStream, windowStream}, base...)
 )
 
@@ -71,13 +77,13 @@ var (
 // ones that are offered three times theirs.
 func sparse() []load.Stream {
 	pages, balanced, strict := pageStream, balancedStream, strictStream
-	pages.Weight, balanced.Weight, strict.Weight = 88, 6, 6
-	return []load.Stream{pages, balanced, strict}
+	pages.Weight, balanced.Weight, strict.Weight = 82, 6, 6
+	return []load.Stream{pages, balanced, strict, withinStream}
 }
 
 // asked returns the streams that are asked for all the time.
 func (s *Scenario) asked() []load.Stream {
-	if most, bounded := s.Bounds[Degraded]; bounded && most == 0 && !s.HalfSpeed {
+	if most, bounded := s.Bounds[Degraded]; bounded && most == 0 && !s.SetsBack {
 		return append([]load.Stream{windowStream}, s.askedAtRandom()...)
 	}
 	return s.askedAtRandom()
@@ -121,8 +127,12 @@ func policies() string {
 		if s.Name == eventualStream.Name {
 			b.WriteString("    consistency: eventual\n")
 		}
-		if s.Name == strictStream.Name {
+		switch s.Name {
+		case openStream.Name, withinStream.Name: // they have the default mode
+		case strictStream.Name:
 			b.WriteString("    partition_mode: strict\n")
+		default:
+			b.WriteString("    partition_mode: balanced\n")
 		}
 	}
 	fmt.Fprintf(&b, "  - {name: wide, match: {path: [/%s, /%s]}, key: [user], limits: [{name: all, algorithm: sliding_log, rate: 10000/1h}]}\n",

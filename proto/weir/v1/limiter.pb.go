@@ -2201,8 +2201,8 @@ func (x *ReleaseRequest) GetPermits() [][]byte {
 // The result of a release.
 type ReleaseResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Permits that were held and are free now; the rest had expired or were
-	// released before.
+	// Permits that were held and are free now; the rest had expired, were
+	// released before, or will be freed when their owner responds.
 	Released      uint32 `protobuf:"varint,1,opt,name=released,proto3" json:"released,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

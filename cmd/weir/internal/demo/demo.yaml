@@ -15,6 +15,7 @@ policies:
   - name: login
     match: {path: /login}
     key: [user]
+    partition_mode: balanced
     limits:
       - {name: tries, algorithm: sliding_log, rate: 25/3s}
   - name: api

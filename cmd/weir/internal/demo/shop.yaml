@@ -8,6 +8,7 @@ policies:
   - name: login
     match: {path: /login}
     key: [client_ip]
+    partition_mode: balanced
     limits:
       - {name: tries, algorithm: sliding_log, rate: 20/1m}
   - name: search

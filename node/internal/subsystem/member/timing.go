@@ -21,7 +21,7 @@ func (m *Member) followClock(c follower) {
 		m.cfg.Log.Warn("the machine's clock was set forward: windows follow once most members agree, or if it stays so",
 			"by", by.Round(time.Millisecond), "after", clock.Confirmed, condition.Event)
 	} else if by < 0 {
-		m.cfg.Log.Warn("the machine's clock was set back: time passes at half speed until windows match the clock again",
+		m.cfg.Log.Warn("the machine's clock was set back: time passes 0.5 % more slowly until windows match the clock again",
 			"by", (-by).Round(time.Millisecond), condition.Event)
 	}
 }

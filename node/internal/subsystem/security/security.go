@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/weir-io/weir/internal/base/clock"
 	"github.com/weir-io/weir/internal/base/noverdict"
 	"github.com/weir-io/weir/internal/security/access"
 	"github.com/weir-io/weir/internal/security/audit"
@@ -113,7 +114,7 @@ func (s *Security) openTokens() (err error) {
 	cfg := s.cfg.JWT
 	if cfg.Enabled() {
 		cfg.RootCAs, cfg.Logger = s.RootCAs, s.cfg.Log
-		s.Tokens, err = usertoken.New(cfg, s.cfg.Clock.Now)
+		s.Tokens, err = usertoken.New(cfg, clock.Dates(s.cfg.Clock).Now)
 	}
 	return err
 }
@@ -126,11 +127,11 @@ func (s *Security) Attach(m *member.Member) error {
 	}
 	s.Recorder = &audit.Recorder{Store: m.Store, Access: s.accessLog}
 	guard := access.Config{
-		MetricsOpen: s.cfg.MetricsOpen, Record: s.accessLog.Record, Principals: m.Store.Principals, Now: s.cfg.Clock.Now,
+		MetricsOpen: s.cfg.MetricsOpen, Record: s.accessLog.Record, Principals: m.Store.Principals, Now: clock.Dates(s.cfg.Clock).Now,
 	}
 	if s.cfg.Auth {
 		logins := login.New(login.Config{
-			Principals: m.Store.Principals, Joined: m.Cluster.Ready, OIDC: s.cfg.OIDC, Clock: s.cfg.Clock, Logger: s.cfg.Log,
+			Principals: m.Store.Principals, Joined: m.Cluster.Ready, OIDC: s.cfg.OIDC, Clock: clock.Dates(s.cfg.Clock), Logger: s.cfg.Log,
 		})
 		guard.Authenticator, s.CodeFlow = logins, login.NewCodeFlow(logins)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/weir-io/weir/internal/base/clock"
 	"github.com/weir-io/weir/internal/file/pemfile"
 	"github.com/weir-io/weir/internal/security/certs"
 )
@@ -16,7 +17,7 @@ import (
 // id that it is opened with.
 func (s *Security) openCerts() (err error) {
 	c := s.cfg.TLS
-	c.Clock, c.Logger = s.cfg.Clock, s.cfg.Log
+	c.Clock, c.Logger = clock.Dates(s.cfg.Clock), s.cfg.Log
 	switch {
 	case c.Own.Cert != "":
 		s.Certs, err = certs.Open(c)

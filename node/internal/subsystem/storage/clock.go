@@ -12,7 +12,7 @@ import (
 	"github.com/weir-io/weir/node/internal/subsystem/member"
 )
 
-// maxClockError is how far a single node moves its time forward to meet its local copy. It covers a clock that was
+// maxClockError is how far a node moves its time forward to meet its local copy. It covers a clock that was
 // set in the wrong time zone. Beyond it, the copy is as likely to be wrong as the clock.
 const maxClockError = 24 * time.Hour
 
@@ -23,8 +23,8 @@ type clockCheck struct {
 	env    subsystem.Env
 }
 
-// Loaded implements localcopy.Node. A node without peers has only its copy to tell that its clock was set back
-// while it was off. Its time then goes on from the copy's, as after a step back while it runs.
+// Loaded implements localcopy.Node. After a stop of all nodes, only their copies tell that the clocks were set
+// back. A node's time then goes on from its copy's, as after a step back while it runs.
 func (c clockCheck) Loaded(copies []recovery.Copy) {
 	var written int64
 	for i := range copies {
@@ -33,7 +33,7 @@ func (c clockCheck) Loaded(copies []recovery.Copy) {
 	behind := time.Duration(written - c.env.Clock.Now())
 	system, settable := c.env.Clock.(*clock.System)
 	switch {
-	case behind > recovery.MaxAhead && behind <= maxClockError && settable && len(c.member.Cluster.Table().Members) <= 1:
+	case behind > recovery.MaxAhead && behind <= maxClockError && settable:
 		c.env.Log.Warn("the machine's clock is behind the local copy of counts: time goes on from the copy; check the time service",
 			"by", behind.Round(time.Second), condition.Event)
 		system.Advance(behind)

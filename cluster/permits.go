@@ -1,0 +1,171 @@
+package cluster
+
+// This file releases and renews permits, and repeats the releases that have reached no owner.
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/cluster/event"
+	"github.com/weir-io/weir/cluster/internal/route"
+	"github.com/weir-io/weir/cluster/internal/wire"
+	"github.com/weir-io/weir/internal/base/await"
+	"github.com/weir-io/weir/internal/base/broadcast"
+	"github.com/weir-io/weir/internal/limiter/charge"
+)
+
+const (
+	// maxPendingReleases is how many releases a node keeps for their owners. They take 3 MiB.
+	maxPendingReleases = 1 << 16
+	// retriedReleases is how many of them one round sends.
+	retriedReleases = 1024
+	// releaseRetryDelay is the pause after a round that has not delivered all of its releases.
+	releaseRetryDelay = 200 * time.Millisecond
+	// releaseRetryTimeout is the deadline of a round.
+	releaseRetryTimeout = time.Second
+)
+
+// A pendingRelease is a release that is sent again.
+type pendingRelease struct {
+	charge.Permit
+	due time.Duration // since the process began
+}
+
+// pendingReleases is a queue of the releases that the next owner may lack. It is safe for concurrent use.
+type pendingReleases struct {
+	waiting chan struct{} // gets a value while the queue has releases; room for one
+
+	mu    sync.Mutex
+	queue []pendingRelease // guarded by mu
+}
+
+// add queues releases. A full queue drops those at its front, whose permits then end by their ttl.
+func (q *pendingReleases) add(permits []charge.Permit, due time.Duration) {
+	if len(permits) == 0 {
+		return
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, p := range permits {
+		q.queue = append(q.queue, pendingRelease{p, due})
+	}
+	q.queue = q.queue[max(len(q.queue)-maxPendingReleases, 0):]
+	broadcast.Notify(q.waiting)
+}
+
+// take removes and returns the releases of the next round, which are due at now.
+func (q *pendingReleases) take(now time.Duration) (permits []charge.Permit) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.queue = slices.DeleteFunc(q.queue, func(r pendingRelease) bool {
+		if r.due > now || len(permits) == retriedReleases {
+			return false
+		}
+		permits = append(permits, r.Permit)
+		return true
+	})
+	if len(q.queue) == 0 {
+		q.queue = nil
+	} else {
+		broadcast.Notify(q.waiting)
+	}
+	return permits
+}
+
+// Release frees permits and returns how many are known to have been held. Those that were given on rights, and that no
+// owner knows yet, are freed at the member that gave them. A release that reaches no owner is no error, since the
+// node repeats it.
+func (n *Node) Release(ctx context.Context, permits []charge.Permit) (int, error) {
+	if len(n.Table().Members) == 0 {
+		return 0, charge.ErrStarting
+	}
+	released, _ := n.release(ctx, permits)
+	return released, nil
+}
+
+// release tries once to free permits, and queues the releases that reach no owner. all is false if there are such.
+func (n *Node) release(ctx context.Context, permits []charge.Permit) (released int, all bool) {
+	charges, receipts := make([]bucket.Charge, 0, len(permits)), make([]bucket.Receipt, 0, len(permits))
+	now := n.clock.Now()
+	for _, p := range permits {
+		c := bucket.Charge{Hash: p.Hash, Rule: releaseRule(p.Limit)}
+		if here := n.stores.Overlay.Release(now, &c, p.Receipt); here > 0 {
+			released += int(here)
+			continue
+		}
+		charges, receipts = append(charges, c), append(receipts, p.Receipt)
+	}
+	if len(charges) == 0 {
+		return released, true
+	}
+	r := batches.Get().(*route.Batch)
+	defer batches.Put(r)
+	n.carryOut(ctx, r, r.Each(&n.routing, n.moment(ctx), wire.Release, charges, receipts))
+	var left []charge.Permit
+	for i := range r.Undecided() {
+		left = append(left, route.PermitOf(&charges[i], receipts[i]))
+	}
+	n.releases.add(left, 0)
+	atOwners, _ := r.Released()
+	if atOwners > 0 && !n.awaitOwn(ctx, n.view.Load().AppendReleased(nil, charges)) {
+		n.repeatAfterLease(permits)
+	}
+	return released + int(atOwners), len(left) == 0
+}
+
+// repeatAfterLease queues releases that this node has applied as the owner, but that its replicas lack. It may be cut off
+// without knowing it yet. If it still has its lease when they are due, it is not.
+func (n *Node) repeatAfterLease(permits []charge.Permit) {
+	n.releases.add(permits, time.Since(n.began)+event.Defaults().Lease)
+}
+
+// retryReleases delivers the pending releases, until ctx ends.
+func (n *Node) retryReleases(ctx context.Context) {
+	for {
+		select {
+		case <-n.releases.waiting:
+		case <-ctx.Done():
+			return
+		}
+		if err := await.Sleep(ctx, releaseRetryDelay); err != nil {
+			return
+		}
+		n.deliverReleases(ctx)
+	}
+}
+
+// deliverReleases sends rounds of pending releases, until none is due or one of them reaches no owner.
+func (n *Node) deliverReleases(ctx context.Context) {
+	for {
+		permits := n.releases.take(time.Since(n.began))
+		if len(permits) == 0 {
+			return
+		}
+		round, cancel := context.WithTimeout(ctx, releaseRetryTimeout)
+		_, all := n.release(round, permits)
+		cancel()
+		if !all {
+			return
+		}
+	}
+}
+
+// Renew lets a permit last for another ttl, and returns for how long it is held now, 0 if it is not. It finds the permit
+// as [Node.Release] does.
+func (n *Node) Renew(ctx context.Context, p charge.Permit) (time.Duration, error) {
+	c := bucket.Charge{Hash: p.Hash, Rule: releaseRule(p.Limit), Intent: bucket.Renew}
+	if here := n.stores.Overlay.Release(n.clock.Now(), &c, p.Receipt); here > 0 {
+		return time.Duration(here) * time.Microsecond, nil
+	}
+	micros, err := n.forEach(ctx, wire.Release, []bucket.Charge{c}, []bucket.Receipt{p.Receipt})
+	return time.Duration(micros) * time.Microsecond, err
+}
+
+// releaseRule returns a limit that names a bucket and can be sent; its numbers are not
+// looked at.
+func releaseRule(own bucket.Hash) *bucket.Rule {
+	return &bucket.Rule{Limit: bucket.Limit{Algorithm: bucket.Concurrency, Count: 1, TTL: bucket.MinPeriod}, Hash: own}
+}
