@@ -29,6 +29,8 @@ type Charge struct {
 	CheckDigest uint32
 	// Eventual is set if the charge's policy has eventual consistency. Only the asked node reads it.
 	Eventual bool
+	// Estimated is set in the report of hits that the asked node has admitted by itself. Only that node reads it.
+	Estimated bool
 }
 
 // Bucket returns the name of the bucket that c charges.

@@ -37,7 +37,7 @@ func (n *Node) Decide(ctx context.Context, b *charge.Batch) {
 		return
 	}
 	asked := reading{mono: time.Since(n.began), now: n.clock.Now(), epoch: v.Table.Epoch}
-	if tenure != 0 && withheld == 0 { // a node without a lease may be cut off
+	if tenure != 0 && withheld == 0 && !n.estimates.isPaused(asked.mono) { // a node without a lease may be cut off
 		if rest = n.estimate(eventual.Moment{Now: asked.now, Members: int64(len(v.Table.Members))}, b, rest); len(rest) == 0 {
 			return
 		}
@@ -111,9 +111,15 @@ func (n *Node) carryOut(ctx context.Context, r *route.Batch, todo route.Todo) {
 func (n *Node) do(ctx context.Context, todo route.Todo, news <-chan struct{}) <-chan struct{} {
 	spans := n.traceCalls(ctx, todo.Calls)
 	for _, c := range todo.Calls {
-		if p := c.To.(*peer.Peer); todo.MayShed && p.Backlogged(&c.Call) && c.OnlyAsks() {
+		p := c.To.(*peer.Peer)
+		backlogged := todo.MayShed && p.Backlogged(&c.Call)
+		switch {
+		case backlogged && c.OnlyAsks():
 			c.End = route.Abandoned // it was never queued, so its items are refused for overload
-		} else {
+		case backlogged && c.OnlyReportsEstimates():
+			c.End = route.Abandoned // they are due again
+			n.pauseEstimates()
+		default:
 			p.Send(&c.Call)
 		}
 	}
@@ -161,9 +167,13 @@ func (n *Node) await(ctx context.Context, c *route.Call, awaited time.Duration) 
 		p.Abandon(&c.Call)
 	}
 	answered, missed := c.Score(&n.routing, ctx.Err() != nil)
+	if missed > 0 && p.Answering() && c.OnlyReportsEstimates() {
+		n.pauseEstimates()
+	}
 	// A peer that keeps answering has not failed. Its replica and the fail modes would give wrong verdicts.
-	c.Overloaded = n.routing.Overloaded.Delays(p) && p.Answering() && c.OnlyAsks()
-	if c.Overloaded {
+	delayed := n.routing.Overloaded.Delays(p) && p.Answering()
+	c.Overloaded = delayed && c.OnlyAsks()
+	if delayed {
 		missed = 0
 	}
 	if missed > 0 {

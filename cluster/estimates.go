@@ -20,12 +20,17 @@ const (
 	// reportTimeout is the deadline of a report, which leaves time for all its fallbacks. With reportDelay, it bounds the
 	// reports that are under way to one owner.
 	reportTimeout = 5 * time.Second
+	// backlogPause is for how long no check is estimated after owners could not keep up with the reports.
+	backlogPause = time.Second
 )
 
 // estimates is the state of the checks that a node has admitted by itself.
 type estimates struct {
 	table    eventual.Table
 	admitted atomic.Int64 // items, since the process began
+	// pausedUntil is the time since the process began until which all checks go to their owners. Their callers then wait
+	// or are refused, as under any overload. Estimated checks would go on adding reports that delay other domains.
+	pausedUntil atomic.Int64
 
 	isDue atomic.Bool   // hits wait for the next round of reports
 	due   chan struct{} // gets a value when isDue is set; room for one
@@ -39,6 +44,18 @@ func (e *estimates) markDue() {
 	if !e.isDue.Load() && !e.isDue.Swap(true) {
 		broadcast.Notify(e.due)
 	}
+}
+
+func (e *estimates) isPaused(now time.Duration) bool { return int64(now) < e.pausedUntil.Load() }
+
+// pauseEstimates records that an owner responds, but cannot keep up with this node's reports.
+func (n *Node) pauseEstimates() {
+	n.estimates.pausedUntil.Store(int64(time.Since(n.began) + backlogPause))
+}
+
+// overloaded reports whether the calls of this node's clients, or its reports, have to wait for their turn.
+func (n *Node) overloaded() bool {
+	return n.cfg.Overloaded() || n.estimates.isPaused(time.Since(n.began))
 }
 
 // estimate admits those items at some places of a batch that need not wait for their owners, and returns the other places.

@@ -145,7 +145,7 @@ func New(cfg Config) (*Node, error) {
 	n.estimates.due, n.estimates.last, n.estimates.done = make(chan struct{}, 1), make(chan struct{}), make(chan struct{})
 	n.releases.waiting = make(chan struct{}, 1)
 	n.stores.Overlay.OnDefer = cfg.AtRisk
-	n.routing = route.Config{Stores: n.stores, Hop: cfg.ForwardTimeout, Overloaded: overload(cfg.Overloaded), HoldsAnswers: true}
+	n.routing = route.Config{Stores: n.stores, Hop: cfg.ForwardTimeout, Overloaded: overload(n.overloaded), HoldsAnswers: true}
 	n.view.Store(&view{View: route.View{Table: &ring.Table{}, Self: ring.None, Named: ring.None}})
 	n.metrics = newMetrics(n)
 	n.keeper = newKeeper(keeperConfig{

@@ -114,5 +114,5 @@ func (s *shard) takeReport(at place) bucket.Charge {
 	e := s.entry(at)
 	key, hits := s.sets[at.set].names[at.slot].Xor(e.rule.Hash), e.unsent
 	e.unsent = 0
-	return bucket.Charge{Hash: key, Rule: e.rule, Hits: hits, Intent: bucket.Report}
+	return bucket.Charge{Hash: key, Rule: e.rule, Hits: hits, Intent: bucket.Report, Estimated: true}
 }

@@ -120,6 +120,11 @@ func (c *Call) OnlyAsks() bool {
 	return !slices.ContainsFunc(c.Charges, func(c bucket.Charge) bool { return c.Intent != bucket.Ask })
 }
 
+// OnlyReportsEstimates reports whether the call has only the hits of checks that the node has admitted by itself.
+func (c *Call) OnlyReportsEstimates() bool {
+	return !slices.ContainsFunc(c.Charges, func(c bucket.Charge) bool { return !c.Estimated })
+}
+
 // Extend moves Patience to the time at which the outbox expects the answers, and reports whether that is later.
 // The caller asks when Patience has come.
 func (c *Call) Extend(due time.Duration) bool {
