@@ -1,6 +1,8 @@
 package route
 
 import (
+	"cmp"
+	"fmt"
 	"path"
 	"regexp"
 	"slices"
@@ -186,14 +188,38 @@ const withoutGlob = "one route for each alternative, with * for any text within 
 // It accepts the segments of [ExpandParameters].
 func AdvisePath(path string) string {
 	t := translate(replaceNamed(path, variable))
+	if why := t.bothReadings(path, true); why != "" {
+		return why
+	}
 	return t.advice(path, `when: 'attr["path"].matches(`+quote(path)+")'")
+}
+
+// bothReadings returns the advice on a path such as "/files/*json", whose star may begin the name of a wildcard or a glob
+// for an ending. It returns "" for any other path. hasWhen is set if a condition can be added to the path.
+func (t translation) bothReadings(path string, hasWhen bool) string {
+	glob := ExpandParameters(path)
+	at := catchAll.FindStringIndex(glob)
+	if at == nil || t.notation == "" || len(t.globs) != 1 || !isPlain(strings.ReplaceAll(glob, "*", "")) {
+		return ""
+	}
+	before := glob[:at[0]+1]
+	ending := strings.TrimSuffix(glob[at[0]+2:at[1]], "/")
+	after := glob[at[0]+2+len(ending):]
+	spellings := quote(before+"**"+ending+after) + " for that ending at any depth"
+	if hasWhen {
+		expr := strings.NewReplacer(`\*\*`, ".*", `\*`, "[^/]*").Replace(regexp.QuoteMeta(glob))
+		spellings += fmt.Sprintf(`, or %s with when: 'attr["path"].matches(%q)' for that ending in one segment`,
+			quote(before+"*"+after), "^"+expr+"$")
+	}
+	return fmt.Sprintf("%s can mean any segments, as in Gin and Rails, or a segment that ends in %s: write %s for any segments, or %s",
+		quote(path), quote(ending), suggest([]string{""}, t.globs), spellings)
 }
 
 // AdviseExpanded is [AdvisePath] for a path that no condition can replace.
 // It also gives advice on empty segments and dot segments.
 func AdviseExpanded(text string) string {
 	t := translate(replaceNamed(text, variable))
-	if why := t.advice(text, withoutGlob); why != "" {
+	if why := cmp.Or(t.bothReadings(text, false), t.advice(text, withoutGlob)); why != "" {
 		return why
 	}
 	if clean := path.Clean(text); clean != text && clean+"/" != text {

@@ -58,9 +58,6 @@ func TestOtherNotations(t *testing.T) {
 		"/files/[...slug]":            `"/files/**"`,
 		"/files/[[...slug]]":          `"/files/**"`,
 		"/files/:path*":               `"/files/**"`,
-		"/files/*name":                `"/files/**"`,
-		"/users/{id}/*rest":           `"/users/*/**"`,
-		"/books/*section/:title":      `"/books/**/*"`,
 		"/users/{id}/.*":              `"/users/*/**"`,
 		"/users/[0-9]+":               `"/users/*"`,
 		"/years/[0-9]{4}":             `"/years/*"`,
@@ -74,6 +71,26 @@ func TestOtherNotations(t *testing.T) {
 			if !strings.HasSuffix(why, ": write "+want) {
 				t.Errorf("%s: got %q, want the advice %s", path, why, want)
 			}
+		}
+	}
+}
+
+func TestAStarBeforeANameHasTwoReadings(t *testing.T) {
+	for _, tt := range []struct{ path, anySegments, anyDepth, oneSegment, expr string }{
+		{"/match/*b", "/match/**", "/match/**b", "/match/*", `^/match/[^/]*b$`},
+		{"/v1.0/{id}/*rest", "/v1.0/*/**", "/v1.0/*/**rest", "/v1.0/*/*", `^/v1\\.0/[^/]*/[^/]*rest$`},
+		{"/books/*section/:title", "/books/**/*", "/books/**section/*", "/books/*/*", `^/books/[^/]*section/[^/]*$`},
+	} {
+		want := `: write "` + tt.anySegments + `" for any segments, or "` + tt.anyDepth + `" for that ending at any depth`
+		if got := AdviseExpanded(tt.path); !strings.HasSuffix(got, want) {
+			t.Errorf("AdviseExpanded(%q) = %s, want %s", tt.path, got, want)
+		}
+		want += `, or "` + tt.oneSegment + `" with when: 'attr["path"].matches("` + tt.expr + `")' for that ending in one segment`
+		if got := AdvisePath(tt.path); !strings.HasSuffix(got, want) {
+			t.Errorf("AdvisePath(%q) = %s, want %s", tt.path, got, want)
+		}
+		if got := AdvisePath(tt.anySegments) + AdvisePath(tt.anyDepth) + AdvisePath(tt.oneSegment); got != "" {
+			t.Errorf("%s: a suggestion is refused too: %s", tt.path, got)
 		}
 	}
 }
