@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/weir-io/weir/internal/attribute/envoyattr"
+	"github.com/weir-io/weir/internal/attribute/httpattr"
+	"github.com/weir-io/weir/internal/attribute/route"
 	"github.com/weir-io/weir/internal/base/bounds"
 	"github.com/weir-io/weir/internal/policy/document"
 )
@@ -304,8 +306,17 @@ func (w *writer) value(s *selection, d *descriptor, attribute string) bool {
 	default:
 		text = quoted(v)
 	}
+	if attribute == httpattr.NamePath && hasParameters(d.value) { // in match, they stand for any segment
+		expr := "(?s)^" + strings.ReplaceAll(regexp.QuoteMeta(d.value), `\*`, ".*") + "$"
+		s.when = append(s.when, strings.ReplaceAll(fmt.Sprintf("attr[%q].matches(%q)", attribute, expr), "'", "''"))
+	}
 	s.match = append(s.match, quoted(attribute)+": "+text)
 	return true
+}
+
+// hasParameters reports whether match reads a path as one with a segment {name} or :name.
+func hasParameters(path string) bool {
+	return strings.IndexAny(path, "/*") == 0 && route.ExpandParameters(path) != path
 }
 
 func isNetwork(s string) bool {

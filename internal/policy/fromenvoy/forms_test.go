@@ -197,3 +197,19 @@ descriptors:
 		t.Errorf("got  %s\nwant %s", strings.Join(got, ", "), want)
 	}
 }
+
+// The service compares a value byte for byte, although match reads {id} and :id in a path as any segment.
+func TestParametersOfAPathAreLiteral(t *testing.T) {
+	text := "domain: d\ndescriptors:\n"
+	for i, value := range []string{"/u/{id}", "/u/:name", "/it's/{id}/*"} {
+		text += fmt.Sprintf("- {key: path, value: %q, rate_limit: {unit: second, requests_per_unit: %d}}\n", value, i+1)
+	}
+	s, _ := compiled(t, text)
+	for value, want := range map[string]string{
+		"/u/{id}": "1 1s", "/u/:name": "2 1s", "/it's/{id}/a/b": "3 1s", "/u/7": "none", "/it's/7/a": "none",
+	} {
+		if got, _ := ask(s, "d", entries("path", value)); got != want {
+			t.Errorf("%s: got %s, want %s", value, got, want)
+		}
+	}
+}
