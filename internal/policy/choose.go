@@ -41,6 +41,7 @@ type choiceScratch struct {
 	spelled canon.Buffer
 	path    strippedPath
 	folded  foldedPaths
+	usual   usualCase
 	memo    [2]memo // own domain, "*"
 
 	named byName
@@ -129,6 +130,9 @@ func (d *domainPolicies) choose(c *Choice, m *memo) {
 	if sc.path.value != "" {
 		x.matchStrippedPath(sc)
 	}
+	if sc.usual.differs() {
+		x.matchUsualCase(sc)
+	}
 	switch {
 	case len(sc.loose) > 0, sc.path.value != "" && x.folded >= 0:
 		d.decideLoosely(c)
@@ -206,6 +210,7 @@ func (sc *choiceScratch) load(x *index, m *memo) {
 	if x.folded >= 0 {
 		x.foldPath(sc)
 	}
+	x.findUsualCase(sc)
 }
 
 // set takes in an attribute's value. An empty one counts as not there.

@@ -196,6 +196,15 @@ func (e *entry) routeMisfit(sc *choiceScratch) string {
 
 // misfit says why an entry does not match as written, "" if it does.
 func (d *domainPolicies) misfit(e *entry, sc *choiceScratch) string {
+	why := d.misfitAsSent(e, sc)
+	if why != "" && sc.usual.differs() {
+		d.withUsualCase(sc, func() { why = d.misfitAsSent(e, sc) })
+	}
+	return why
+}
+
+// misfitAsSent is misfit for one letter case of the method and the host.
+func (d *domainPolicies) misfitAsSent(e *entry, sc *choiceScratch) string {
 	if why := e.routeMisfit(sc); why != "" {
 		return why
 	}

@@ -52,6 +52,8 @@ type index struct {
 	numbers map[string]int32 // the same, if they are many
 	derived []int32          // numbers of the attributes that a request cannot set
 	path    int32            // number of the attribute path, -1 if no policy names it
+	method  int32            // the same for method
+	host    int32            // the same for host
 	folded  int32            // number of foldedPath, -1 if no policy has routes
 	entries []entry          // those with mode off last, found by nothing
 	place   []int32          // of a document's policies among entries: that of the best-ranked route
@@ -97,6 +99,7 @@ func newIndex(d *document.Document, keys hashKeys) *index {
 		x.numbers = nil
 	}
 	x.path, x.folded = x.find(httpattr.NamePath), x.find(foldedPath)
+	x.method, x.host = x.find(httpattr.NameMethod), x.find(httpattr.NameHost)
 	x.sort(len(d.Policies))
 	x.file()
 	return x

@@ -102,7 +102,12 @@ func (x *index) fitsWithPath(e *entry, sc *choiceScratch, path string) bool {
 	if e.route != nil {
 		whole.sure = 0 // the route is compared in place of its condition on the folded path
 	}
-	fits := whole.fits(sc) && (e.route == nil || e.route.matches(sc))
+	var fits bool
+	compare := func() { fits = whole.fits(sc) && (e.route == nil || e.route.matches(sc)) }
+	compare()
+	if !fits && sc.usual.differs() {
+		x.withUsualCase(sc, compare)
+	}
 	sc.values[x.path], sc.failed = sent, failed
 	return fits
 }

@@ -134,11 +134,33 @@ func TestParametersAndLetterCase(t *testing.T) {
 	}
 }
 
+func TestRequestsInAnotherLetterCase(t *testing.T) {
+	wantChoices(t, []string{
+		"name: write, match: {method: [POST, 'PU*', PURGE]}",
+		"name: rpc, match: {method: 'get*'}",
+		`name: remove, when: 'attr["method"] == "DELETE"'`,
+		"name: edit, group: g, routes: [PATCH /a/**]",
+		"name: free, group: g, routes: [PATCH /a/free], key: [], limits: unlimited",
+	}, map[string]string{
+		"post /": "write", "Put /": "write", "purge /": "write", "posts /": "",
+		"get /": "rpc", "GET /": "",
+		"delete /":   "remove",
+		"patch /a/b": "edit", "patch /a;v=1/b": "edit",
+	})
+	s := compile(t, doc("shop", "name: a, match: {method: POST, host: '*.shop.example', path: /a}"))
+	request := []policy.Attribute{{Key: "method", Value: "post"}, {Key: "host", Value: "WWW.Shop.example"}, {Key: "path", Value: "/a;v=1"}}
+	var c policy.Choice
+	allocations := testing.AllocsPerRun(10, func() { s.Choose(policy.Facts{}, "shop", request, &c) })
+	if show(&c) != "a" || allocations > 0 {
+		t.Errorf("%v: chose %q with %v allocations, want a with none", request, show(&c), allocations)
+	}
+}
+
 func TestTheUsualSpellingWinsAStoredTie(t *testing.T) {
 	s := stored(t, doc("shop",
 		"name: a, group: g, routes: ['/u/{id}']", "name: b, group: g, routes: ['/u/*']",
 		"name: c, group: h, match: {method: post}", "name: d, group: h, match: {method: POST}"))
-	for line, want := range map[string]string{"GET /u/7": "b", "POST /": "d", "post /": "c"} {
+	for line, want := range map[string]string{"GET /u/7": "b", "POST /": "d", "post /": "d"} {
 		var c policy.Choice
 		if s.Choose(policy.Facts{}, "shop", requestOf(line), &c); show(&c) != want {
 			t.Errorf("%s: chose %q, want %q", line, show(&c), want)

@@ -1,6 +1,7 @@
 package document
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -52,18 +53,24 @@ func usualCase(attribute, text string) string {
 		return strings.ToLower(text)
 	case attribute == httpattr.NameMethod && strings.Contains(text, "*"):
 		return methodGlob(text)
-	case attribute == httpattr.NameMethod && isExtensionMethod(text):
-		return strings.ToUpper(text)
 	case attribute == httpattr.NameMethod:
-		return method(text)
+		return cmp.Or(UsualMethod(text), text)
 	}
 	return text
 }
 
-// isExtensionMethod reports whether a text is a common method of caches or WebDAV, in any letter case. Words such as
-// "search" and "copy" are left out, since RPC services have methods of those names.
-func isExtensionMethod(text string) bool {
-	return slices.Contains([]string{"PURGE", "PROPFIND", "PROPPATCH", "MKCOL"}, strings.ToUpper(text))
+// knownMethods are those of HTTP, and common ones of caches and WebDAV. Words such as "search" and "copy" are left out,
+// since RPC services have methods of those names.
+var knownMethods = slices.Concat(methods, []string{"PURGE", "PROPFIND", "PROPPATCH", "MKCOL"})
+
+// UsualMethod returns an HTTP method in capitals, and "" for any other text. It does not allocate.
+func UsualMethod(text string) string {
+	for _, known := range knownMethods {
+		if len(text) == len(known) && strings.EqualFold(text, known) {
+			return known
+		}
+	}
+	return ""
 }
 
 // withUsualCase adds the [usualCase] of its patterns to a set. The written ones stay, since a caller may send those.
