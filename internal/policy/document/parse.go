@@ -89,11 +89,16 @@ func parseAs(file string, text []byte, firstLine int, change bool) (*Document, P
 	r := newReader(file)
 	r.change = change
 	d, problems := r.document(text, firstLine)
-	if len(problems) == 0 || r.Ambiguous() == nil {
+	if len(problems) == 0 || (change && r.Ambiguous() == nil) {
 		return d, problems
 	}
+	warning := r.Ambiguous()
+	if warning == nil {
+		warning = new(problems[0])
+		warning.Message += "; the text is read as v0.10.0 did, and nodes refuse a change that has this"
+	}
 	again := newReader(file)
-	again.Legacy, again.warnings, again.change = true, Problems{*r.Ambiguous()}, change
+	again.Legacy, again.warnings, again.change = true, Problems{*warning}, change
 	if cut, others := again.document(text, firstLine); len(others) == 0 {
 		return cut, nil
 	}

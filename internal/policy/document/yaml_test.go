@@ -77,8 +77,24 @@ func TestStoredFormsKeepTheirMeaning(t *testing.T) {
 		{"response:\n    body: |\n         \n      {a:[b]} 'c'#d", `response: {body: "\n{a:[b]} 'c'#d\n"}`},
 		{"match: {a: - b, c: %d}", `match: {a: [b], c: "%d"}`},
 		{"group: a\tb", `group: ab`},
+		{"match:\n    a: >--\n      b\n    c: |0\n    d: >-\n      e", `match: {a: ">-- b", c: "|0", d: e}`},
+		{`match: {a: "\x4g \u00e9"}`, `match: {a: "w é"}`},
+		{"match: {\n a: b}", `match: {a: b}`},
+		{"match:\n    a: [b,?\n      c]", `match: {a: [b, "? c"]}`},
 	} {
 		checkSameMeaning(t, withFields(tt.lines), withFields(tt.plain))
+	}
+}
+
+func TestOnlyStoredDocumentsMayBeMalformed(t *testing.T) {
+	for _, lines := range []string{"match:\n    a: >--\n      b", `response: {body: "C:\users"}`} {
+		text := []byte(withFields(lines))
+		if _, err := document.ParseChange("a.yaml", text); !errtest.Contains(err, "not valid YAML") {
+			t.Errorf("%q as a change: got %v, want a syntax error", lines, err)
+		}
+		if d, err := document.Parse("a.yaml", text); err != nil || len(d.Warnings) == 0 {
+			t.Errorf("%q as a stored document: got the error %v, want a warning", lines, err)
+		}
 	}
 }
 

@@ -24,7 +24,8 @@ type Loader struct {
 	UniqueNames bool // a mapping with a name twice is refused
 
 	// Legacy selects the second reading of a text, which is not YAML: a colon ends a name in braces even if no blank
-	// follows, as in {method:GET}, and a value without quotes loses its tabs. Stored documents rely on it.
+	// follows, as in {method:GET}, and a value without quotes loses its tabs. A malformed header of block text, such as >--,
+	// begins a value, and an escape by number may have any digits. Stored documents rely on it.
 	Legacy bool
 	// Ambiguous is the warning for the first text that Legacy would read in another way; nil if there is none.
 	Ambiguous *Problem

@@ -7,7 +7,7 @@ import (
 
 // special holds the characters that stored documents have inside values in places where the library takes them for
 // syntax. While the library parses, each is replaced by one of Unicode's noncharacters, from firstMask on.
-var special = []rune(":,-]}%?\u0085\u2028\u2029\ufffe\uffff")
+var special = []rune(":,-]}%?|>\u0085\u2028\u2029\ufffe\uffff")
 
 const firstMask = '\ufdd0'
 

@@ -76,12 +76,21 @@ func scan(text string, legacy bool) *scanner {
 		default:
 			if s.first < 0 {
 				s.first = s.at - s.lineStart
+				s.indentInBrackets()
 			}
 			s.last = s.token(c)
 			s.lastLine = s.lineStart
 		}
 	}
 	return s
+}
+
+// indentInBrackets indents a line inside brackets that begins to the left of their name.
+func (s *scanner) indentInBrackets() {
+	const most = 64 // spaces, which bounds the growth of the text
+	if lacking := s.parent - s.first; len(s.brackets) > 0 && lacking > 0 {
+		s.edit(s.at, 0, strings.Repeat(" ", min(lacking, most)))
+	}
 }
 
 func (s *scanner) edit(at, n int, with string) { s.edits = append(s.edits, edit{at, n, with}) }
@@ -193,7 +202,7 @@ func (s *scanner) token(c byte) byte {
 		if utf8.RuneCountInString(name) < len(name) { // the library takes only ASCII
 			s.edit(start+1, len(name), hex.EncodeToString([]byte(name)))
 		}
-	case (c == '|' || c == '>') && !flow:
+	case (c == '|' || c == '>') && !flow && (!s.legacy || s.beginsBlock(start)):
 		s.blockText(start)
 	case c == '"' || c == '\'':
 		s.quoted(start)
@@ -224,6 +233,14 @@ func (s *scanner) colon(at int) {
 			s.noteNewer(at, "put a space after the colon")
 		}
 	}
+}
+
+// blockHeader matches the indicators that begin block text.
+var blockHeader = regexp.MustCompile(`^[|>]([+-]?[1-9]?|[1-9][+-])$`)
+
+// beginsBlock reports whether the | or > at an offset began block text in v0.10.0. Otherwise it began a value without quotes.
+func (s *scanner) beginsBlock(at int) bool {
+	return blockHeader.MatchString(s.text[at:s.until(at, " \t\n")])
 }
 
 // blockText moves past the header and the lines of block text.
@@ -264,6 +281,8 @@ func (s *scanner) quoted(start int) {
 			var decoded string
 			if escapes != "" && json.Unmarshal([]byte(`"`+escapes+`"`), &decoded) == nil {
 				s.edit(s.at, len(escapes), decoded)
+			} else if s.legacy {
+				escapes = s.numericEscape()
 			}
 			s.at += max(1, len(escapes)-1)
 		}
@@ -272,10 +291,35 @@ func (s *scanner) quoted(start int) {
 	s.noteWrapped(start, false)
 }
 
+// numericEscapes matches an escape by number, whatever its digits are.
+var numericEscapes = regexp.MustCompile(`^(?s)\\(x.{2}|u.{4}|U.{8})`)
+
+// numericEscape returns the escape by number at the current offset, or "". v0.10.0 took any character for a digit, as in
+// "C:\users", so the escape is replaced by the character that it computed.
+func (s *scanner) numericEscape() string {
+	escape := numericEscapes.FindString(s.text[s.at:])
+	if escape == "" {
+		return ""
+	}
+	var sum rune
+	for _, c := range escape[2:] {
+		digit := c - '0'
+		if i := strings.IndexRune("abcdefABCDEF", c); i >= 0 {
+			digit = rune(10 + i%6)
+		}
+		sum = sum<<4 + digit
+	}
+	if !utf8.ValidRune(sum) {
+		sum = utf8.RuneError
+	}
+	s.edit(s.at, len(escape), fmt.Sprintf(`\U%08x`, sum))
+	return escape
+}
+
 // plain moves past a name or value without quotes.
 func (s *scanner) plain(start int) {
 	flow, wrapped, joined := len(s.brackets) > 0, false, false
-	if s.is(start, ",}%?:") || (flow && s.is(start, "-") && s.is(start+1, ",]}")) {
+	if s.is(start, ",}%?:") || (s.legacy && s.is(start, "|>")) || (flow && s.is(start, "-") && s.is(start+1, ",]}")) {
 		s.mask(start)
 	}
 	end := s.at // behind the last byte that is not blank
