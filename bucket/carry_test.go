@@ -83,3 +83,20 @@ func TestCarryKeepsTimes(t *testing.T) {
 		}
 	}
 }
+
+// Of 100, a key has used 30 and reserved 50. After an edit to 20, the cancel frees only what the estimate still counts.
+func TestRefundAfterAProportionalEdit(t *testing.T) {
+	for _, a := range []bucket.Algorithm{bucket.FixedWindow, bucket.SlidingWindow, bucket.SlidingLog} {
+		for how, want := range map[bucket.Carry]int64{bucket.Proportional: 14, bucket.Additive: 0} {
+			s, before, after := newStore(), rule(1, hundred(a), 1, bucket.FailLocal), rule(1, sized(hundred(a), 20), 2, bucket.FailLocal)
+			after.Carry = how
+			take(s, at, key(1), before, 30)
+			reserved := take(s, at, key(1), before, 50)
+			take(s, at, key(1), after, 0)
+			s.Refund(at, &bucket.Charge{Hash: key(1), Rule: before, Hits: 50}, reserved.Receipt)
+			if got := take(s, at, key(1), after, 0).Remaining; got != want {
+				t.Errorf("%v, carry %d: %d remain, want %d", a, how, got, want)
+			}
+		}
+	}
+}

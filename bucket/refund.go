@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"github.com/weir-io/weir/bucket/internal/rules"
 	"github.com/weir-io/weir/bucket/internal/slots"
 	"github.com/weir-io/weir/bucket/internal/takes"
 	"github.com/weir-io/weir/bucket/limit"
@@ -73,6 +74,10 @@ func (p *partition) refund(now int64, name Hash, c *Charge, by *Limit, receipt R
 	if p.returnsTurn(now, name, c) {
 		return p.returnTurn(now, c, by, receipt)
 	}
+	hits := c.Hits
+	if _, held := p.Get(name); held != nil && by != nil {
+		hits = rules.ShrunkHits(c.Rule, held, by.Most(), hits)
+	}
 	p.changeHits(name, now, func(sl *slots.Slot, l *Limit, at int64) bool {
 		valid := l.Algorithm == Concurrency || stampedBy(receipt, sl.Gen)
 		if c.Extra != nil && c.Extra.Unused && l.Drains() {
@@ -83,11 +88,11 @@ func (p *partition) refund(now int64, name Hash, c *Charge, by *Limit, receipt R
 			receipt = Receipt(sl.State.Window().Start)
 		}
 		if valid && c.Extra != nil && l.NamesWindow(receipt, c.Extra.Issued) {
-			n := min(stillCounted(l, c.Hits, c.Extra.Issued, at), p.Hits(sl, at))
+			n := min(stillCounted(l, hits, c.Extra.Issued, at), p.Hits(sl, at))
 			l.GiveBackFrom(&sl.State, &limit.Place{Heap: p.Heap()}, at, c.Extra.Issued, n)
 			back = n > 0
 		} else {
-			back = valid && l.Refund(by, &sl.State, &p.Heap().Arena, at, sl.Last, c.Hits, receipt)
+			back = valid && l.Refund(by, &sl.State, &p.Heap().Arena, at, sl.Last, hits, receipt)
 		}
 		if back && c.once() && l.Block > 0 {
 			sl.Until = min(sl.Until, at)

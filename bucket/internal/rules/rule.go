@@ -185,6 +185,19 @@ func (r *Rule) Reserve() Hash {
 	return Hash{r.Hash.Hi, lo}
 }
 
+// ShrunkHits returns how many of some hits a bucket still counts, if they were taken under one rule with a maximum of most,
+// and a proportional edit has lowered it since. A raised limit leaves the number as it is: a rule tells only of its last
+// edit, so the hits may not have grown with all of the rise.
+func ShrunkHits(taken, held *Rule, most, hits int64) int64 {
+	now := held.Limit.Most()
+	if held.Version <= taken.Version || held.carryFrom(taken) != limit.Proportional || now <= 0 || now >= most || hits <= 0 {
+		return hits
+	}
+	hi, lo := bits.Mul64(uint64(hits), uint64(now))
+	shrunk, _ := bits.Div64(hi, lo, uint64(most))
+	return int64(shrunk)
+}
+
 // KeepsHits reports whether a bucket keeps the number of its hits when it changes from one rule to another.
 func KeepsHits(from, to *Rule) bool {
 	scaled := to.Limit.Count != from.Limit.Count && (to.carryFrom(from) == limit.Proportional || to.rescales(from))
