@@ -34,7 +34,7 @@ func testAllRegions(t *testing.T) {
 	a, b := watched(t, 1).Nodes[0].Addresses().GRPC, watched(t, 1).Nodes[0].Addresses().GRPC
 	all, broken := inRegions(t, a, b), inRegions(t, startFake(t).addr, a)
 	for _, text := range []string{meteredShop, strings.Replace(meteredShop, "false", "true", 1)} {
-		all("policy apply - --yes", text).want(t, exitOK, "r0: applied", "r1: applied")
+		all("policy apply - --yes --force", text).want(t, exitOK, "r0: applied", "r1: applied")
 		weir(t, "check", "shop", "user=acme", "--hits=2", "--addr", a).want(t, exitOK, "97")
 		weir(t, "check", "shop", "user=acme", "--hits=5", "--addr", b).want(t, exitOK, "94")
 	}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -41,6 +42,15 @@ func testAnEditKeepsWhatWasUsed(t *testing.T) {
 
 	apply("name: gold", renamed, "--usage", "reset").want(t, exitOK)
 	at("check", "api", "client=acme").want(t, exitOK, "999")
+
+	// Another key refills the quota. The rollback of a forced edit brings back the old counts.
+	byTeam := file(t, "api.yaml", strings.Replace(planOf("name: gold", renamed), "[client]", "[client, team]", 1))
+	at("policy", "apply", "--yes", byTeam).want(t, exitError, "gold/1 (1000/month): its key is [client, team] now")
+	at("policy", "apply", "--yes", "--force", byTeam).want(t, exitOK)
+	at("policy", "rollback", "api", "--yes", "--reason=undo").want(t, exitOK)
+	apply("name: silver", renamed, "--force").want(t, exitOK)
+	at("policy", "rollback", "api", "--yes", "--reason=undo").want(t, exitOK)
+	at("check", "api", "client=acme").want(t, exitOK, "998")
 }
 
 func TestAFollowedFileRefillsAQuotaOnlyByName(t *testing.T) {

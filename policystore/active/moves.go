@@ -8,6 +8,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/policy"
 	"github.com/weir-io/weir/internal/policy/document"
+	"github.com/weir-io/weir/policystore/history"
 	"github.com/weir-io/weir/policystore/state"
 )
 
@@ -37,6 +38,7 @@ func (d *draft) movedLimits(was *Set, st *state.State, change *state.Change) (li
 		if len(moves) == 0 {
 			continue
 		}
+		undoes := undoesLastChange(st, change, old, doc)
 		numbers, grants := clientsWithOwnNumbers(st, doc.Domain), grantsIn(st, doc.Domain, time.Unix(0, change.Time))
 		for _, m := range moves {
 			own, granted := numbers[m.Policy.Name+"/"+m.Limit.Name], grants[m.Policy.ID+"/"+m.Limit.Name].clients
@@ -45,8 +47,14 @@ func (d *draft) movedLimits(was *Set, st *state.State, change *state.Change) (li
 			if state.ByFiles(change.Actor) { // they have no flags, and a refusal would hold back a whole deployment
 				losesCounts = m.IsQuota() && (m.Crosses || !m.Named)
 			}
+			if undoes && !m.Crosses { // the limit gets back the counts that it had
+				losesCounts = false
+			}
 			if m.KeepsCounts {
 				clients, losesCounts = own, false
+			}
+			if m.KeepsName {
+				clients = 0
 			}
 			if !losesCounts && clients == 0 {
 				continue
@@ -62,6 +70,15 @@ func (d *draft) movedLimits(was *Set, st *state.State, change *state.Change) (li
 		}
 	}
 	return lines
+}
+
+// undoesLastChange reports whether a rollback, or a followed file, brings back the document that old has replaced.
+func undoesLastChange(st *state.State, change *state.Change, old, doc *document.Document) bool {
+	if old.Version <= 1 || (change.RollbackTo == 0 && !state.ByFiles(change.Actor)) {
+		return false
+	}
+	earlier, err := history.At(st, doc.Domain, old.Version-1)
+	return err == nil && earlier.Text == string(doc.Text)
 }
 
 // clientsWithOwnNumbers counts the clients of a domain that have numbers or overrides for a limit, by POLICY/LIMIT.

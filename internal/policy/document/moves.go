@@ -10,8 +10,8 @@ import (
 	"github.com/weir-io/weir/bucket"
 )
 
-// A Move is an edit that keeps a limit, but gives it another name or its policy another id. Counts and clients' own numbers
-// stay with the old name.
+// A Move is an edit that keeps a limit, but gives it another name, or its policy another id or key. Counts and clients' own
+// numbers stay with the old name.
 type Move struct {
 	Policy *Policy // before the edit
 	Limit  *Limit
@@ -19,6 +19,8 @@ type Move struct {
 	Crosses bool
 	// KeepsCounts is set if only the name of the policy changes. Clients' own numbers name a policy by that or by its id.
 	KeepsCounts bool
+	// KeepsName is set if only the key or global changes, so that clients keep their own numbers.
+	KeepsName bool
 	// Named is set if the user has written or removed the name or the id that differs.
 	Named bool
 	// Effect says what happens to the limit, and Remedy what keeps its counts.
@@ -34,19 +36,48 @@ func (m *Move) IsQuota() bool {
 // Moves returns the limits that have moved between two documents of a domain. It leaves out prepaid balances.
 func Moves(old, doc *Document) (moves []Move) {
 	before, after := byID(old), byID(doc)
-	successors := successorsOf(old, doc, before, after)
+	successors, added := successorsOf(old, doc, before, after), addedLimits(doc, before)
 	for i := range old.Policies {
 		o := &old.Policies[i]
 		if o.Mode == Off {
 			continue
 		}
-		if p := successors[o]; p != nil && (o.Mode == Enforce || o.Meter != nil) {
+		if p := successors[o]; p != nil && o.needsCounts() {
 			moves = append(moves, movesToAnotherID(o, p)...)
 		} else if p := cmp.Or(after[o.ID][o.Name], onlyOne(after[o.ID], before[o.ID])); p != nil {
-			moves = append(moves, movesWithin(o, p)...)
+			places := pairLimits(o, p)
+			moves = append(moves, movesWithin(o, p, places)...)
+			if o.needsCounts() {
+				moves = append(append(moves, movesToAnotherKey(o, p, places)...), movesToAddedPolicies(o, p, places, added)...)
+			}
 		}
 	}
 	return slices.DeleteFunc(moves, func(m Move) bool { return m.Limit.Numbers.IsBalance() })
+}
+
+// needsCounts reports whether a verdict or a bill depends on the counts of a policy.
+func (p *Policy) needsCounts() bool { return p.Mode == Enforce || p.Meter != nil }
+
+// A likeness is what a limit counts: the key of its policy, its unit and its period.
+type likeness struct {
+	key, unit string
+	period    time.Duration
+}
+
+// addedLimits returns a policy with a new id for each likeness that such policies have.
+func addedLimits(doc *Document, before map[string]map[string]*Policy) map[likeness]*Policy {
+	added := map[likeness]*Policy{}
+	for i := range doc.Policies {
+		p := &doc.Policies[i]
+		for j := 0; j < len(p.Limits) && before[p.ID] == nil; j++ {
+			added[likenessOf(p, &p.Limits[j])] = p
+		}
+	}
+	return added
+}
+
+func likenessOf(p *Policy, l *Limit) likeness {
+	return likeness{keyText(p.Key), l.Cost.Attribute, periodOf(&l.Numbers)}
 }
 
 // successorsOf returns for each policy whose id is gone the policy with a new id and the same key that resembles it most.
@@ -162,9 +193,9 @@ func byPosition(p *Policy, name string) bool {
 	return err == nil && place >= 1 && place <= len(p.Limits) && p.Limits[place-1].Name == name
 }
 
-// movesWithin returns the moves of a policy that keeps its id.
-func movesWithin(o, p *Policy) (moves []Move) {
-	for i, j := range pairLimits(o, p) {
+// movesWithin returns the moves of a policy that keeps its id. places is the result of pairLimits.
+func movesWithin(o, p *Policy, places []int) (moves []Move) {
+	for i, j := range places {
 		was := &o.Limits[i]
 		if j >= 0 && p.Limits[j].Name == was.Name && p.Name != o.Name && p.ID != o.Name {
 			moves = append(moves, Move{
@@ -177,14 +208,17 @@ func movesWithin(o, p *Policy) (moves []Move) {
 		}
 		name := p.Limits[j].Name
 		leaves, takes := limitNamed(p.Limits, was.Name), limitNamed(o.Limits, name)
+		crosses := func(other *Limit, name string) bool {
+			return other != nil && (byPosition(p, name) || !countsAlike(was, other))
+		}
 		m := Move{
 			Policy: o, Limit: was, Named: !byPosition(o, was.Name) || !byPosition(p, name),
-			Crosses: (leaves != nil && byPosition(p, was.Name)) || (takes != nil && byPosition(p, name)),
+			Crosses: crosses(leaves, was.Name) || crosses(takes, name),
 			Effect:  fmt.Sprintf("it is named %q now, so it starts again", name),
 			Remedy:  fmt.Sprintf("to keep its counts, write name: %q on it", was.Name),
 		}
 		if leaves != nil && !m.Crosses {
-			continue // the user has given the old name to other numbers
+			continue // the old name has other numbers for the same period, and keeps its counts
 		}
 		if takes != nil {
 			m.Effect = fmt.Sprintf("it is named %q now, so it would get the counts of %s", name, takes.describe())
@@ -194,6 +228,41 @@ func movesWithin(o, p *Policy) (moves []Move) {
 			m.Remedy += ", and give the other limits names of their own"
 		}
 		moves = append(moves, m)
+	}
+	return moves
+}
+
+// movesToAnotherKey returns the moves of the limits that keep their names in a policy whose key or global changes.
+func movesToAnotherKey(o, p *Policy, places []int) (moves []Move) {
+	m := Move{Policy: o, KeepsName: true}
+	switch was, is := keyText(o.Key), keyText(p.Key); {
+	case was != is:
+		m.Effect, m.Remedy = fmt.Sprintf("its key is %s now, so it starts again", is), "to keep its counts, write key: "+was
+	case o.Global != p.Global:
+		m.Effect, m.Remedy = "global changes, so it starts again", fmt.Sprintf("to keep its counts, write global: %t", o.Global)
+	default:
+		return nil
+	}
+	for i, j := range places {
+		if j >= 0 && p.Limits[j].Name == o.Limits[i].Name {
+			m.Limit = &o.Limits[i]
+			moves = append(moves, m)
+		}
+	}
+	return moves
+}
+
+// movesToAddedPolicies returns the moves of the limits that leave a policy, which keeps its id, for one of added.
+func movesToAddedPolicies(o, p *Policy, places []int, added map[likeness]*Policy) (moves []Move) {
+	for i, j := range places {
+		was := &o.Limits[i]
+		if to := added[likenessOf(o, was)]; j < 0 && to != nil {
+			moves = append(moves, Move{
+				Policy: o, Limit: was, Named: to.ID != to.Name,
+				Effect: fmt.Sprintf("it is in the policy %s now, so it starts again", to.Name),
+				Remedy: fmt.Sprintf("to keep its counts, leave it in the policy %s with name: %q", p.Name, was.Name),
+			})
+		}
 	}
 	return moves
 }

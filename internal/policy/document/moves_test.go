@@ -17,7 +17,26 @@ func TestMoves(t *testing.T) {
 		{"the last limit goes", plan("{rate: 20/s}, {rate: 20/day}"), plan("{rate: 20/s}"), ""},
 		{"the remedy", plan("{rate: 20/day}"), plan(`{name: pace, rate: 20/s}, {name: "1", rate: 20/day}`), ""},
 		{"named limits swap places", plan("{name: a, rate: 1/s}, {name: b, rate: 9/day}"), plan("{name: b, rate: 9/day}, {name: a, rate: 1/s}"), ""},
-		{"named limits swap numbers", plan("{name: a, rate: 1/s}, {name: b, rate: 9/day}"), plan("{name: a, rate: 9/day}, {name: b, rate: 1/s}"), ""},
+		{"named limits are doubled", plan("{name: a, rate: 1/day}, {name: b, rate: 2/day}"), plan("{name: a, rate: 2/day}, {name: b, rate: 4/day}"), ""},
+		{"a second policy is added", plan("{rate: 20/day}"), plan("{rate: 20/day}") + ", {name: gold, key: [user], limits: [{rate: 90/day}]}", ""},
+		{"a shadow's key", "{name: p, mode: shadow, key: [a], limits: [{rate: 9/day}]}", "{name: p, key: [b], limits: [{rate: 9/day}]}", ""},
+		{
+			"another key", plan("{rate: 20/day}"), "{name: plan, key: [{user: lower}], limits: [{rate: 20/day}]}",
+			"plan/1 (20/day): its key is [{user: [lower]}] now, so it starts again: to keep its counts, write key: [user]",
+		},
+		{
+			"global", plan("{rate: 20/month}"), "{name: plan, global: true, key: [user], limits: [{rate: 20/month}]}",
+			"plan/1 (20/month): global changes, so it starts again: to keep its counts, write global: false",
+		},
+		{
+			"the name goes to another limit", plan("{name: a, rate: 9/day}"), plan("{name: a, rate: 1/s}, {name: b, rate: 9/day}"),
+			`!plan/a (9/day): it is named "b" now, so it starts again, and 1/s would get its own: to keep its counts, ` +
+				`write name: "a" on it, and give the other limits names of their own`,
+		},
+		{
+			"the name goes to another policy", plan("{rate: 9/day}"), plan("{rate: 1/s}") + ", {name: gold, key: [user], limits: [{rate: 9/day}]}",
+			`plan/1 (9/day): it is in the policy gold now, so it starts again: to keep its counts, leave it in the policy plan with name: "1"`,
+		},
 		{"a rename with the old id", plan("{rate: 20/day}"), "{name: gold, id: plan, key: [user], limits: [{rate: 20/day}]}", ""},
 		{"another policy with another key", plan("{rate: 20/day}"), "{name: gold, key: [team], limits: [{rate: 20/day}]}", ""},
 		{"two limits are doubled", plan("{rate: 100/min, burst: 300}, {rate: 200/min}"), plan("{rate: 200/min, burst: 600}, {rate: 400/min}"), ""},
