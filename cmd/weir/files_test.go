@@ -158,8 +158,29 @@ func testRefreshKeepsTheActionOfAList(t *testing.T) {
 	if put("-f", "-").want(t, exitOK); action() != "block" {
 		t.Errorf("after a refresh the action is %q, want block", action())
 	}
-	if put("DE").want(t, exitOK, "was block"); action() == "block" {
-		t.Error("a list that is written whole keeps its action")
+	if put("DE").want(t, exitOK); action() != "block" {
+		t.Errorf("after a put without --action it is %q, want block", action())
+	}
+	if put("DE", "--action", "none").want(t, exitOK); action() == "block" {
+		t.Error("--action none has no effect")
+	}
+}
+
+func TestPutKeepsTheBlockOfAClient(t *testing.T) { bubble.Run(t, testPutKeepsTheBlockOfAClient) }
+
+func testPutKeepsTheBlockOfAClient(t *testing.T) {
+	at := atNode(t)
+	put := func(more ...string) records.Client {
+		at("", append([]string{"clients", "put", "shop", "mallory"}, more...)...).want(t, exitOK)
+		return decode[records.Client](t, at("", "clients", "get", "shop", "mallory"))
+	}
+	put("--tier", "free")
+	put("--access", "block", "--for", "1h")
+	if got := put("--tier", "gold"); got.Access != "block" || got.AccessUntil == nil || got.Tier != "gold" {
+		t.Errorf("after a put without --access the record is %+v, want gold and the block with its end", got)
+	}
+	if got := put("--access", "none"); got.Access == "block" {
+		t.Error("--access none has no effect")
 	}
 }
 

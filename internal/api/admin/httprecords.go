@@ -86,29 +86,61 @@ func (a *Admin) deleteOf(change func(*weirv1.RecordName) *weirv1.RecordChange) h
 	}
 }
 
-// putClient makes the body the record of the client that the path names.
+// putClient makes the body the record of the client that the path names. A block stays unless the body has access.
 func (a *Admin) putClient(w http.ResponseWriter, r *http.Request) {
-	if raw, ok := a.named(w, r, "id"); ok {
+	keepBlock := func(members map[string]json.RawMessage) {
+		var was struct {
+			Access string
+			Until  json.RawMessage `json:"access_until"`
+		}
+		got, bad := a.clients(r.Context(), &weirv1.GetRecordsRequest{Domain: r.PathValue("domain"), Name: r.PathValue("name")})
+		if bad != nil || json.Unmarshal(got.GetRecords()[0], &was) != nil || was.Access != "block" || hasMember(members, "access") {
+			return
+		}
+		members["access"] = blockWord
+		if was.Until != nil && !hasMember(members, "access_until") {
+			members["access_until"] = was.Until
+		}
+	}
+	if raw, ok := a.named(w, r, "id", keepBlock); ok {
 		a.answerRecords(w, r, &weirv1.RecordChange{What: &weirv1.RecordChange_Client{Client: raw}})
 	}
 }
 
+var blockWord = json.RawMessage(`"block"`)
+
+// hasMember reports whether an object has a member, in any letter case.
+func hasMember(members map[string]json.RawMessage, name string) bool {
+	for given := range members {
+		if strings.EqualFold(given, name) {
+			return true
+		}
+	}
+	return false
+}
+
 // patchClient changes the fields that the body names in the record of the client that the path names.
 func (a *Admin) patchClient(w http.ResponseWriter, r *http.Request) {
-	if raw, ok := a.named(w, r, "id"); ok {
+	if raw, ok := a.named(w, r, "id", nil); ok {
 		a.answerRecords(w, r, &weirv1.RecordChange{What: &weirv1.RecordChange_ClientFields{ClientFields: raw}})
 	}
 }
 
-// putList makes the body the list that the path names.
+// putList makes the body the list that the path names. A blocklist stays one unless the body has action.
 func (a *Admin) putList(w http.ResponseWriter, r *http.Request) {
-	if raw, ok := a.named(w, r, "name"); ok {
+	keepBlock := func(members map[string]json.RawMessage) {
+		was := a.cfg.Policies.Records().GetList(r.PathValue("domain"), r.PathValue("name"))
+		if was != nil && was.Action == "block" && !hasMember(members, "action") {
+			members["action"] = blockWord
+		}
+	}
+	if raw, ok := a.named(w, r, "name", keepBlock); ok {
 		a.answerRecords(w, r, &weirv1.RecordChange{What: &weirv1.RecordChange_List{List: raw}})
 	}
 }
 
-// named reads a record, whose domain and name are those of the path or left out.
-func (a *Admin) named(w http.ResponseWriter, r *http.Request, field string) ([]byte, bool) {
+// named reads a record, whose domain and name are those of the path or left out. complete may add members, and may be nil.
+func (a *Admin) named(w http.ResponseWriter, r *http.Request, field string, complete func(map[string]json.RawMessage)) ([]byte, bool) {
 	var members map[string]json.RawMessage
 	bad := problem.ReadJSON(w, r, document.MaxDocument, &members)
 	if bad == nil && members == nil {
@@ -117,6 +149,9 @@ func (a *Admin) named(w http.ResponseWriter, r *http.Request, field string) ([]b
 	if bad != nil {
 		problem.Write(w, bad)
 		return nil, false
+	}
+	if complete != nil {
+		complete(members)
 	}
 	for name, want := range map[string]string{"domain": r.PathValue("domain"), field: r.PathValue("name")} {
 		text, err := json.Marshal(want)

@@ -69,6 +69,18 @@ func testRecordsOverHTTP(t *testing.T) {
 		{"PUT", "/v1/lists/shop/l", `{"attribute":"user","entries":[{"value":"a"},{"value":"a","except":true}]}`, 400, "exception"},
 		{"POST", "/v1/lists/shop/l/entries", `{"add":[{"value":"b","until":"2200-01-01 00:00:00Z"}]}`, 200, ""},
 
+		// A block ends only if the body says so.
+		{"PUT", "/v1/clients/kept/m", `{"access":"block","access_until":"2200-01-01T00:00:00Z"}`, 200, ""},
+		{"PUT", "/v1/clients/kept/m", `{"tier":"gold"}`, 200, ""},
+		{"GET", "/v1/clients/kept/m", "", 200, `"access":"block","access_until":"2200-01-01T00:00:00Z"`},
+		{"PUT", "/v1/clients/kept/m", `{"Access":"none"}`, 200, ""},
+		{"GET", "/v1/clients/kept?access=block", "", 200, `"clients":[]`},
+		{"PUT", "/v1/lists/kept/l", `{"attribute":"user","action":"block","entries":[]}`, 200, ""},
+		{"PUT", "/v1/lists/kept/l", `{"attribute":"user","entries":[{"value":"a"}]}`, 200, ""},
+		{"GET", "/v1/lists/kept/l", "", 200, `"action":"block"`},
+		{"PUT", "/v1/lists/kept/l", `{"attribute":"user","action":"none","entries":[]}`, 200, ""},
+		{"GET", "/v1/lists/kept/l", "", 200, `"action":"none"`},
+
 		// Expired records, access and entries are absent.
 		{"PUT", "/v1/clients/past/gone", `{"expires":"2020-01-01T00:00:00Z"}`, 200, ""},
 		{"GET", "/v1/clients/past/gone", "", 404, "no client"},

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
@@ -114,7 +116,7 @@ type clientPutCmd struct {
 	nodes.EachRegion
 	recordName
 	Tier    string            `placeholder:"NAME" help:"Value of client.tier for this client."`
-	Access  string            `enum:"none,allow,block" default:"none" placeholder:"WORD" help:"allow: no policy limits it; block: all its requests are denied; none: policies decide (default ${default})."`
+	Access  string            `enum:"none,allow,block," default:"" placeholder:"WORD" help:"allow: no policy limits it; block: all its requests are denied; none: policies decide. Default: a block stays, otherwise none."`
 	For     time.Duration     `placeholder:"TIME" help:"How long --access applies; default: forever."`
 	Limit   []string          `sep:"none" placeholder:"POLICY/LIMIT:FIELD=VALUE" help:"Change a field of a limit for this client; repeat it for more."`
 	Label   map[string]string `placeholder:"NAME=VALUE" help:"Value of client.label.NAME for this client; repeat it for more."`
@@ -126,7 +128,7 @@ type clientPutCmd struct {
 
 // Help is shown by --help.
 func (clientPutCmd) Help() string {
-	return `Replaces the whole record, so fields that you omit are cleared, and prints what it drops. Grants stay. weir clients set changes single fields. The id is the value of the attribute that identifies clients in the domain's document; by default that attribute is client.
+	return `Replaces the whole record, so fields that you omit are cleared, and prints what it drops. Grants stay, and so does a block unless you give --access. weir clients set changes single fields. The id is the value of the attribute that identifies clients in the domain's document; by default that attribute is client.
 
 Examples:
 
@@ -140,10 +142,10 @@ func (c *clientPutCmd) Run(ctx context.Context, s *console.Streams) error {
 	if err != nil {
 		return err
 	}
-	record := records.Client{Domain: domain, ID: id, Tier: c.Tier, Access: c.Access, Labels: c.Label, Note: c.Note}
+	record := records.Client{Domain: domain, ID: id, Tier: c.Tier, Access: cmp.Or(c.Access, "none"), Labels: c.Label, Note: c.Note}
 	record.Month.Day, record.Month.Zone = c.MonthDay, c.Zone
 	if c.For != 0 {
-		if c.Access == "none" {
+		if record.Access == "none" {
 			return console.Usage("--for says how long --access holds: give it allow or block, or let a limit end with weir clients set")
 		}
 		record.AccessUntil = new(time.Now().Add(c.For).UTC().Truncate(time.Second))
@@ -164,10 +166,30 @@ func (c *clientPutCmd) Run(ctx context.Context, s *console.Streams) error {
 	if err == nil {
 		_, err = records.ParseClient(raw)
 	}
+	if err == nil && c.Access == "" {
+		raw, err = c.keepBlock(ctx, s, &record)
+	}
 	if err != nil {
 		return err
 	}
 	return changeRecords(ctx, s, &c.Flags, c.Reason, &weirv1.RecordChange{What: &weirv1.RecordChange_Client{Client: raw}})
+}
+
+// keepBlock returns a record in JSON, with the block that its client has now.
+func (c *clientPutCmd) keepBlock(ctx context.Context, s *console.Streams, record *records.Client) ([]byte, error) {
+	r, err := nodes.Call(ctx, &c.Flags, nodes.Service.GetClients, &weirv1.GetRecordsRequest{Domain: record.Domain, Name: record.ID})
+	var was records.Client
+	if err == nil {
+		err = json.Unmarshal(r.GetRecords()[0], &was)
+	}
+	if err != nil && status.Code(err) != codes.NotFound {
+		return nil, err
+	}
+	if was.Access == "block" {
+		record.Access, record.AccessUntil = was.Access, was.AccessUntil
+		s.Note("the client stays blocked: --access none ends that")
+	}
+	return json.Marshal(record)
 }
 
 // override reads POLICY/LIMIT:FIELD=VALUE into a record.

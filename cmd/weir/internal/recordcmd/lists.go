@@ -32,14 +32,14 @@ type listPutCmd struct {
 	recordName
 	valueFiles
 	Of         string `required:"" name:"of" placeholder:"ATTRIBUTE" help:"The attribute whose values the list holds, such as client_ip."`
-	Action     string `enum:"none,allow,block," default:"" placeholder:"WORD" help:"What happens to requests with a value of the list: allow, block, or none. Default: none, or with -f the list's current action."`
+	Action     string `enum:"none,allow,block," default:"" placeholder:"WORD" help:"What happens to requests with a value of the list: allow, block, or none. Default: the list's current action, or none for a new list."`
 	AllowEmpty bool   `help:"Allow emptying a list that has values, and accept files without values."`
 	Reason     string `placeholder:"TEXT" help:"Reason to record in the history."`
 }
 
 // Help is shown by --help.
 func (listPutCmd) Help() string {
-	return `Replaces the whole list, so values that you omit are removed. With -f the exceptions and the action of the list stay. Lists of domain * are seen by all domains.
+	return `Replaces the whole list, so values that you omit are removed. Its action stays unless you give --action, and with -f its exceptions stay too. Lists of domain * are seen by all domains.
 
 Examples:
 
@@ -91,11 +91,7 @@ func (c *listPutCmd) Run(ctx context.Context, s *console.Streams) error {
 		return fmt.Errorf("there is no value, and list %s has %d now: give --allow-empty to write it without values",
 			name, len(old.Entries))
 	}
-	if was := listedit.ActionOf(old); c.Action == "" && len(c.File) > 0 {
-		list.Action = was
-	} else if c.Action == "" && was != "none" {
-		s.Warn("the action of list %s was %s, and is none now: give --action to keep it", name, was)
-	}
+	list.Action = cmp.Or(c.Action, listedit.ActionOf(old))
 	return c.replace(ctx, s, old, list, values)
 }
 
