@@ -89,7 +89,7 @@ func parseAs(file string, text []byte, firstLine int, change bool) (*Document, P
 	r := newReader(file)
 	r.change = change
 	d, problems := r.document(text, firstLine)
-	if len(problems) == 0 || (change && r.Ambiguous() == nil) {
+	if len(problems) == 0 || d == nil || (change && r.Ambiguous() == nil) { // without d, no text has reached the parser
 		return d, problems
 	}
 	warning := r.Ambiguous()
