@@ -126,7 +126,7 @@ func (s *Store) Release(now int64, c *Charge, receipt Receipt) (n int64, in Part
 		return 0, p.State()
 	}
 	n = p.release(p.Time(now), c.Bucket(), c.Intent, receipt)
-	if n == 0 && c.Intent != Renew { // another node may have given the permit, and deliver it later
+	if n == 0 && c.Intent != Renew { // another node, or a copy, may bring the permit later
 		s.takes.Add(releaseKey(c.Bucket(), receipt), takes.Take{At: now})
 	}
 	return n, Serving
@@ -150,7 +150,7 @@ func releaseKey(name Hash, receipt Receipt) takes.Key {
 	return takes.KeyOf(Hash{Hi: ^name.Hi, Lo: name.Lo}, uint64(receipt))
 }
 
-// applyEarlyReleases frees the delivered permits whose releases have arrived before them.
+// applyEarlyReleases frees the permits of a tally or a copy whose releases have arrived before them.
 func (s *Store) applyEarlyReleases(p *partition, now int64, name Hash, permits []limit.Cell) {
 	for _, permit := range permits {
 		receipt := Receipt(permit.Val)

@@ -112,6 +112,9 @@ func (s *Store) replay(p *partition, now int64, batch *slots.Cursor, of *rules.C
 			if room := p.recall(&live, e, batch.Cells, at); !room {
 				return buckets, ErrNoRoom
 			}
+			if e.Rule.Limit.Algorithm == Concurrency {
+				s.applyEarlyReleases(p, at, e.Name, e.Cells(batch.Cells))
+			}
 		}
 		buckets++
 	}

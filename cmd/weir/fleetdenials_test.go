@@ -38,6 +38,8 @@ type fleetFault struct {
 	forgets bool
 	// splits is set if a release cannot reach the node that counts its permit, when they are on different sides.
 	splits bool
+	// unsteady is set if links come and go, so that answers and releases are held up.
+	unsteady bool
 	// setBack is by how much all wall clocks are behind the nodes' time.
 	setBack time.Duration
 	always  bool // it also runs with -short
@@ -62,15 +64,15 @@ var fleetFaults = []fleetFault{
 	{name: "two voters are dead", size: 3, lasts: 2 * time.Minute, sides: 2, begin: func(f *faultyFleet) func() { return f.crash(0, 1) }},
 	{name: "stop in turn", size: 3, lasts: 50 * time.Second, sides: 3, forgets: true, begin: (*faultyFleet).stopInTurn},
 	{
-		name: "loss on all links", size: 3, lasts: 40 * time.Second, sides: 3, splits: true,
+		name: "loss on all links", size: 3, lasts: 40 * time.Second, sides: 3, splits: true, unsteady: true,
 		begin: func(f *faultyFleet) func() { return f.between(memnet.Fault{Loss: 0.3}, 0, 1, 2) },
 	},
 	{
-		name: "link flaps quickly", size: 3, lasts: 40 * time.Second, sides: 2, splits: true, always: true,
+		name: "link flaps quickly", size: 3, lasts: 40 * time.Second, sides: 2, splits: true, unsteady: true, always: true,
 		begin: func(f *faultyFleet) func() { return f.flap(3*time.Second, 2*time.Second) },
 	},
 	{
-		name: "link flaps slowly", size: 3, lasts: time.Minute, sides: 2, splits: true,
+		name: "link flaps slowly", size: 3, lasts: time.Minute, sides: 2, splits: true, unsteady: true,
 		begin: func(f *faultyFleet) func() { return f.flap(8*time.Second, 7*time.Second) },
 	},
 	{name: "all clocks went back", size: 3, lasts: 30 * time.Second, sides: 1, setBack: time.Hour, begin: func(*faultyFleet) func() { return func() {} }},
@@ -81,6 +83,9 @@ var fleetFaults = []fleetFault{
 func (fault *fleetFault) permitsDenied(kind callerKind) float64 {
 	if fault.forgets || (fault.splits && kind == spreadsPermits) {
 		return math.Inf(1)
+	}
+	if fault.unsteady {
+		return 5
 	}
 	return 1
 }
