@@ -101,6 +101,8 @@ type Node struct {
 
 	// sendsMerge is set once this node has begun to tell the members that they have lost a merge.
 	sendsMerge atomic.Bool
+	// recentPeers is only filled at a stateless node.
+	recentPeers recentPeers
 	// unlisted is set from the first check that this node accepts without being in the table, until a table lists it.
 	unlisted atomic.Bool
 	// isAlone is set while this stateless node is a cluster by itself, and its seeds fail.

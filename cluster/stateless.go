@@ -34,6 +34,7 @@ func (n *Node) runStateless(ctx context.Context) {
 		news := n.changes.Next()
 		e := machine.Step(time.Since(began), n.statelessView())
 		n.setAlone(e.Alone)
+		n.recentPeers.update(n.alive())
 		switch {
 		case e.Restart != nil:
 			n.startOver(ctx, *e.Restart)

@@ -40,7 +40,7 @@ type Config struct {
 	// Default: none, all in memory.
 	DataDir string `yaml:"data_dir" nodes:"set"`
 	// Stateless runs the node without a disk and without an operator. It keeps the raft log in memory, votes, and follows
-	// Policies. If its cluster loses the quorum, the node starts over, and all counts begin again. It forms a cluster only
+	// Policies. If its cluster loses the quorum, the survivors found a new one with what they know. It forms a cluster only
 	// with other stateless nodes. With GossipKeys and no TLSCert, it derives the certificates of nodes from those keys.
 	Stateless bool `yaml:"stateless" nodes:"own"`
 	// NoLocalCopy keeps no counts in DataDir. A stop of all nodes then loses them, unless Snapshot is set.

@@ -21,6 +21,7 @@ import (
 	"github.com/weir-io/weir/internal/source/follow"
 	"github.com/weir-io/weir/internal/watch/totals"
 	"github.com/weir-io/weir/node/internal/fallback"
+	"github.com/weir-io/weir/node/internal/subsystem/member"
 )
 
 const (
@@ -44,6 +45,8 @@ type statelessState struct {
 	gossipKeys []keyring.Key
 	// routedHost is the address that an earlier instance has chosen without a guess, if any. Later instances guess it.
 	routedHost netip.Addr
+	// carryover has the state and the counts of the previous instance.
+	carryover member.Carryover
 	// previous says why the previous instance has ended.
 	previous stateless.Restart
 	// totals has the final counters of the earlier instances.
@@ -61,7 +64,7 @@ func openStateless(cfg *Config) (kept *statelessState, err error) {
 	}
 	kept = &statelessState{began: time.Now()}
 	kept.startOvers = prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "weir_start_overs_total", Help: "Times that this stateless node has dropped its counts and started over.",
+		Name: "weir_start_overs_total", Help: "Times that this stateless node has started over.",
 	}, []string{"reason"})
 	kept.startOvers.WithLabelValues(string(stateless.NoLeader))
 	kept.startOvers.WithLabelValues(string(stateless.Merge))
@@ -129,6 +132,11 @@ func (n *Node) restartOnRequest(ctx context.Context, cfg Config, kept *stateless
 		if keys := old.security.GossipKeys(); keys != nil {
 			kept.gossipKeys = keys()
 		}
+		if kept.previous.Reason == stateless.Merge {
+			kept.carryover.Clear()
+		} else {
+			kept.carryover.Fill(old.member)
+		}
 		old.keepChoice(&cfg)
 		old.troubles.DropSince(kept.began)
 		kept.startOvers.WithLabelValues(string(kept.previous.Reason)).Inc()
@@ -148,7 +156,7 @@ func logStartOver(cfg *Config, why stateless.Restart) {
 		cause = "it had guessed its address, and another one has the route to the seeds"
 	}
 	at := time.Now()
-	cfg.Logger.Warn("this stateless node has started over, and has dropped its counts, permits, reservations and manual changes",
+	cfg.Logger.Warn("this stateless node has started over: it keeps its counts and manual changes, unless it joins a cluster that has others",
 		"reason", why.Reason, "cause", cause, "old_cluster", why.Cluster,
 		condition.While(func() bool { return time.Since(at) < startOverNoteTime }), condition.Note)
 }

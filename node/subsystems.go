@@ -99,8 +99,12 @@ func (n *instance) watchingConfig(id string) watching.Config {
 
 func (n *instance) memberConfig(self ring.Member, bound *listeners, system *clock.System) member.Config {
 	c := &n.cfg
+	var carryover *member.Carryover
+	if n.kept != nil {
+		carryover = &n.kept.carryover
+	}
 	return member.Config{
-		Env: n.env(), BucketMemory: c.BucketMemory, System: system, InlineDomain: n.inlineDomain, Fail: n.fail,
+		Env: n.env(), Carryover: carryover, BucketMemory: c.BucketMemory, System: system, InlineDomain: n.inlineDomain, Fail: n.fail,
 		ExpectedMembers: c.ExpectedMembers, Dir: statefile.Dir{Path: c.DataDir, Keys: n.storage.Keys, Logger: n.env().Log},
 		Store: policystore.Config{
 			Dir: n.storage.Dir, Snapshots: n.storage.KeepsCounts(),

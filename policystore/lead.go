@@ -102,15 +102,7 @@ func (s *Store) catchUp(ctx context.Context) error {
 		return fmt.Errorf("wait for earlier entries: %w", err)
 	}
 	if !s.applied.Load().Founded() {
-		first, err := nameCluster()
-		if err != nil {
-			return err
-		}
-		res, err := s.commit(ctx, first)
-		if err != nil {
-			return fmt.Errorf("name the cluster: %w", err)
-		}
-		if err := res.Err(); err != nil {
+		if err := s.found(ctx); err != nil {
 			return fmt.Errorf("name the cluster: %w", err)
 		}
 		s.log.Info("cluster founded", "cluster", s.ClusterID())
@@ -143,13 +135,33 @@ func (s *Store) pinInlineHash(ctx context.Context) error {
 	return nil
 }
 
+// found gives an empty log the id and the secret of its cluster.
+func (s *Store) found(ctx context.Context) error {
+	if s.cfg.Previous != nil {
+		if previous := s.cfg.Previous(); previous != nil {
+			return s.refound(ctx, previous)
+		}
+	}
+	first, err := nameCluster()
+	if err != nil {
+		return err
+	}
+	res, err := s.commit(ctx, first)
+	if err != nil {
+		return err
+	}
+	return res.Err()
+}
+
+func newClusterID() string {
+	var id [8]byte
+	_, _ = rand.Read(id[:]) // it never fails
+	return hex.EncodeToString(id[:])
+}
+
 // nameCluster makes the first entry of a log: id and secret of a new cluster.
 func nameCluster() ([]byte, error) {
-	var id [8]byte
-	if _, err := rand.Read(id[:]); err != nil {
-		return nil, fmt.Errorf("make a cluster id: %w", err)
-	}
-	identity := state.Identity{Cluster: hex.EncodeToString(id[:])}
+	identity := state.Identity{Cluster: newClusterID()}
 	if err := clustersecret.Draw(identity.Secret[:]); err != nil {
 		return nil, fmt.Errorf("make the cluster's secret: %w", err)
 	}

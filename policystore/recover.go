@@ -168,7 +168,7 @@ func (s *Survivor) begin() error {
 	_, st.Identity.Recovery = lineage.Split(lineage.Next(st.Identity.Name(), binary.BigEndian.Uint32(token[:])))
 	st.Index = max(st.Index, uint64(was.Epoch)) + recoveryGap
 	var err error
-	if st.Table, err = soleOwner(was, s.dir, ring.Epoch(st.Index)); err != nil {
+	if st.Table, err = soleOwner(was, s.dir.NodeID(), ring.Boot(s.dir.Boot()), ring.Epoch(st.Index)); err != nil {
 		return err
 	}
 	recordOffline(&st, "cluster.recover", s.NodeID)
@@ -179,14 +179,14 @@ func (s *Survivor) begin() error {
 	return s.dir.BeginRecovery(raw)
 }
 
-// soleOwner returns the table, at an epoch, whose only member is the process that holds a directory. The node's next
-// process takes all partitions over, as after any restart.
-func soleOwner(was *ring.Table, dir *datadir.Dir, epoch ring.Epoch) (*ring.Table, error) {
-	self := ring.Member{ID: dir.NodeID()}
+// soleOwner returns the table, at an epoch, whose only member is one process of a node. The node's next process takes
+// all partitions over, as after any restart.
+func soleOwner(was *ring.Table, nodeID string, boot ring.Boot, epoch ring.Epoch) (*ring.Table, error) {
+	self := ring.Member{ID: nodeID}
 	if i := was.Find(self.ID); i >= 0 {
 		self = was.Members[i]
 	}
-	self.Boot, self.State = ring.Boot(dir.Boot()), ring.Up
+	self.Boot, self.State = boot, ring.Up
 	change := &ring.Change{MembersEpoch: was.MembersEpoch, Members: []ring.Member{self}}
 	for p, row := range was.Rows {
 		change.Rows = append(change.Rows, ring.RowChange{Partition: p, From: row.Epoch, Replica: ring.None, Target: ring.None})

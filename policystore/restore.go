@@ -44,7 +44,7 @@ func RestoreWithPrincipals(path, nodeID string, st *state.State, index ring.Epoc
 	}
 	restored := *st
 	restored.Index = max(st.Index, uint64(index)) + 1
-	if restored.Table, err = soleOwner(st.Table, dir, ring.Epoch(restored.Index)); err != nil {
+	if restored.Table, err = soleOwner(st.Table, nodeID, ring.Boot(dir.Boot()), ring.Epoch(restored.Index)); err != nil {
 		return err
 	}
 	recordOffline(&restored, "cluster.restore", nodeID)

@@ -122,8 +122,11 @@ type Config struct {
 	Snapshots bool
 	// Stateless says that the cluster may lose its log at any time. Changes that must not be lost are refused.
 	Stateless bool
-	Clock     clock.Clock // dates changes; nil = the system's
-	Log       *slog.Logger
+	// Previous returns the state of the cluster that this stateless node has left, or nil. Its table names the node. If the
+	// node founds a cluster, that begins with this state under a new id. Previous may be nil.
+	Previous func() *state.State
+	Clock    clock.Clock // dates changes; nil = the system's
+	Log      *slog.Logger
 
 	wrapDisk      func(raftdisk.Store) raftdisk.Store // tests: a disk that hangs or fails
 	beforeCompile func(docs []*document.Document)     // tests: a compilation that panics or takes long
@@ -185,6 +188,7 @@ type Store struct {
 	votes       atomic.Bool                 // see mayVote
 	disk        atomic.Pointer[error]       // why the disk takes no write; nil = it does
 	led         atomic.Uint64               // newest term this node led with all before it applied
+	refounded   atomic.Bool                 // see Refounded
 	news        broadcast.Broadcast         // any of the above or raft's leader changed
 
 	regions atomic.Pointer[weirv1.StoredRegions] // stored by the state machine only, once it runs

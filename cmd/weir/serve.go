@@ -64,7 +64,7 @@ type serveCmd struct {
 	Policies       string `group:"basics" env:"WEIR_POLICIES" placeholder:"PATH" help:"File or folder of policies that a new cluster starts with (${env})."`
 	PoliciesFollow bool   `group:"basics" env:"WEIR_POLICIES_FOLLOW" help:"Keep the domains of --policies equal to those files, and refuse manual changes to them (${env})."`
 	DataDir        string `group:"basics" env:"WEIR_DATA_DIR" placeholder:"DIR" help:"Directory that keeps policies, counts and the node's identity across restarts; without it, they are only in memory (${env})."`
-	Stateless      bool   `group:"basics" env:"WEIR_STATELESS" help:"Run without a disk or an operator: follow --policies, and start over with empty counts if the cluster loses its quorum. With --join, peers and gossip bind all addresses by default (${env})."`
+	Stateless      bool   `group:"basics" env:"WEIR_STATELESS" help:"Run without a disk or an operator: follow --policies, and found a new cluster if this one loses its quorum. With --join, peers and gossip bind all addresses by default (${env})."`
 	Check          bool   `group:"basics" help:"Only test the settings and the files that they name, and exit. A running node is not disturbed."`
 	CheckValues    bool   `group:"basics" help:"Only test the values of the settings, and the policies, and exit. No other file need exist."`
 	GRPCAddr       string `group:"basics" name:"grpc-addr" env:"WEIR_GRPC_ADDR" default:"127.0.0.1:7070" placeholder:"HOST:PORT" help:"Address for gRPC clients and weir's commands (default ${default}, ${env})."`

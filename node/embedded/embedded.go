@@ -2,7 +2,7 @@
 //
 // Alone, the node opens no port and writes no file. With [Config.Join] and [Config.Secret], the copies of the service form a
 // stateless cluster, and share their limits. Counts survive rolling deployments and scaling. If most copies are lost at once,
-// the others start over with empty counts. Above 50 copies, run a separate cluster instead.
+// the others found a new cluster with the counts that they have. Above 50 copies, run a separate cluster instead.
 //
 // The package handles no signals, does not tune the garbage collector, and does not use Prometheus's default registry. But its
 // dependencies add routes to [net/http.DefaultServeMux], so serve your own [net/http.NewServeMux]. On the default one, /debug/vars

@@ -58,7 +58,7 @@ func (v *Voters) NoLeader() string {
 		return v.absent() + "enough voters respond, and an election takes seconds: try again; " +
 			"if this lasts, check the links between the voters and their logs"
 	case v.Stateless:
-		return v.absent() + "after 30 s without a leader, the nodes start over with empty counts"
+		return v.absent() + "after 30 s without a leader, the nodes start over as a new cluster"
 	case missing > len(gone):
 		return v.absent() + "too few voters are left, so waiting will not help: restore their data directories, or " + recoverIt
 	}

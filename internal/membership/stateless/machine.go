@@ -24,7 +24,8 @@ const (
 
 	// leaderlessTime is how long a node that returns verdicts stays in a cluster without a leader.
 	leaderlessTime = 30 * time.Second
-	// stalledTime replaces leaderlessTime for a node that has never returned a verdict, and so has no counts to lose.
+	// stalledTime replaces leaderlessTime for a node that has never returned a verdict, and so has no counts to lose. It also
+	// does while a fresh node waits, which would found an empty cluster after patienceTime.
 	stalledTime = 8 * time.Second
 
 	// stableTime is how long both sides must have had a leader before two clusters merge.
@@ -97,6 +98,8 @@ type Machine struct {
 	isFounder bool
 	// seesLeader is set if the latest survey has shown a cluster with a leader.
 	seesLeader bool
+	// seesFresh is set if a survey has shown a fresh node since this one has lost its leader.
+	seesFresh bool
 	// seedsFailure is from the latest survey. aloneFor is how long the node has led alone while there was one.
 	seedsFailure error
 	aloneFor     time.Duration
@@ -220,16 +223,21 @@ func (m *Machine) stepMember(elapsed time.Duration, v View) Effects {
 	m.updateStatus(elapsed, v)
 	m.served = m.served || v.Serves
 	m.leaderless += elapsed
-	if v.HasLeader || v.HearsLeader {
-		m.leaderless = 0
-	}
-	if m.leaderless <= leaderlessTime-searchTime { // later, the survivor with the lowest id may have left
-		m.isFounder = v.HasLowestID
-	}
 	if v.Survey != nil {
 		_, m.seesLeader = v.Survey.best(func(Status) bool { return true })
+		m.seesFresh = m.seesFresh || slices.ContainsFunc(v.Survey.Nodes, func(s Status) bool { return s.Phase == Fresh })
 	}
-	if m.leaderless >= leaderlessTime || (!m.served && m.leaderless >= stalledTime) {
+	if v.HasLeader || v.HearsLeader {
+		m.leaderless, m.seesFresh = 0, false
+	}
+	patience := leaderlessTime
+	if !m.served || m.seesFresh {
+		patience = stalledTime
+	}
+	if m.leaderless <= patience-searchTime { // later, the survivor with the lowest id may have left
+		m.isFounder = v.HasLowestID
+	}
+	if m.leaderless >= patience {
 		founds := m.served && m.isFounder && !m.seesLeader
 		return Effects{Restart: &Restart{Reason: NoLeader, Cluster: m.status.Cluster, Founds: founds}}
 	}

@@ -131,6 +131,18 @@ func TestOneSurvivorFoundsAtOnce(t *testing.T) {
 	}
 }
 
+func TestSurvivorFoundsBeforeAFreshNodeDoes(t *testing.T) {
+	replacement := survey(Status{Boot: newer, Phase: Fresh, Founder: newer})
+	r := member()
+	if e, _ := r.until(time.Hour, View{Cluster: "own", HasLeader: true, Survey: replacement}); e.Restart != nil {
+		t.Fatalf("it starts over although it has a leader: %+v", e.Restart)
+	}
+	e, took := r.until(time.Hour, View{Cluster: "own", HasLowestID: true, Survey: replacement})
+	if e.Restart == nil || !e.Restart.Founds || took != 8*time.Second {
+		t.Errorf("Restart = %+v after %v, want one that founds after 8s", e.Restart, took)
+	}
+}
+
 func TestPauseOfTheProcessDoesNotCount(t *testing.T) {
 	r := member()
 	r.until(10*time.Second, View{Cluster: "own"})

@@ -44,6 +44,8 @@ type Config struct {
 
 	// Dir keeps the replaced nodes, and the cluster that the node waits for.
 	Dir statefile.Dir
+	// Carryover is nil unless the node is stateless.
+	Carryover *Carryover
 
 	BucketMemory int64
 	// ExpectedMembers is the file with the ids of the nodes that the cluster should have, or "".
@@ -96,6 +98,9 @@ func Open(cfg Config) (*Member, error) {
 	if err := m.makeCluster(); err != nil {
 		return nil, errors.Join(err, m.Store.Close())
 	}
+	if cfg.Carryover != nil {
+		m.loadCarryover()
+	}
 	m.replacer.open(m)
 	writableTopic.Handle(m.Cluster, m.answerWritable)
 	lossTopic.Handle(m.Cluster, m.recordLoss)
@@ -122,6 +127,9 @@ func (m *Member) loadStore() (err error) {
 	c.Address = func(id string) string { return m.Cluster.PeerAddr(id) }
 	c.Forward = func(ctx context.Context, leader string, entry []byte) ([]byte, error) {
 		return m.Cluster.Propose(ctx, leader, entry)
+	}
+	if m.cfg.Carryover != nil {
+		c.Previous = m.cfg.Carryover.state
 	}
 	m.Store, err = policystore.Load(c)
 	return err
@@ -178,6 +186,9 @@ func (m *Member) Run(ctx context.Context) {
 	wg.Go(func() { subsystem.Every(ctx, followEvery, m.followDistance) })
 	wg.Go(func() { subsystem.Every(ctx, rosterEvery, func() { m.replacer.step(ctx) }) })
 	wg.Go(func() { m.watchAuditLog(ctx) })
+	if m.cfg.Carryover != nil {
+		wg.Go(func() { m.offerCarryover(ctx) })
+	}
 	if m.cfg.ExpectedMembers != "" {
 		wg.Go(func() { m.followExpected(ctx) })
 	}

@@ -143,9 +143,11 @@ func (s *Storage) Attach(m *member.Member) error {
 // Start begins to read and write the copies. If the local copy is turned off, Start removes its file, because a later
 // start would take that for a recent copy.
 func (s *Storage) Start() {
-	s.member.Cluster.Copies().Configure(recovery.Options{
-		Wait: s.cfg.CountsWait, Snapshots: s.snapshots != nil, Restored: s.member.Store.Restored(),
-	})
+	opts := recovery.Options{Snapshots: s.snapshots != nil, Restored: s.member.Store.Restored()}
+	if s.Dir != nil { // the absent members of a stateless cluster do not return with counts
+		opts.Wait = s.cfg.CountsWait
+	}
+	s.member.Cluster.Copies().Configure(opts)
 	if s.localCopy != nil {
 		s.localCopy.Start()
 		s.marker.start(s.unsent.safe, s.localCopy.Lag)
