@@ -34,6 +34,7 @@ func (n *instance) sourcesConfig() sources.Config {
 	cfg := sources.Config{
 		Env: n.env(), SeedDocument: c.SeedDocument, Policies: c.Policies, PoliciesFollow: c.PoliciesFollow,
 		Feeds: c.Feeds, GeoDB: c.GeoDB, Isolated: c.DataDir == "" && len(c.Join) == 0, RootCAs: n.security.RootCAs,
+		Single: len(c.Join) == 0,
 	}
 	if n.kept != nil {
 		cfg.Stateless, cfg.StatelessPolicies = true, n.kept.policies
@@ -110,6 +111,7 @@ func (n *instance) memberConfig(self ring.Member, bound *listeners, system *cloc
 			Dir: n.storage.Dir, Snapshots: n.storage.KeepsCounts(),
 			Audit: n.security.Audit, TerseAudit: c.DataKey != "", ClientLabel: n.watching.ClientLabel,
 			OnEvent: n.watching.RecordEvent, Followed: n.sources.Followed, Stateless: c.Stateless,
+			AcceptsMissingLists: c.InProcess != nil,
 		},
 		Cluster: cluster.Config{
 			Self: self, Identity: bound.identity, Listener: bound.peers,

@@ -24,7 +24,8 @@ func (s *Store) startInForce() error {
 	s.force.Store(empty)
 	s.past.time = s.cfg.Clock.Now()
 	s.compiler = active.NewCompiler(active.Config{
-		NodeID: s.cfg.NodeID, Snapshots: s.cfg.Snapshots, Admit: s.admit, Compiled: s.compiled, Protocol: s.cfg.Protocol,
+		AcceptsMissingLists: s.cfg.AcceptsMissingLists || s.cfg.Stateless,
+		NodeID:              s.cfg.NodeID, Snapshots: s.cfg.Snapshots, Admit: s.admit, Compiled: s.compiled, Protocol: s.cfg.Protocol,
 		ClientLabel: s.clientLabel, BeforeCompile: s.cfg.beforeCompile, Log: s.log, Stateless: s.cfg.Stateless,
 	})
 	if s.cfg.Dir == nil {

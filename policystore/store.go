@@ -122,6 +122,9 @@ type Config struct {
 	Snapshots bool
 	// Stateless says that the cluster may lose its log at any time. Changes that must not be lost are refused.
 	Stateless bool
+	// AcceptsMissingLists lets policies name lists that do not exist, as Stateless does. A proxy must take its policies before
+	// anybody can give its node a list.
+	AcceptsMissingLists bool
 	// Previous returns the state of the cluster that this stateless node has left, or nil. Its table names the node. If the
 	// node founds a cluster, that begins with this state under a new id. Previous may be nil.
 	Previous func() *state.State

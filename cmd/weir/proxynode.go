@@ -15,23 +15,29 @@ import (
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/settings"
+	"github.com/weir-io/weir/cmd/weir/internal/statedir"
 	"github.com/weir-io/weir/internal/attribute/httpattr"
 	"github.com/weir-io/weir/internal/base/inprocess"
 	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/policy/document"
 	"github.com/weir-io/weir/internal/policy/files"
+	"github.com/weir-io/weir/internal/policy/statelessdoc"
 	"github.com/weir-io/weir/internal/proxy/modelapi"
 	"github.com/weir-io/weir/internal/source/follow"
 	"github.com/weir-io/weir/node"
 )
 
 // proxyNode has the flags with which a proxy runs its own node. They do not read the environment, which may be meant for
-// another node on the machine. Only [gossipKeysText] is read, if the node has peers and no file of keys.
+// another node on the machine. Only [gossipKeysText] is read, if the node has peers and no file of keys, and WEIR_DATA_DIR, in
+// which a single proxy has a folder of its own.
 type proxyNode struct {
 	Policies   string   `placeholder:"PATH" help:"File or folder of policies. The proxy then runs its own node, and follows the files. The node's other settings come from --config."`
 	Join       []string `placeholder:"HOST:PORT" help:"With --policies, gossip addresses of the proxies that share their limits with this one, as for weir serve."`
 	GossipKeys string   `placeholder:"FILE" help:"With --join, the file of keys that all those proxies have. WEIR_GOSSIP_KEYS_TEXT gives the keys without a file."`
+	DataDir    string   `placeholder:"DIR" help:"With --policies, the directory that keeps counts, blocks and usage across restarts; --data-dir= keeps them in memory. Default without --join: a folder in WEIR_DATA_DIR, else in the user's state directory."`
 
+	// needsDisk says why a stateless node would refuse the policies, or is nil.
+	needsDisk error
 	// hasDomain is set if the files have a document for the proxy's domain, and not only one for all domains.
 	hasDomain bool
 }
@@ -47,6 +53,8 @@ func (c *proxyCmd) checkOwnNode(parsed *kong.Context) (err error) {
 			return console.Usage("--policies: it is empty: give a file or folder of policies")
 		case len(c.Node.Join) > 0 || c.Node.GossipKeys != "":
 			return console.Usage("--join and --gossip-keys are for the proxy's own node: add --policies, or use --addr")
+		case settings.IsOnCommandLine(parsed, "data-dir"):
+			return console.Usage("--data-dir is for the proxy's own node: add --policies, or give it to weir serve")
 		case c.Domain == "":
 			return console.Usage("missing flags: --domain=NAME\nsee weir proxy --help")
 		}
@@ -86,7 +94,7 @@ func (n *proxyNode) chooseDomain(given string) (string, error) {
 		}
 	}
 	isOnlyGlobal := len(domains) == 0 && len(docs) > 0
-	n.hasDomain = len(domains) > 0
+	n.hasDomain, n.needsDisk = len(domains) > 0, statelessdoc.Check(docs...)
 	switch {
 	case given == "" && len(domains) == 1:
 		return domains[0], nil
@@ -109,6 +117,9 @@ func (c *proxyCmd) nodeConfig(parsed *kong.Context, file *settings.File, log *sl
 	if c.Node.GossipKeys != "" {
 		args = append(args, "--gossip-keys="+c.Node.GossipKeys)
 	}
+	if settings.IsOnCommandLine(parsed, "data-dir") {
+		args = append(args, "--data-dir="+c.Node.DataDir)
+	}
 	if settings.IsOnCommandLine(parsed, "timeout") {
 		args = append(args, "--check-timeout="+c.Timeout.String())
 	}
@@ -128,11 +139,17 @@ func (c *proxyCmd) nodeConfig(parsed *kong.Context, file *settings.File, log *sl
 		return cfg, console.Usage("%w", err)
 	}
 	serve := &own.Serve
+	hasDefaultDir := !settings.IsGiven(given, "data-dir")
+	if hasDefaultDir {
+		if serve.DataDir, err = c.defaultDataDir(serve, given, log); err != nil {
+			return cfg, err
+		}
+	}
 	serve.Stateless = serve.Stateless || serve.DataDir == ""
 	serve.applyStatelessDefaults(given)
-	hasPeers := len(serve.Join) > 0 || settings.IsGiven(given, "peer-addr") || settings.IsGiven(given, "gossip-addr")
+	hasPeers := serve.hasPeers(given)
 	cfg = serve.config()
-	if cfg.Stateless && !hasPeers {
+	if (cfg.Stateless || hasDefaultDir) && !hasPeers {
 		cfg.PeerAddr, cfg.GossipAddr = netstack.Unbound, netstack.Unbound
 	}
 	if hasPeers && cfg.GossipKeys == "" {
@@ -163,6 +180,37 @@ func (c *proxyCmd) nodeConfig(parsed *kong.Context, file *settings.File, log *sl
 		return cfg, console.Usage("--policies: %w", err)
 	}
 	return cfg, nil
+}
+
+// defaultDataDir returns the data directory of a proxy that was given none, or "" if its node is to be stateless.
+func (c *proxyCmd) defaultDataDir(serve *serveCmd, given *kong.Context, log *slog.Logger) (string, error) {
+	root, isSet := os.LookupEnv("WEIR_DATA_DIR")
+	if isSet && root == "" {
+		return "", nil
+	}
+	dir := defaultDir{statedir.Service{Command: "proxy", Addr: c.Listen, Policies: c.Node.Policies}, root}
+	folder, err := dir.choose(serve.isSingle(given), log)
+	if folder != "" {
+		err = refusedOnlyWithDisk(serve.config(), folder)
+	}
+	switch {
+	case err == nil:
+		return folder, nil
+	case c.Node.needsDisk != nil:
+		return "", console.Usage("%w, and the policies need one: give --data-dir a folder that this process may write\n%w", err, c.Node.needsDisk)
+	}
+	c.notes.warn(log, "the proxy keeps its counts and blocks only in memory, so a restart forgets them: "+dataDirAdvice, "err", err.Error())
+	return "", nil
+}
+
+// refusedOnlyWithDisk returns an error if settings suit only a stateless node, which needs fewer certificates.
+func refusedOnlyWithDisk(cfg node.Config, folder string) error {
+	withDisk, stateless := cfg, cfg
+	withDisk.DataDir, stateless.Stateless = folder, true
+	if err := withDisk.Validate(); err != nil && stateless.Validate() == nil {
+		return fmt.Errorf("a node with a data directory refuses the settings of --config: %w", err)
+	}
+	return nil
 }
 
 // attributeNames returns all attributes that the proxy's checks can have.
@@ -201,6 +249,7 @@ func (c *proxyCmd) startNode(ctx context.Context, parsed *kong.Context, file *se
 	if err != nil {
 		return nil, err
 	}
+	logDataDir(&cfg, log)
 	if cfg.MetricsOpen { // --status-listen asks for no key, and may be reachable from further away than the node
 		cfg.Registry = metrics
 	}

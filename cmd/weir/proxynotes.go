@@ -46,17 +46,12 @@ var settingsOfBoth = []string{
 	"jwt-issuer", "jwt-audience", "jwt-audiences", "jwt-audience-claim", "jwt-keys", "jwt-secret-file",
 }
 
-// warnOfSettings warns of the settings of the proxy's node that look as if they applied to the proxy, and of a lost data directory.
+// warnOfSettings warns of the settings of the proxy's node that look as if they applied to the proxy.
 func (n *proxyNotes) warnOfSettings(log *slog.Logger, ofProxy, ofNode *kong.Context) {
 	for _, name := range settingsOfBoth {
 		if settings.IsGiven(ofNode, name) && !settings.IsGiven(ofProxy, name) {
 			n.warn(log, "a setting of --config reaches only the proxy's node: for the proxy's own requests, give the flag", "flag", "--"+name)
 		}
-	}
-	given := func(name string) bool { return settings.IsGiven(ofNode, name) }
-	if os.Getenv("WEIR_DATA_DIR") != "" && !slices.ContainsFunc([]string{"data-dir", "stateless", "join"}, given) { // the image sets it
-		n.warn(log, "the proxy's node does not read this variable, so a restart forgets counts and blocks: "+
-			"set data_dir in the file of --config", "variable", "WEIR_DATA_DIR")
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/serverlog"
 	"github.com/weir-io/weir/cmd/weir/internal/settings"
+	"github.com/weir-io/weir/cmd/weir/internal/statedir"
 	"github.com/weir-io/weir/cmd/weir/internal/systemd"
 	"github.com/weir-io/weir/internal/api/envoy"
 	"github.com/weir-io/weir/internal/attribute/httpattr"
@@ -61,9 +62,9 @@ var settingGroups = kong.Groups{
 }
 
 type serveCmd struct {
-	Policies       string `group:"basics" env:"WEIR_POLICIES" placeholder:"PATH" help:"File or folder of policies that a new cluster starts with (${env})."`
+	Policies       string `group:"basics" env:"WEIR_POLICIES" placeholder:"PATH" help:"File or folder of policies that a new cluster starts with; a single node also applies their edits when it starts (${env})."`
 	PoliciesFollow bool   `group:"basics" env:"WEIR_POLICIES_FOLLOW" help:"Keep the domains of --policies equal to those files, and refuse manual changes to them (${env})."`
-	DataDir        string `group:"basics" env:"WEIR_DATA_DIR" placeholder:"DIR" help:"Directory that keeps policies, counts and the node's identity across restarts; without it, they are only in memory (${env})."`
+	DataDir        string `group:"basics" env:"WEIR_DATA_DIR" placeholder:"DIR" help:"Directory that keeps policies, counts and the node's identity across restarts; --data-dir= keeps them in memory. Default: a folder in the user's state directory for a single node, else none (${env})."`
 	Stateless      bool   `group:"basics" env:"WEIR_STATELESS" help:"Run without a disk or an operator: follow --policies, and found a new cluster if this one loses its quorum. With --join, peers and gossip bind all addresses by default (${env})."`
 	Check          bool   `group:"basics" help:"Only test the settings and the files that they name, and exit. A running node is not disturbed."`
 	CheckValues    bool   `group:"basics" help:"Only test the values of the settings, and the policies, and exit. No other file need exist."`
@@ -118,7 +119,7 @@ type frontEndSettings struct {
 
 // Help is shown by --help.
 func (serveCmd) Help() string {
-	return `Without any setting it is a cluster of one on loopback, with sample policies in domain "demo". The first SIGTERM or SIGINT drains the node, which takes 30 s at most; a second one ends it at once.
+	return `Without any setting it is a cluster of one on loopback, with sample policies in domain "demo", and keeps its data in the user's state directory. The first SIGTERM or SIGINT drains the node, which takes 30 s at most; a second one ends it at once.
 
 Examples:
 
@@ -166,10 +167,16 @@ func (c *serveCmd) Run(ctx context.Context, s *console.Streams, env *environment
 	if err := errors.Join(c.validateListeners(), cfg.Validate()); err != nil {
 		return &console.Exit{Code: console.ExitUsage, Err: withImageAdvice(err, cfg)}
 	}
+	if !settings.IsGiven(parsed, "data-dir") && !c.CheckValues {
+		if cfg.DataDir, err = c.defaultDataDir(parsed, logger); err != nil {
+			return err
+		}
+	}
 	if c.Check || c.CheckValues {
 		return c.checkSettings(ctx, s, cfg)
 	}
 	s.Out = log.Out
+	logDataDir(&cfg, logger)
 	cfg.Registry = prometheus.NewRegistry()
 	cfg.Registry.MustRegister(log.Dropped)
 	limitHeap(cfg, logger)
@@ -200,6 +207,21 @@ func (c *serveCmd) Run(ctx context.Context, s *console.Streams, env *environment
 	case <-n.Done():
 		return errors.Join(n.Err(), stop(n))
 	}
+}
+
+// defaultDataDir returns the data directory of a node that was given none, or "".
+func (c *serveCmd) defaultDataDir(parsed *kong.Context, log *slog.Logger) (string, error) {
+	dir := defaultDir{service: statedir.Service{Command: "serve", Addr: c.GRPCAddr, Policies: c.Policies}}
+	folder, err := dir.choose(c.isSingle(parsed), log)
+	if err != nil {
+		return "", console.Usage("%w: %s", err, dataDirAdvice)
+	}
+	if folder != "" && c.PoliciesFollow { // a node with a data directory would start, and might have no policies
+		if err := follow.CheckPolicies(c.Policies); err != nil {
+			return "", console.Usage("%w", err)
+		}
+	}
+	return folder, nil
 }
 
 // applyStatelessDefaults replaces the defaults that do not suit a stateless node.

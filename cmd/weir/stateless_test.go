@@ -85,7 +85,6 @@ func runProxy(t *testing.T, listen string, args ...string) (get func() int) {
 
 func TestProxyWithItsOwnNode(t *testing.T) {
 	t.Setenv("WEIR_GRPC_ADDR", "127.0.0.1:1") // none of these is read
-	t.Setenv("WEIR_DATA_DIR", "/nowhere")
 	t.Setenv("WEIR_ADDR", "127.0.0.1:1")
 	t.Setenv("WEIR_CONFIG", file(t, "other.yaml", "http_addr: 127.0.0.1:1\n"))
 	bubble.Run(t, func(t *testing.T) {
@@ -94,7 +93,7 @@ func TestProxyWithItsOwnNode(t *testing.T) {
 			t.Errorf("statuses %s, want 200 200 429", got)
 		}
 		time.Sleep(time.Minute) // the probes of --status-listen are no problem
-		weir(t, "doctor", "--addr", "127.0.0.1:7070").want(t, exitOK, "variable=WEIR_DATA_DIR", "variable=WEIR_CONFIG")
+		weir(t, "doctor", "--addr", "127.0.0.1:7070").want(t, exitOK, "variable=WEIR_CONFIG")
 		poll.Eventually(t, "the policy among the top keys", poll.True(func() bool {
 			return strings.Contains(weir(t, "keys", "top", "--addr", "127.0.0.1:7070").out, "all")
 		}))
@@ -105,7 +104,7 @@ func TestProxyWithItsOwnNode(t *testing.T) {
 }
 
 func TestProxyKeepsItsPoliciesIfTheFilesLoseItsDomain(t *testing.T) {
-	for name, config := range map[string]string{"stateless": "auth: off\n", "with a disk": "data_dir: " + t.TempDir() + "\n"} {
+	for name, config := range map[string]string{"stateless": "stateless: true\n", "with a disk": "data_dir: " + t.TempDir() + "\n"} {
 		bubble.Subtest(t, name, func(t *testing.T) {
 			policies := file(t, "shop.yaml", shopWith(twoPerDay))
 			rewrite := func(old, replacement string) {

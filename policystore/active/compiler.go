@@ -24,6 +24,8 @@ type Config struct {
 	Stateless bool
 	// Protocol returns the newest peer protocol that all members speak; nil = that of this release.
 	Protocol func() uint32
+	// AcceptsMissingLists lets changes name lists that do not exist. They count as empty.
+	AcceptsMissingLists bool
 	// Admit is called before a stored document of a version is parsed. An error quarantines the
 	// document. nil = all are admitted.
 	Admit func(bucket.PolicyVersion) error

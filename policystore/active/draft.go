@@ -76,11 +76,11 @@ func (cp *Compiler) try(was *Set, known *records.Table, version bucket.PolicyVer
 		if err := statelessdoc.Check(d.changed...); err != nil {
 			return nil, err
 		}
-		if missing != nil { // a cluster that has started over has no lists, and must still take its policies
-			d.warnings = append(d.warnings, "a missing list counts as empty: "+missing.Error())
-		}
-	} else if missing != nil {
+	}
+	if missing != nil && !cp.cfg.AcceptsMissingLists {
 		return nil, missing
+	} else if missing != nil {
+		d.warnings = append(d.warnings, "a missing list counts as empty: "+missing.Error())
 	}
 	var err error
 	if d.snapshot, _, err = cp.compile(cp.drafts.compiled(was.Snapshot), d.after, version, secret); err != nil {

@@ -91,7 +91,7 @@ func (cp *Compiler) dryRunEmergency(was *Set, st *state.State, change *state.Cha
 	docs, err := overlay(was.Docs, []*weirv1.StoredEmergency{probe})
 	if err == nil && cp.cfg.Stateless { // a missing list counts as empty there
 		err = statelessdoc.Check(docs...)
-	} else if err == nil {
+	} else if err == nil && !cp.cfg.AcceptsMissingLists {
 		err = missingLists(docs, st.Records)
 	}
 	if err == nil {

@@ -40,6 +40,8 @@ const (
 	StatsGaps = 1
 	// Replaced is the version of the list of replaced nodes in a data directory.
 	Replaced = 1
+	// PolicyDigests is the version of the digests of the policy files at a single node's last start.
+	PolicyDigests = 1
 	// Awaited is the version of the name of the cluster that a fresh node waits for.
 	Awaited = 1
 	// Envelope is the version of what a data key has encrypted, whatever that holds.

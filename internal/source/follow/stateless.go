@@ -82,10 +82,10 @@ func (f *Follower) seed(ctx context.Context) {
 	}
 }
 
-// warnOfMissingLists logs the lists that the policies of a stateless node name, and that its cluster lacks. A cluster with
-// disks refuses such policies.
+// warnOfMissingLists logs the lists that the policies of a stateless node or a proxy name, and that its cluster lacks. Other
+// nodes refuse such policies.
 func (f *Follower) warnOfMissingLists() {
-	if f.cfg.Stateless == nil {
+	if f.cfg.Stateless == nil && !f.cfg.Proxy.exists() {
 		return
 	}
 	var missing []string

@@ -60,8 +60,10 @@ func Start(cmd *exec.Cmd, log string) (*Process, error) {
 }
 
 // Launch starts a command, and kills it when the test ends. A test that fails shows the output.
+// Unless the command names a state directory, it gets an empty one, so a node meets no data of another test.
 func Launch(t testing.TB, cmd *exec.Cmd) *Process {
 	t.Helper()
+	cmd.Env = append([]string{"XDG_STATE_HOME=" + t.TempDir()}, cmd.Environ()...) // a later value wins
 	return launch(t, cmd, newLog(t, filepath.Base(cmd.Path)))
 }
 

@@ -58,6 +58,7 @@ type host struct {
 func newHost(t *testing.T, name string) *host {
 	t.Helper()
 	h := &host{t: t, name: name, dir: t.TempDir(), env: []string{"PATH=" + filepath.Dir(build(t)) + ":" + os.Getenv("PATH")}}
+	h.env = append(h.env, "XDG_STATE_HOME=/var/lib/state") // each host has its own /var/lib
 	if os.Getuid() != 0 {
 		t.Skip("hosts in namespaces need root")
 	}

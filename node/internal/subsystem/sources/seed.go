@@ -112,7 +112,9 @@ func (s *Sources) seed(ctx context.Context, docs []policystore.Document, warning
 			s.seeded.Store(true)
 			return
 		case errors.Is(err, policystore.ErrSeeded), active.IsUpgradePending(err) && s.member.Store.State().Version > 0:
-			s.cfg.Log.Info("seed policies ignored: the cluster already has policies")
+			if !s.edits.pending.Load() {
+				s.cfg.Log.Info("seed policies ignored: the cluster already has policies")
+			}
 			s.seeded.Store(true)
 			return
 		case active.IsUpgradePending(err) && patience > 0:

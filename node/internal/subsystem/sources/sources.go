@@ -29,7 +29,9 @@ type Config struct {
 	GeoDB                  []string
 	// Isolated says that the node has neither a data directory nor a cluster to get policies from.
 	Isolated bool
-	RootCAs  *x509.CertPool // verify the servers of feeds; nil = those of the system
+	// Single says that the settings name no other node.
+	Single  bool
+	RootCAs *x509.CertPool // verify the servers of feeds; nil = those of the system
 	// Stateless is set for a stateless node. StatelessPolicies then replaces Policies, and is nil if the node has none.
 	Stateless         bool
 	StatelessPolicies *follow.Stateless
@@ -50,6 +52,7 @@ type Sources struct {
 	seedWarnings []string
 	seeded       atomic.Bool // the log has taken or refused seedDocs
 	settled      atomic.Bool // the cluster's policies have been in force once
+	edits        edits
 }
 
 // Open reads and validates the files that the settings name.
@@ -106,6 +109,7 @@ func (s *Sources) Reload() error {
 // Attach connects the sources to the member's log, and answers the other members' questions.
 func (s *Sources) Attach(m *member.Member, dir statefile.Dir) error {
 	s.member = m
+	s.openEdits(dir)
 	if s.cfg.Feeds != "" {
 		s.feeds = reputation.New(reputation.Config{
 			RootCAs: s.cfg.RootCAs,
@@ -131,11 +135,16 @@ func (s *Sources) Attach(m *member.Member, dir statefile.Dir) error {
 func (s *Sources) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	wg.Go(func() { s.files.Run(ctx) })
-	if len(s.seedDocs) > 0 {
-		docs := s.seedDocs
-		s.seedDocs = nil // they may be large, and are needed only once
-		wg.Go(func() { s.seed(ctx, docs, s.seedWarnings) })
-	}
+	docs := s.seedDocs
+	s.seedDocs = nil // they may be large, and are needed only once
+	wg.Go(func() {
+		if len(docs) > 0 {
+			s.seed(ctx, docs, s.seedWarnings)
+		}
+		if ctx.Err() == nil {
+			s.applyEdits(ctx, docs)
+		}
+	})
 	if s.feeds != nil {
 		wg.Go(func() { s.feeds.Run(ctx, s.member.Store) })
 	}
@@ -158,6 +167,9 @@ func (s *Sources) InForce() error {
 	}
 	if err := s.files.Awaited(); err != nil { // first, so that Settled sees the documents that ended the wait
 		return err
+	}
+	if s.edits.pending.Load() {
+		return errEditsPending
 	}
 	if !s.member.Store.Settled() {
 		return errors.New("the policies of the log are being compiled")
