@@ -139,8 +139,8 @@ policies:
 			t.Logf("%s: in a minute, a caller got %.2f times the rate, and %.2f times the quota again",
 				mode, float64(most[prefix+"rate"])/rate, float64(most[prefix+"quota"])/quota)
 		}
-		if most["rate"] > rate*6/5 || most["quota"] > 2*quota {
-			t.Error("want at most 1.2 times the rate, and twice the quota")
+		if most["rate"] > rate*6/5 || most["quota"] > quota {
+			t.Error("want at most 1.2 times the rate, and the quota once")
 		}
 	})
 }
