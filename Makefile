@@ -74,7 +74,7 @@ run: build ## Build: run one node with sample policies, and say what to try next
 	@echo
 	@echo '    bin/weir check demo user=alice path=/login'
 	@echo
-	bin/weir serve
+	bin/weir serve --data-dir=
 
 .PHONY: test
 test: ## Tests: all tests, with the race detector where a C compiler is found

@@ -72,7 +72,8 @@ type Config struct {
 	BootstrapExpect int `yaml:"bootstrap_expect" nodes:"own"`
 	// Voters is how many nodes vote in raft: 1, 3 or 5.
 	Voters int `yaml:"voters" nodes:"equal"`
-	// Policies is a file or folder of documents that seeds an empty cluster.
+	// Policies is a file or folder of documents that seeds an empty cluster. A single node with a DataDir also applies
+	// what was edited there since its last start.
 	Policies string `yaml:"policies" nodes:"own"`
 	// PoliciesFollow keeps the domains of Policies equal to those files, and has them refuse changes by hand.
 	PoliciesFollow bool `yaml:"policies_follow" nodes:"own"`

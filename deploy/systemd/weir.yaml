@@ -6,7 +6,7 @@
 # before the first start with cluster.yaml, which a package puts in /usr/share/weir.
 data_dir: /var/lib/weir
 
-# policies: /etc/weir/policies                 # seeds an empty cluster, once
+# policies: /etc/weir/policies                 # a single node applies its edits at a start
 # policies_follow: true                        # keeps the cluster equal to those files
 # bucket_memory: 4GiB                          # about 10M buckets for each GiB
 # http_addr: unix:/run/weir/http.sock          # for members of the group weir

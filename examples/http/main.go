@@ -1,7 +1,7 @@
 // Command http is an HTTP service behind a limit of weir: three requests a minute for each
 // client, told by the header X-Client. It needs a node with the policies of policies.yaml:
 //
-//	weir serve --policies examples/http/policies.yaml
+//	weir serve --data-dir= --policies examples/http/policies.yaml
 //	go run ./examples/http
 //	curl -i -H 'X-Client: acme' http://127.0.0.1:8080/v1/orders/7
 package main

@@ -1,4 +1,4 @@
-// A service behind the limits of policies.yaml. Run `weir serve --policies policies.yaml` first.
+// A service behind the limits of policies.yaml. Run `weir serve --data-dir= --policies policies.yaml` first.
 "use strict";
 
 const fs = require("node:fs");
