@@ -153,6 +153,25 @@ func TestProxyKeepsItsData(t *testing.T) {
 	}
 }
 
+func TestProxyStartsWithItsEditedFile(t *testing.T) {
+	inOwnHome(t, func(t *testing.T, _ string) {
+		policies := file(t, "shop.yaml", "")
+		for _, c := range []struct {
+			domain, limit string
+			want          int
+		}{{"shop", "100", 100}, {"shop", "5", 5}, {"store", "7", 7}} {
+			rewrite(t, policies, strings.NewReplacer("shop", c.domain, "2/d", c.limit+"/d").Replace(shopWith(twoPerDay)))
+			began := time.Now()
+			whileRunning(t, []string{"proxy", "--upstream", "http://127.0.0.1:1", "--policies", policies}, func() {
+				got := decode[struct{ Limit int }](t, weir(t, "check", c.domain, "--peek", "-o", "json"))
+				if took := time.Since(began); got.Limit != c.want || took > 2*time.Second {
+					t.Errorf("%s has the limit %d after %v, want %d within 2s", c.domain, got.Limit, took, c.want)
+				}
+			})
+		}
+	})
+}
+
 func TestProxyThatJoinsStaysStateless(t *testing.T) {
 	root := t.TempDir()
 	t.Setenv("WEIR_DATA_DIR", root)

@@ -65,6 +65,9 @@ type Config struct {
 	// Stateless is nil unless the node is stateless and has policies. It then replaces Path and Follow.
 	Stateless *Stateless
 	Proxy     Proxy
+	// AtOnce is set for a node that is the only member, and has validated its files. It applies them at its start without waiting
+	// for them to settle, and gives no verdict before that.
+	AtOnce bool
 }
 
 // A view is what other goroutines see of a Follower.
@@ -118,6 +121,10 @@ func New(cfg Config) *Follower {
 		f.files, f.now.good = cfg.Stateless.reader(), cfg.Stateless.last.Load()
 	}
 	f.files.proxy = cfg.Proxy
+	if cfg.AtOnce {
+		f.files.look()
+		f.files.Steady = emptyRounds
+	}
 	f.publish()
 	return f
 }
@@ -141,11 +148,14 @@ func (f *Follower) Run(ctx context.Context) {
 }
 
 // Awaited returns an error while a cluster that never had a document waits for those of the followed files. On a stateless
-// node it also does so while the node is about to add a domain.
+// node it also does so while the node is about to add a domain, and with [Config.AtOnce] while it is about to apply its files.
 func (f *Follower) Awaited() error {
 	v, st := f.view.Load(), f.cfg.Store.State()
 	if !f.cfg.Follow || v.inForce {
 		return nil
+	}
+	if len(st.Domains) > 0 && f.cfg.AtOnce && v.invalid == nil && v.refused == nil {
+		return fmt.Errorf("the policies of %s are not active yet", f.cfg.Path)
 	}
 	if len(st.Domains) > 0 {
 		return f.awaitedDomain(v, st)

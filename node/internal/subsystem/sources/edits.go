@@ -37,7 +37,7 @@ var errEditsPending = errors.New("the edits of --policies are not active yet")
 
 // openEdits compares the files with those of the last start.
 func (s *Sources) openEdits(dir statefile.Dir) {
-	if !s.cfg.Single || s.cfg.PoliciesFollow || len(s.member.Store.State().Table.Members) > 1 {
+	if !s.isAlone() || s.cfg.PoliciesFollow {
 		return
 	}
 	e := &s.edits

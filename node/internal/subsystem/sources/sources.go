@@ -122,6 +122,7 @@ func (s *Sources) Attach(m *member.Member, dir statefile.Dir) error {
 	s.files = follow.New(follow.Config{
 		NodeID: m.Self.ID, Path: s.cfg.Policies, Follow: s.cfg.PoliciesFollow, Proxy: s.cfg.Proxy,
 		Store: m.Store, Members: m.Cluster, Logger: s.cfg.Log, Stateless: s.cfg.StatelessPolicies,
+		AtOnce: s.isAlone() && !s.cfg.Stateless && s.cfg.PoliciesFollow && s.cfg.Proxy.Attributes != nil,
 	})
 	m.Cluster.Handle(follow.Topic, s.files.Answer)
 	m.Cluster.Handle(geoTopic, s.answerGeo)
@@ -129,6 +130,11 @@ func (s *Sources) Attach(m *member.Member, dir statefile.Dir) error {
 		return nil
 	}
 	return s.cfg.Metrics.Register(s.files)
+}
+
+// isAlone reports whether the node has no seeds, and had no peers at its last stop.
+func (s *Sources) isAlone() bool {
+	return s.cfg.Single && len(s.member.Store.State().Table.Members) <= 1
 }
 
 // Run seeds an empty cluster, and follows files and feeds until ctx ends.
