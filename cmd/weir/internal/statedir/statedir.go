@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/weir-io/weir/internal/base/listen"
+	"github.com/weir-io/weir/internal/base/loopback"
 )
 
 // A Service has what tells one service on a machine from another.
@@ -58,7 +59,8 @@ func (s Service) split() (host, port string) {
 	}
 	host, port, _ = net.SplitHostPort(s.Addr) // the listener reports an invalid address
 	ip, _ := netip.ParseAddr(host)
-	if host == "localhost" || host == "127.0.0.1" || ip == netip.IPv6Loopback() || ip.IsUnspecified() {
+	isLocalhost := loopback.Host(host) && (!ip.Is4() || host == "127.0.0.1") // a second service may have 127.0.0.2
+	if isLocalhost || ip.IsUnspecified() {
 		host = ""
 	}
 	return host, port
