@@ -305,6 +305,8 @@ func TestCancelGivesBackAReservationThatWasTakenTwice(t *testing.T) {
 	for _, steps := range []string{
 		"reserve again undo cancel", "reserve again cancel undo", "again reserve undo cancel",
 		"reserve deferred undo cancel", "reserve deferred cancel undo", "deferred reserve undo cancel", "deferred reserve cancel undo",
+		// The call has also reached the owner through another member.
+		"reserve again undo undo deferred cancel", "reserve again undo undo cancel deferred", "reserve again undo cancel undo deferred",
 	} {
 		b := newBooks(t).named()
 		var taken Status

@@ -55,10 +55,12 @@ var tours = []string{
 	"large-writes-at-follower,short-stalls-at-leader,late-responses-at-follower,some-loss-at-leader,heavy-loss-at-follower",
 	// A move of partitions that had lost all copies a day before marked exact rows.
 	"edit,recover,borrow,scale,late-settlements",
+	// A cancelled estimate stayed billed if its call had reached the owner twice, and was then admitted without it.
+	"cancel,cancel",
 }
 
-// shortTours are the numbers of the tours that -short plays, as CI does: crashes, the upgrade, and partial failures.
-var shortTours = []uint64{1, 2, 7, 12}
+// shortTours are the numbers of the tours that -short plays, as CI does: crashes, the upgrade, partial failures, and cancels.
+var shortTours = []uint64{1, 2, 7, 12, 17}
 
 // TestSwarm plays random events against real nodes under traffic, and holds the ledger, the quotas and the notices to the
 // books of the clients. Each seed draws a few kinds of event, so that rare pairs meet and repeat.

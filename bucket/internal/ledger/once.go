@@ -66,7 +66,8 @@ func (b *Books) Reserve(status *limit.Status, now int64, k *Booking, id uint64, 
 	bytes, memory := b.table.Share(domain)
 	r := record.ReservationOf(b.table, k.Bucket, id)
 	earlier, reused := r.Estimate(now)
-	untracked := !reused && b.applied(now, k, id+repeated) // a token of the earlier calls would close the new record
+	// A token of the earlier calls would close the new record, unless a cancel is about to do that.
+	untracked := !reused && b.applied(now, k, id+repeated) && !b.Cancelled(now, k, id)
 	if untracked {
 		b.apply(now, k, id+reopened)
 	}
@@ -186,6 +187,10 @@ func (b *Books) Withdraw(now int64, k *Booking, id uint64, hits int64) bool {
 		return false
 	case !open && b.applied(now, k, id+repeated) && !b.applied(now, k, id+reopened): // the other call was settled
 		return false
+	case open: // no call has a token any more, so a further attempt can open the id again
+		r.Close()
+		calls := record.AppliedOf(b.table, k.Bucket, id+repeated)
+		calls.Forget()
 	default:
 		r.Close()
 	}

@@ -30,6 +30,9 @@ func (a *Applied) Keep(domain uint64, now, needed int64) bool {
 	})
 }
 
+// Forget removes the record.
+func (a *Applied) Forget() { a.edit((*slots.Slot).Discard) }
+
 // A Sender has the number of the last chunk that was counted of one process, in B. It is stored as two windows of
 // an hour with that many hits, so it reaches the next owner together with the hits that it stands for. No charge
 // names it, so it never becomes a log.
