@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/attribute/httpattr"
 	"github.com/weir-io/weir/internal/attribute/reserved"
 	"github.com/weir-io/weir/internal/policy/applied"
@@ -126,6 +127,12 @@ func describeSpec(spec *document.Policy) applied.Policy {
 		p.DependsOn = append(p.DependsOn, spec.When.Names()...)
 	}
 	p.Partial = len(p.DependsOn) > 0 || spec.When != nil || len(spec.Schedules) > 0
+	switch spec.FailMode { // partition_mode: strict implies closed
+	case bucket.FailOpen:
+		p.FailMode = "open"
+	case bucket.FailClosed:
+		p.FailMode = "closed"
+	}
 	return p
 }
 

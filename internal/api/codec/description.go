@@ -26,7 +26,7 @@ func descriptionMessage(d *applied.Description) *weirv1.Description {
 	for _, p := range d.Policies {
 		policy := &weirv1.AppliedPolicy{
 			Name: p.Name, Group: p.Group, Rank: p.Rank, Key: p.Key, Normalized: p.Normalized, Match: p.Match,
-			Partial: p.Partial, DependsOn: p.DependsOn, Access: p.Access, Steps: p.Steps, Exact: p.Exact,
+			Partial: p.Partial, DependsOn: p.DependsOn, Access: p.Access, Steps: p.Steps, Exact: p.Exact, FailMode: p.FailMode,
 		}
 		for _, r := range p.Routes {
 			policy.Routes = append(policy.Routes, &weirv1.AppliedRoute{Method: r.Method, Path: r.Path, Rank: r.Rank})

@@ -1032,6 +1032,7 @@ components:
           items: {$ref: "#/components/schemas/AppliedRoute"}
           description: A request must also match one of them. The first that it matches gives the policy its rank.
         exact: {type: boolean, description: A client that evaluates routes ignores partial.}
+        fail_mode: {type: string, enum: [open, closed], description: "While no node responds, a client admits or denies. Without it, the client counts."}
     AppliedRoute:
       description: The routes of a described policy that share a method and a rank.
       type: object

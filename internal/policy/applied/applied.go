@@ -22,6 +22,7 @@ type Policy struct {
 	Steps      map[string]string `json:"steps,omitempty"`
 	Routes     []Route           `json:"routes,omitempty"`
 	Exact      bool              `json:"exact,omitempty"`
+	FailMode   string            `json:"fail_mode,omitempty"`
 }
 
 // A Route stands for the routes of a policy that share a method and a rank.

@@ -1044,7 +1044,10 @@ type AppliedPolicy struct {
 	// match one of them, and the first gives the policy its rank for that request.
 	Routes []*AppliedRoute `protobuf:"bytes,12,rep,name=routes,proto3" json:"routes,omitempty"`
 	// A client that evaluates routes ignores partial, because the policy has no further conditions.
-	Exact         bool `protobuf:"varint,13,opt,name=exact,proto3" json:"exact,omitempty"`
+	Exact bool `protobuf:"varint,13,opt,name=exact,proto3" json:"exact,omitempty"`
+	// What a client does with the policy's requests while no node responds: closed denies them, and open admits them.
+	// If it is empty, the client counts them. It is closed for partition_mode: strict.
+	FailMode      string `protobuf:"bytes,14,opt,name=fail_mode,json=failMode,proto3" json:"fail_mode,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1168,6 +1171,13 @@ func (x *AppliedPolicy) GetExact() bool {
 		return x.Exact
 	}
 	return false
+}
+
+func (x *AppliedPolicy) GetFailMode() string {
+	if x != nil {
+		return x.FailMode
+	}
+	return ""
 }
 
 // The routes of a described policy that share a method and a rank.
@@ -2945,7 +2955,7 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\ametered\x18* \x01(\bR\ametered\x12\x1c\n" +
 	"\testimated\x18+ \x01(\bR\testimated\"A\n" +
 	"\vDescription\x122\n" +
-	"\bpolicies\x18\x01 \x03(\v2\x16.weir.v1.AppliedPolicyR\bpolicies\"\xaa\x04\n" +
+	"\bpolicies\x18\x01 \x03(\v2\x16.weir.v1.AppliedPolicyR\bpolicies\"\xc7\x04\n" +
 	"\rAppliedPolicy\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x12\n" +
@@ -2963,7 +2973,8 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	" \x03(\v2\x15.weir.v1.AppliedLimitR\x06limits\x127\n" +
 	"\x05steps\x18\v \x03(\v2!.weir.v1.AppliedPolicy.StepsEntryR\x05steps\x12-\n" +
 	"\x06routes\x18\f \x03(\v2\x15.weir.v1.AppliedRouteR\x06routes\x12\x14\n" +
-	"\x05exact\x18\r \x01(\bR\x05exact\x1a8\n" +
+	"\x05exact\x18\r \x01(\bR\x05exact\x12\x1b\n" +
+	"\tfail_mode\x18\x0e \x01(\tR\bfailMode\x1a8\n" +
 	"\n" +
 	"MatchEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
