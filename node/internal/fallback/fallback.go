@@ -21,7 +21,7 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-// The store gets a quarter of the node's memory for buckets, within these bounds in bytes.
+// The store gets as much as the node's memory for buckets, within these bounds in bytes.
 const (
 	leastMemory = 1 << 20
 	mostMemory  = 32 << 20
@@ -121,7 +121,7 @@ type generation struct {
 
 func (l *Limiter) newGeneration() *generation {
 	g := new(generation)
-	counts := newStore(min(max(l.cfg.BucketMemory/4, leastMemory), mostMemory), l.cfg.Clock, &l.denials)
+	counts := newStore(min(max(l.cfg.BucketMemory, leastMemory), mostMemory), l.cfg.Clock, &l.denials)
 	cfg := limiter.Config{
 		Policies: func() *policy.Snapshot { return g.policies }, Records: func() policy.Records { return l.records },
 		Decider: counts, Keys: counts, Clock: l.cfg.Clock, InlineLimits: l.cfg.InlineLimits,

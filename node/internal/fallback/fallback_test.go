@@ -1,6 +1,7 @@
 package fallback
 
 import (
+	"strconv"
 	"testing"
 	"time"
 
@@ -21,7 +22,12 @@ const (
 // compile returns a policy with one limit for each user, under a secret.
 func compile(t *testing.T, limit string, secret byte) *policy.Snapshot {
 	t.Helper()
-	docs, err := document.ParseAll("shop.yaml", []byte("{domain: shop, policies: [{name: a, key: [user], limits: ["+limit+"]}]}"))
+	return compilePolicies(t, "{name: a, key: [user], limits: ["+limit+"]}", secret)
+}
+
+func compilePolicies(t *testing.T, policies string, secret byte) *policy.Snapshot {
+	t.Helper()
+	docs, err := document.ParseAll("shop.yaml", []byte("{domain: shop, policies: ["+policies+"]}"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -162,4 +168,38 @@ func TestAPermitOutlastsAChangeOfTheSecret(t *testing.T) {
 		}
 	}
 	p.wantAllowed("bob", 1)
+}
+
+func TestLimiterFollowsTheFailMode(t *testing.T) {
+	for _, c := range []struct {
+		fields string
+		want   int
+		reason weirv1.Reason // of the last verdict
+	}{
+		{"fail_mode: local", 2, weirv1.Reason_REASON_LIMITED},
+		{"fail_mode: open", 10, weirv1.Reason_REASON_OK},
+		{"fail_mode: closed", 0, weirv1.Reason_REASON_UNAVAILABLE},
+		{"partition_mode: strict", 0, weirv1.Reason_REASON_UNAVAILABLE},
+		{"fail_mode: closed, mode: shadow", 10, weirv1.Reason_REASON_NO_POLICY},
+		{"fail_mode: open}, {name: b, key: [user], limits: [" + fivePerMinute + "]", 5, weirv1.Reason_REASON_LIMITED},
+	} {
+		t.Run(c.fields, func(t *testing.T) {
+			p := newProgram(t, twoPerMinute)
+			p.attach(compilePolicies(t, "{name: a, key: [user], limits: ["+twoPerMinute+"], "+c.fields+"}", 1))
+			p.wantAllowed("ann", c.want)
+			if got := p.check("ann"); got.GetReason() != c.reason {
+				t.Errorf("got %v, want the reason %v", got, c.reason)
+			}
+		})
+	}
+}
+
+func TestLimiterHasAsMuchMemoryAsItsNode(t *testing.T) {
+	own := compile(t, "{rate: 5/h}", 1)
+	p := &program{Limiter: New(Config{Own: func() *policy.Snapshot { return own }, BucketMemory: 4 << 20}), t: t}
+	for i := range 15_000 {
+		if got := p.check(strconv.Itoa(i)); !got.GetAllowed() || got.GetDegraded() {
+			t.Fatalf("the first request of user %d got %v", i, got)
+		}
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/bucket/limit"
 	"github.com/weir-io/weir/internal/base/clock"
 	"github.com/weir-io/weir/internal/limiter/charge"
 )
@@ -28,7 +29,7 @@ func newStore(memory int64, c clock.Clock, d *denials) *store {
 	return &store{buckets: bucket.NewStore(bucket.Config{Memory: memory, Seed: rand.Uint64()}), clock: c, denials: d}
 }
 
-// Decide decides the items of b. An item that meets a denial of the node takes nothing.
+// Decide decides the items of b.
 func (s *store) Decide(_ context.Context, b *charge.Batch) {
 	now := s.clock.Now()
 	if now >= s.sweepAt {
@@ -37,16 +38,39 @@ func (s *store) Decide(_ context.Context, b *charge.Batch) {
 	}
 	for i := range b.Items {
 		item := &b.Items[i]
-		charges, statuses := b.Charges[item.First:item.End], b.Statuses[item.First:item.End]
-		item.Allowed, _ = s.buckets.Peek(now, charges, statuses)
-		switch {
-		case s.denials.repeat(now, charges, statuses):
-			item.Allowed = false
-		case !item.Peek:
-			item.Allowed, _ = s.buckets.Take(now, charges, statuses)
-			s.denials.forgetRefunded(charges)
+		item.Allowed = s.decide(now, b.Charges[item.First:item.End], b.Statuses[item.First:item.End], item.Peek)
+	}
+}
+
+// decide decides the charges of one item, which takes nothing if it meets a denial of the node or a limit that fails closed.
+// A limit that fails open is counted like a shadow, and so denies nothing.
+func (s *store) decide(now int64, charges []bucket.Charge, statuses []bucket.Status, peek bool) (allowed bool) {
+	var open []int
+	for i := range charges {
+		if failsBy(&charges[i], bucket.FailOpen) {
+			charges[i].Shadow, open = true, append(open, i)
 		}
 	}
+	allowed, _ = s.buckets.Peek(now, charges, statuses)
+	denied := s.denials.repeat(now, charges, statuses)
+	for i := range charges {
+		if c := &charges[i]; failsBy(c, bucket.FailClosed) {
+			statuses[i], denied = bucket.Status{Degraded: bucket.Closed, Limit: c.Rule.Limit.Most(), RetryAfter: limit.NoRightRetry}, true
+		}
+	}
+	if !denied && !peek {
+		allowed, _ = s.buckets.Take(now, charges, statuses)
+		s.denials.forgetRefunded(charges)
+	}
+	for _, i := range open {
+		charges[i].Shadow, statuses[i].Allowed, statuses[i].RetryAfter = false, true, 0
+	}
+	return allowed && !denied
+}
+
+// failsBy reports whether a charge asks an enforcing limit that has a fail mode.
+func failsBy(c *bucket.Charge, mode bucket.FailMode) bool {
+	return c.Rule.FailMode == mode && c.Intent == bucket.Ask && !c.Shadow
 }
 
 // Reset empties buckets.
