@@ -2,12 +2,17 @@ package client
 
 import (
 	"math"
+	"slices"
 	"time"
 )
 
 const (
 	// slotShare is the part of a sliding limit that may share a slot. Those hits come back with the latest of them.
 	slotShare = 0.01
+	// toldSlotShare is the same for the hits of verdicts. It is larger, because all keys have those while nodes respond.
+	toldSlotShare = 0.05
+	// justTaken is by how many seconds the reset of a sliding limit may be less than its window if it has just taken hits.
+	justTaken = 0.001
 	// tolerance absorbs the rounding of floats, in hits.
 	tolerance = 1e-6
 )
@@ -45,6 +50,10 @@ func (c *count) isBucket() bool {
 	return c.algorithm == "token_bucket" || c.algorithm == "leaky_bucket"
 }
 
+func (c *count) isSliding() bool {
+	return c.algorithm == "sliding_window" || c.algorithm == "sliding_log"
+}
+
 // rate returns the hits that come back in a second.
 func (c *count) rate() float64 {
 	if c.window == 0 {
@@ -59,6 +68,7 @@ func (c *count) learn(s *LimitStatus, cost, asked, now float64) {
 	if mayBeOlder := c.told && asked < c.toldAt; mayBeOlder && s.Allowed && remaining >= c.remaining {
 		return
 	}
+	earlier := c.slots
 	*c = count{
 		algorithm: s.Algorithm, limit: float64(s.Limit), window: s.Window.Seconds(), drainedAt: now,
 		told: true, toldAt: now, remaining: remaining, held: c.held, asking: c.asking, permits: c.permits, ownerSaid: c.ownerSaid,
@@ -70,6 +80,9 @@ func (c *count) learn(s *LimitStatus, cost, asked, now float64) {
 		c.windowEnd, c.slots = now+reset, []slot{{now + reset, used}}
 	case c.isBucket(): // reset tells the part of a hit that has come back
 		c.draining = min(used, max(reset*c.rate(), used-1))
+	case c.isSliding():
+		c.slots = earlier
+		c.learnSlots(s, cost, now)
 	default:
 		c.draining = used
 	}
@@ -77,6 +90,50 @@ func (c *count) learn(s *LimitStatus, cost, asked, now float64) {
 		c.deniedUntil, c.deniedCost = now+retry, cost
 		c.draining = min(c.draining, c.limit-cost+retry*c.rate()) // the request fits at its retry time
 	}
+}
+
+// learnSlots makes the slots of a sliding limit hold the hits that a verdict has shown as used. A verdict tells only when
+// the latest hit comes back. So the hits of earlier verdicts keep their ends, and all others get that one.
+func (c *count) learnSlots(s *LimitStatus, cost, now float64) {
+	used, known, reset := c.limit-c.remaining, c.used(now), s.Reset.Seconds()
+	added := max(used-known, 0)
+	if s.Allowed && reset >= c.window-justTaken {
+		added = max(added, min(cost, used))
+	}
+	if reset <= 0 || reset > c.window {
+		reset = c.window
+	}
+	c.dropOldest(known + added - used)
+	for i := range c.slots {
+		c.slots[i].end = min(c.slots[i].end, now+reset)
+	}
+	if added > 0 {
+		c.addSlot(now+reset, added, toldSlotShare)
+	}
+	excess, retry := used+cost-c.limit, s.RetryAfter.Seconds()
+	if !s.Allowed && retry > 0 && c.timeToFree(excess, now) > retry { // the request fits at its retry time
+		c.dropOldest(excess)
+		c.slots = slices.Insert(c.slots, 0, slot{now + retry, excess})
+	}
+}
+
+// dropOldest removes so many hits from the first slots.
+func (c *count) dropOldest(hits float64) {
+	for len(c.slots) > 0 && c.slots[0].hits <= hits {
+		hits, c.slots = hits-c.slots[0].hits, c.slots[1:]
+	}
+	if len(c.slots) > 0 && hits > 0 {
+		c.slots[0].hits -= hits
+	}
+}
+
+// addSlot adds hits of a sliding limit. They join the last slot if that stays within a share of the limit.
+func (c *count) addSlot(end, hits, share float64) {
+	if last := len(c.slots) - 1; last >= 0 && c.slots[last].hits+hits <= c.limit*share {
+		c.slots[last] = slot{end, c.slots[last].hits + hits}
+		return
+	}
+	c.slots = append(c.slots, slot{end, hits})
 }
 
 // renumber gives the count the numbers of a limit. What was used stays used, but a denial by other numbers ends.
@@ -149,15 +206,11 @@ func (c *count) take(hits, now float64) {
 	if c.algorithm == "fixed_window" && c.windowEnd > 0 {
 		end = c.windowEnd + (math.Floor((now-c.windowEnd)/c.window)+1)*c.window
 	}
-	last := len(c.slots) - 1
-	switch {
-	case last >= 0 && c.algorithm == "fixed_window":
+	if last := len(c.slots) - 1; last >= 0 && c.algorithm == "fixed_window" {
 		c.slots[last].hits += hits
-	case last >= 0 && c.slots[last].hits+hits <= c.limit*slotShare:
-		c.slots[last] = slot{end, c.slots[last].hits + hits}
-	default:
-		c.slots = append(c.slots, slot{end, hits})
+		return
 	}
+	c.addSlot(end, hits, slotShare)
 }
 
 // describe sets the numbers of a status as they are at now.

@@ -7,6 +7,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"testing"
 	"time"
 
@@ -162,6 +163,76 @@ func TestCountKeepsThePromiseOfASlidingWindow(t *testing.T) {
 			}
 			if len(admitted) > most || (!allowed && len(admitted) < most*99/100) {
 				t.Fatalf("%d of %d hits in the period up to %v s; allowed = %t", len(admitted), most, now, allowed)
+			}
+		}
+	}
+}
+
+// A nodeWindow is a sliding window of 100 hits a minute at a node, and a client's count of it.
+type nodeWindow struct {
+	count
+	state limit.State
+	place limit.Place
+}
+
+// check decides one hit at the node. The client learns the verdict if the request is its own.
+func (w *nodeWindow) check(now float64, own bool) bool {
+	if w.place.Heap == nil {
+		w.place.Heap = &limit.Heap{Budget: limit.NewBudget(1 << 20)}
+	}
+	l := limit.Limit{Algorithm: limit.SlidingWindow, Count: 100, Period: time.Minute}
+	var s limit.Status
+	l.Step(&s, &w.state, &w.place, int64(duration(now)), 1, true)
+	if own {
+		w.learn(&LimitStatus{
+			Allowed: s.Allowed, Algorithm: "sliding_window", Limit: 100, Window: time.Minute, Remaining: uint64(s.Remaining),
+			Reset: s.Reset, RetryAfter: s.RetryAfter,
+		}, 1, now, now)
+	}
+	return s.Allowed
+}
+
+// The periods across the beginning of an outage have no more than the count either, whenever the client has begun to see verdicts.
+func TestCountOfASlidingWindowGoesOnFromItsVerdicts(t *testing.T) {
+	random := rand.New(rand.NewPCG(5, 6))
+	for range 200 {
+		var w nodeWindow
+		var admitted []float64 // of the last period
+		perSecond, outage := 0.5+4*random.Float64(), 10+200*random.Float64()
+		started := (outage - 5) * random.Float64()
+		for now := 1.0; now < outage+130; now += random.ExpFloat64() / perSecond {
+			admitted = slices.DeleteFunc(admitted, func(at float64) bool { return at <= now-60+1e-3 })
+			var allowed bool
+			if now < outage || !w.told {
+				allowed = w.check(now, now >= started)
+			} else if allowed, perSecond = w.retryAfter(1, now) == 0, 20; allowed {
+				w.take(1, now)
+			}
+			if allowed {
+				admitted = append(admitted, now)
+			}
+			if len(admitted) > 100 {
+				t.Fatalf("%d hits in the minute up to %v s, with verdicts from %v to %v s", len(admitted), now, started, outage)
+			}
+		}
+	}
+}
+
+// A caller 5 % below a sliding window is not denied in an outage, also if its requests are spread over several processes.
+func TestCountOfASlidingWindowDeniesNoSteadyCaller(t *testing.T) {
+	for _, processes := range []int{1, 2, 5} {
+		for outage := 10.0; outage < 200; outage += 7 {
+			var w nodeWindow
+			for i := range 500 {
+				switch now, own := 1+float64(i)*60/94, i%processes == 0; {
+				case now < outage:
+					w.check(now, own)
+				case !own:
+				case w.retryAfter(1, now) != 0:
+					t.Fatalf("%d processes, no node from %v s: denied at %v s", processes, outage, now)
+				default:
+					w.take(1, now)
+				}
 			}
 		}
 	}

@@ -3,6 +3,8 @@
 import type { LimitStatus } from "./verdict.js";
 
 const SLOT_SHARE = 0.01; // of a sliding limit; so many hits may share a slot, and come back with the latest of them
+const TOLD_SLOT_SHARE = 0.05; // the same for the hits of verdicts; it is larger, because all keys have those
+const JUST_TAKEN = 0.001; // by which the reset of a sliding limit may be less than its window if it has just taken hits
 export const TOLERANCE = 1e-6; // hits; it absorbs the rounding of floats
 
 export const isBucket = (algorithm: string): boolean => algorithm === "token_bucket" || algorithm === "leaky_bucket";
@@ -42,6 +44,7 @@ export class Count {
     [this.algorithm, this.limit, this.window, this.remaining] = [algorithm, limit, status.window, remaining];
     this.toldAt = this.drainedAt = now;
     this.draining = this.windowEnd = this.deniedUntil = 0;
+    const earlier = this.slots;
     this.slots = [];
     const used = limit - remaining;
     if (algorithm === "fixed_window" && reset > 0) {
@@ -49,6 +52,9 @@ export class Count {
       this.slots.push({ end: this.windowEnd, hits: used });
     } else if (isBucket(algorithm)) { // reset tells the part of a hit that has come back
       this.draining = Math.min(used, Math.max(reset * this.rate, used - 1));
+    } else if (algorithm === "sliding_window" || algorithm === "sliding_log") {
+      this.slots = earlier;
+      this.learnSlots(status, cost, now);
     } else if (algorithm !== "concurrency") {
       this.draining = used;
     }
@@ -92,8 +98,7 @@ export class Count {
     const windows = Math.floor((now - this.windowEnd) / this.window) + 1;
     const end = fixed && this.windowEnd ? this.windowEnd + windows * this.window : now + this.window;
     if (last && fixed) last.hits += hits;
-    else if (last && last.hits + hits <= this.limit * SLOT_SHARE) [last.end, last.hits] = [end, last.hits + hits];
-    else this.slots.push({ end, hits });
+    else this.addSlot(end, hits, SLOT_SHARE);
   }
 
   hold(permit: Permit, now: number): void {
@@ -117,6 +122,37 @@ export class Count {
   /** Returns the used share of the limit, and more than 1 while a denial holds. */
   pressure(now: number): number {
     return now < this.deniedUntil ? 2 : Math.min(this.used(now) / Math.max(this.limit, 1), 1);
+  }
+
+  /**
+   * Makes the slots of a sliding limit hold the hits that a verdict has shown as used. A verdict tells only when the
+   * latest hit comes back. So the hits of earlier verdicts keep their ends, and all others get that one.
+   */
+  private learnSlots({ allowed, reset, retryAfter }: LimitStatus, cost: number, now: number): void {
+    const [used, known] = [this.limit - this.remaining, this.used(now)];
+    const justTaken = allowed && reset >= this.window - JUST_TAKEN ? Math.min(cost, used) : 0;
+    const added = Math.max(used - known, justTaken);
+    const latest = now + (reset > 0 ? Math.min(reset, this.window) : this.window);
+    this.dropOldest(known + added - used);
+    for (const slot of this.slots) slot.end = Math.min(slot.end, latest);
+    if (added > 0) this.addSlot(latest, added, TOLD_SLOT_SHARE);
+    const excess = used + cost - this.limit;
+    if (!allowed && retryAfter > 0 && this.timeToFree(excess, now) > retryAfter) { // the request fits at its retry time
+      this.dropOldest(excess);
+      this.slots.unshift({ end: now + retryAfter, hits: excess });
+    }
+  }
+
+  private dropOldest(hits: number): void {
+    while (this.slots.length > 0 && this.slots[0].hits <= hits) hits -= this.slots.splice(0, 1)[0].hits;
+    if (this.slots.length > 0 && hits > 0) this.slots[0].hits -= hits;
+  }
+
+  /** Adds hits of a sliding limit. They join the last slot if that stays within a share of the limit. */
+  private addSlot(end: number, hits: number, share: number): void {
+    const last = this.slots[this.slots.length - 1];
+    if (last && last.hits + hits <= this.limit * share) [last.end, last.hits] = [end, last.hits + hits];
+    else this.slots.push({ end, hits });
   }
 
   private used(now: number): number {

@@ -6,8 +6,11 @@ from dataclasses import dataclass
 from ._verdict import LimitStatus
 
 SLOT_SHARE = 0.01  # of a sliding limit; so many hits may share a slot, and come back with the latest of them
+TOLD_SLOT_SHARE = 0.05  # the same for the hits of verdicts; it is larger, because all keys have those
+JUST_TAKEN = 0.001  # seconds by which the reset of a sliding limit may be less than its window if it has just taken hits
 TOLERANCE = 1e-6  # hits; it absorbs the rounding of floats
 BUCKETS = ("token_bucket", "leaky_bucket")
+SLIDING = ("sliding_window", "sliding_log")
 
 
 @dataclass(eq=False)
@@ -44,17 +47,55 @@ class Count:
             return
         self.algorithm, self.limit, self.window = status.algorithm, status.limit, status.window
         self.told_at, self.remaining, self.drained_at = now, status.remaining, now
+        earlier = self.slots
         self.draining, self.slots, self.window_end, self.denied_until = 0, [], 0, 0
         used = status.limit - status.remaining
         if self.algorithm == "fixed_window" and status.reset > 0:
             self.window_end, self.slots = now + status.reset, [(now + status.reset, used)]
         elif self.algorithm in BUCKETS:  # reset tells the part of a hit that has come back
             self.draining = min(used, max(status.reset * self.rate, used - 1))
+        elif self.algorithm in SLIDING:
+            self.slots = earlier
+            self.learn_slots(status, cost, now)
         elif self.algorithm != "concurrency":
             self.draining = used
         if not status.allowed and status.retry_after > 0:
             self.denied_until, self.denied_cost = now + status.retry_after, cost
             self.draining = min(self.draining, self.limit - cost + status.retry_after * self.rate)  # it fits then
+
+    def learn_slots(self, status: LimitStatus, cost: float, now: float) -> None:
+        """Makes the slots of a sliding limit hold the hits that a verdict has shown as used.
+
+        A verdict tells only when the latest hit comes back. So the hits of earlier verdicts keep their ends, and all
+        others get that one.
+        """
+        used, known = self.limit - self.remaining, self.used(now)
+        added = max(used - known, 0)
+        if status.allowed and status.reset >= self.window - JUST_TAKEN:
+            added = max(added, min(cost, used))
+        latest = now + (status.reset if 0 < status.reset < self.window else self.window)
+        self.drop_oldest(known + added - used)
+        if self.slots and self.slots[-1][0] > latest:
+            self.slots = [(min(end, latest), hits) for end, hits in self.slots]
+        if added > 0:
+            self.add_slot(latest, added, TOLD_SLOT_SHARE)
+        excess, retry = used + cost - self.limit, status.retry_after
+        if not status.allowed and 0 < retry < self.time_to_free(excess, now):  # the request fits at its retry time
+            self.drop_oldest(excess)
+            self.slots.insert(0, (now + retry, excess))
+
+    def drop_oldest(self, hits: float) -> None:
+        while self.slots and hits > 0:
+            end, ending = self.slots.pop(0)
+            if ending > hits:
+                self.slots.insert(0, (end, ending - hits))
+            hits -= ending
+
+    def add_slot(self, end: float, hits: float, share: float) -> None:
+        """Adds hits of a sliding limit. They join the last slot if that stays within a share of the limit."""
+        if self.slots and self.slots[-1][1] + hits <= self.limit * share:
+            hits += self.slots.pop()[1]
+        self.slots.append((end, hits))
 
     def renumber(self, algorithm: str, limit: int, window: float) -> None:
         """Takes the numbers of a limit. What was used stays used, but a denial by other numbers ends."""
@@ -103,11 +144,9 @@ class Count:
         if fixed and self.window_end:
             end = self.window_end + (math.floor((now - self.window_end) / self.window) + 1) * self.window
         if self.slots and fixed:
-            end, earlier = self.slots.pop()
-            hits += earlier
-        elif self.slots and self.slots[-1][1] + hits <= self.limit * SLOT_SHARE:
-            hits += self.slots.pop()[1]
-        self.slots.append((end, hits))
+            self.slots[-1] = self.slots[-1][0], self.slots[-1][1] + hits
+        else:
+            self.add_slot(end, hits, SLOT_SHARE)
 
     def describe(self, status: LimitStatus, now: float) -> None:
         used = self.used(now)

@@ -14,6 +14,12 @@ final class Count {
     /** The part of a sliding limit that may share a slot. Those hits come back with the latest of them. */
     private static final double SLOT_SHARE = 0.01;
 
+    /** The same for the hits of verdicts. It is larger, because all keys have those while nodes respond. */
+    private static final double TOLD_SLOT_SHARE = 0.05;
+
+    /** By how many seconds the reset of a sliding limit may be less than its window if it has just taken hits. */
+    private static final double JUST_TAKEN = 0.001;
+
     /** Places that the client holds in a concurrency limit. */
     static final class Held {
         final Count count;
@@ -78,7 +84,10 @@ final class Count {
         draining = 0;
         windowEnd = 0;
         deniedUntil = 0;
-        slots.clear();
+        boolean sliding = algorithm == Algorithm.SLIDING_WINDOW || algorithm == Algorithm.SLIDING_LOG;
+        if (!sliding) {
+            slots.clear();
+        }
         double used = limit - toldRemaining;
         if (algorithm == Algorithm.FIXED_WINDOW && status.reset > 0) {
             windowEnd = now + status.reset;
@@ -86,6 +95,8 @@ final class Count {
         } else if (Algorithm.isBucket(algorithm)) {
             // The reset tells which part of a hit has come back.
             draining = Math.min(used, Math.max(status.reset * rate(), used - 1));
+        } else if (sliding) {
+            learnSlots(status, cost, now);
         } else if (algorithm != Algorithm.CONCURRENCY) {
             draining = used;
         }
@@ -93,6 +104,51 @@ final class Count {
             deniedUntil = now + status.retryAfter;
             deniedCost = cost;
             draining = Math.min(draining, limit - cost + status.retryAfter * rate()); // the request fits then
+        }
+    }
+
+    /**
+     * Makes the slots of a sliding limit hold the hits that a verdict has shown as used. A verdict tells only when the
+     * latest hit comes back. So the hits of earlier verdicts keep their ends, and all others get that one.
+     */
+    private void learnSlots(LimitStatus status, double cost, double now) {
+        double used = limit - toldRemaining;
+        double known = used(now);
+        double justTaken = status.allowed && status.reset >= window - JUST_TAKEN ? Math.min(cost, used) : 0;
+        double added = Math.max(used - known, justTaken);
+        double latest = now + (status.reset > 0 ? Math.min(status.reset, window) : window);
+        dropOldest(known + added - used);
+        for (Slot slot : slots) {
+            slot.end = Math.min(slot.end, latest);
+        }
+        if (added > 0) {
+            addSlot(latest, added, TOLD_SLOT_SHARE);
+        }
+        double excess = used + cost - limit;
+        if (!status.allowed && status.retryAfter > 0 && timeToFree(excess, now) > status.retryAfter) {
+            dropOldest(excess); // the request fits at its retry time
+            slots.add(0, new Slot(now + status.retryAfter, excess));
+        }
+    }
+
+    private void dropOldest(double hits) {
+        double rest = hits;
+        while (!slots.isEmpty() && slots.get(0).hits <= rest) {
+            rest -= slots.remove(0).hits;
+        }
+        if (!slots.isEmpty() && rest > 0) {
+            slots.get(0).hits -= rest;
+        }
+    }
+
+    /** Adds hits of a sliding limit. They join the last slot if that stays within a share of the limit. */
+    private void addSlot(double end, double hits, double share) {
+        Slot last = slots.isEmpty() ? null : slots.get(slots.size() - 1);
+        if (last != null && last.hits + hits <= limit * share) {
+            last.end = end;
+            last.hits += hits;
+        } else {
+            slots.add(new Slot(end, hits));
         }
     }
 
@@ -138,14 +194,10 @@ final class Count {
         boolean fixed = algorithm == Algorithm.FIXED_WINDOW;
         double windows = Math.floor((now - windowEnd) / window) + 1;
         double end = fixed && windowEnd > 0 ? windowEnd + windows * window : now + window;
-        Slot last = slots.isEmpty() ? null : slots.get(slots.size() - 1);
-        if (last != null && fixed) {
-            last.hits += rest;
-        } else if (last != null && last.hits + rest <= limit * SLOT_SHARE) {
-            last.end = end;
-            last.hits += rest;
+        if (fixed && !slots.isEmpty()) {
+            slots.get(slots.size() - 1).hits += rest;
         } else {
-            slots.add(new Slot(end, rest));
+            addSlot(end, rest, SLOT_SHARE);
         }
     }
 
