@@ -327,6 +327,53 @@ def test_mounted_routers_from_one_factory_count_apart(fresh, layout):
     assert [call(app, root + path) for path in ("/a/", "/b/1/", "/a/", "/b/2/")] == [200, 200, 429, 429]
 
 
+@pytest.mark.parametrize("kind", [APIRouter, FastAPI])
+def test_one_router_that_is_mounted_twice_counts_apart(fresh, kind):
+    app, router = FastAPI(), kind(dependencies=[Depends(fastapi.Limiter(fresh(AsyncClient), "1/h"))])
+    router.get("/")(home)
+    for prefix in ("/a", "/b/{tenant}"):
+        app.mount(prefix, router)
+    assert [call(app, path) for path in ("/a/", "/b/1/", "/a/", "/b/2/")] == [200, 200, 429, 429]
+
+
+@pytest.mark.parametrize("kind", [APIRouter, FastAPI])
+@pytest.mark.parametrize("one_router", [False, True])
+def test_the_routers_of_two_hosts_count_apart(fresh, kind, one_router):
+    app, limiter = FastAPI(), fastapi.Limiter(fresh(AsyncClient), "1/h")
+    routers = [kind(dependencies=[Depends(limiter)]) for _ in range(2)]
+    for host, router in ("a.example", routers[0]), ("{tenant}.b.example", routers[0 if one_router else 1]):
+        router.get("/")(home)
+        app.host(host, router)
+
+    def at(host):
+        return call(lambda scope, *rest: app({**scope, "headers": [(b"host", host.encode())]}, *rest), "/")
+
+    assert list(map(at, ["a.example", "1.b.example:8443", "a.example:8443", "2.b.example"])) == [200, 200, 429, 429]
+
+
+@pytest.mark.parametrize("kind", [Flask, Blueprint])
+@pytest.mark.parametrize("between", [lambda view: view, lambda view: functools.wraps(view)(lambda: view())])
+def test_a_limiter_above_its_route_is_refused_in_flask(kind, between):
+    app = Flask("shop") if kind is Flask else Blueprint("shop", __name__)
+    with pytest.raises(TypeError, match="report without its limit: put the limiter below"):
+        @flask.Limiter(UnlimitedClient(), "1/h")
+        @between
+        @app.get("/")
+        def report():
+            return "served"
+
+
+def test_a_flask_view_may_have_routes_with_and_without_a_limit(fresh):
+    app, limiter = Flask("shop"), flask.Limiter(fresh(Client), "1/h")
+
+    @app.get("/free")
+    def report():
+        return "served"
+
+    app.get("/limited", endpoint="limited")(limiter(report))
+    assert [app.test_client().get(path).status_code for path in ["/free", "/limited"] * 2] == [200, 200, 200, 429]
+
+
 def test_limiters_that_are_made_while_serving_share_a_count_and_warn(fresh):
     weir, statuses = fresh(Client), []
     for _ in range(3):

@@ -1,8 +1,10 @@
 """A FastAPI dependency that limits each route by itself: Depends(Limiter(client, "10/m"))."""
 
 import inspect
+import itertools
 import json
-from collections.abc import AsyncIterator, Callable, Iterable
+import re
+from collections.abc import AsyncIterator, Callable, Iterable, Iterator
 from typing import Any
 
 from fastapi import HTTPException, Response, params, routing
@@ -15,6 +17,9 @@ from ._gate import Gate, route_of
 from .asgi import Scope, _follow_starlette, _seen
 
 _RESOLVED = "weir.resolved"  # the key in the scope of what the dependency of key or attributes has returned
+_WAYS = "_weir_ways"  # the attribute of a route that has the ways to it, for each application that has served it
+
+_Way = tuple[str, ...]  # the patterns of the mounts and hosts that lead to a router; those of hosts begin with no slash
 
 
 def _expanded(routes: Iterable[Any]) -> Iterable[Any]:
@@ -23,29 +28,47 @@ def _expanded(routes: Iterable[Any]) -> Iterable[Any]:
     return expanded
 
 
-def _mounts(routes: Iterable[Any], is_target: Callable[[Iterable[Any]], bool]) -> str | None:
-    """Returns the patterns of the mounts that lead to a list of routes, or None if it is not below these routes."""
+def _ways(routes: Iterable[Any], is_target: Callable[[Iterable[Any]], bool], *outer: object) -> Iterator[_Way]:
+    """Yields each way from some routes to a list of routes. An application may be mounted in itself."""
     if is_target(routes):
-        return ""
+        yield ()
     for route in _expanded(routes):
         inner = getattr(route, "routes", None)
-        below = None if inner is None else _mounts(inner, is_target)
-        if below is not None:
-            return f"{getattr(route, 'path', None) or getattr(route, 'host', '')}{below}"
-    return None
+        if inner is None or any(inner is seen for seen in (routes, *outer)):
+            continue
+        for below in _ways(inner, is_target, routes, *outer):
+            yield getattr(route, "path", None) or getattr(route, "host", ""), *below
+
+
+def _ways_to_route(scope: Scope) -> list[_Way]:
+    """Returns the ways to the request's application, and from there to its router."""
+    outermost, app, route = scope.get("router"), scope.get("app"), scope.get("route")
+    known: dict[tuple[int, int], list[_Way]] = getattr(route, "__dict__", {}).setdefault(_WAYS, {})
+    place, own = (id(outermost), id(app)), getattr(app, "routes", ())
+    if place not in known:
+        to_app = list(_ways(getattr(outermost, "routes", ()), lambda routes: routes is own))
+        to_router = list(_ways(own, lambda routes: any(
+            getattr(each, "original_route", each) is route for each in _expanded(routes))))
+        known[place] = [first + second for first, second in itertools.product(to_app or [()], to_router or [()])]
+    return known[place]
+
+
+def _matches(pattern: str, text: str) -> bool:
+    return re.fullmatch("[^/]+".join(map(re.escape, re.split(r"\{[^}]*\}", pattern))), text) is not None
+
+
+def _has_taken(scope: Scope, way: _Way) -> bool:
+    root, host = scope.get("root_path", ""), HTTPConnection(scope).headers.get("host", "")
+    path = "".join(pattern for pattern in way if pattern.startswith("/"))
+    hosts = [re.sub(r":\d+$", "", pattern) for pattern in way if pattern and not pattern.startswith("/")]
+    return (_matches(path, root.removeprefix(scope.get("app_root_path", root)))
+            and all(_matches(pattern, host.split(":")[0]) for pattern in hosts))
 
 
 def _prefix(scope: Scope) -> str:
-    """Returns the patterns of the mounts that lead to the request's application, and from there to its router."""
-    outermost, app, route = scope.get("router"), scope.get("app"), scope.get("route")
-    own = getattr(app, "routes", ())
-    to_app = to_router = None
-    if getattr(app, "router", None) is not outermost:
-        to_app = _mounts(getattr(outermost, "routes", ()), lambda routes: routes is own)
-    if "app_root_path" in scope:  # a mount sets it
-        to_router = _mounts(own, lambda routes: any(
-            getattr(each, "original_route", each) is route for each in _expanded(routes)))
-    return f"{to_app or ''}{to_router or ''}"
+    """Returns the patterns of the mounts and hosts that have led a request to its route."""
+    ways = _ways_to_route(scope)
+    return "".join(next((way for way in ways if len(ways) > 1 and _has_taken(scope, way)), ways[0]))
 
 
 def _route(scope: Scope) -> str:

@@ -6,6 +6,7 @@ The check runs inside Flask, so it sees the address from ProxyFix, and after_req
 import functools
 import inspect
 import threading
+import weakref
 from collections.abc import Callable
 from typing import Any, TypeVar, cast
 
@@ -22,6 +23,43 @@ _OWN_VISIT = "weir.flask"  # the key in the environ of the Visit that this modul
 _DENIAL = "weir.flask.denial"  # the key in the environ of a denial that was returned
 _RAISED = "weir.flask.raised"  # the key in the environ of a denial that was raised
 _following = threading.Lock()
+_routed: weakref.WeakSet[Any] = weakref.WeakSet()  # the functions that routes have taken as their views
+
+
+def _record_views(scaffold: Any) -> None:
+    """Has Flask or Blueprint add the view of each route to _routed."""
+    add = scaffold.add_url_rule
+
+    @functools.wraps(add)
+    def add_url_rule(self: Any, rule: str, endpoint: Any = None, view_func: Any = None, *args: Any, **kwargs: Any) -> Any:
+        if inspect.isfunction(view_func):
+            _routed.add(view_func)
+        return add(self, rule, endpoint, view_func, *args, **kwargs)
+
+    scaffold.add_url_rule = add_url_rule
+
+
+_record_views(Flask)
+_record_views(Blueprint)
+
+
+def _is_above_its_route(view: Callable[..., Any]) -> bool:
+    """Reports whether a route has taken a function whose decorators are still being applied.
+
+    A function that has its name already may serve one route with a limit and another without.
+    """
+    taken = inspect.unwrap(view, stop=_routed.__contains__)
+    if taken not in _routed:
+        return False
+    function, frame = inspect.unwrap(taken), inspect.currentframe()
+    if not inspect.isfunction(function) or function.__name__ == "<lambda>":
+        return False
+    while frame and not any(constant is function.__code__ for constant in frame.f_code.co_consts):
+        frame = frame.f_back
+    if not frame:
+        return False
+    named = frame.f_locals.get(function.__name__, frame.f_globals.get(function.__name__))
+    return not callable(named) or inspect.unwrap(named) is not function
 
 
 def _respond(visit: Visit, response: Response) -> Response:
@@ -123,6 +161,10 @@ class Limiter(Gate[Request]):
         app.before_request(lambda: self._before(guarded))
 
     def __call__(self, view: _View) -> _View:
+        if _is_above_its_route(view):
+            raise TypeError(f"weir: the route has taken {route_of(view)} without its limit: "
+                            "put the limiter below the route's decorator")
+
         @functools.wraps(view)
         def limited(*args: Any, **kwargs: Any) -> Any:
             refusal = self._before(view, f"{route_of(view)} {current_app.name} {request.endpoint}")
