@@ -39,7 +39,8 @@ type AsyncOptions struct {
 // If a request near its limit gets no answer in that time, it is decided by the last counts, and reported if it passes.
 //
 // If the last report failed, checks return its error at once, and count nothing, until a node answers. So do those of
-// a domain that nodes refuse to the client's credential. With [FailLocal], the client decides them instead.
+// a domain that nodes refuse to the client's credential. With [FailLocal], which is the default of a middleware, the
+// client decides them instead.
 // A leaky bucket denies as it does elsewhere, but no request is told to wait.
 //
 // An Async is a [Checker], safe for concurrent use. Its goroutine ends with Close.
@@ -110,14 +111,14 @@ func (a *Async) Check(ctx context.Context, r Request) (Verdict, error) {
 		k = a.add(string(text), &r, now)
 	}
 	a.enqueue(k)
-	k.fallsBack = r.fallsBack || a.client.fallsBack()
+	k.fallsBack = a.client.fallsBackFor(&r)
 	if down := cmp.Or(a.down, a.refused[r.Domain]); down != nil { // a new verdict ends it, once there is one
 		fallsBack := k.fallsBack
 		a.mu.Unlock()
 		if fallsBack {
 			return checked(a.client.decideLocally(&r, down))
 		}
-		return Verdict{}, down
+		return a.unanswered(&r, down)
 	}
 	one := tally{1, uint64(max(r.Hits, 1))}
 	denied := k.deniesHits(one.hits, now)
@@ -127,6 +128,14 @@ func (a *Async) Check(ctx context.Context, r Request) (Verdict, error) {
 	defer a.mu.Unlock()
 	a.record(k, &r, denied, now)
 	return k.said(denied, now), nil
+}
+
+// unanswered returns err, or the verdict of the client's own mode if the request asks for that.
+func (a *Async) unanswered(r *Request, err error) (Verdict, error) {
+	if r.defaultMode && !r.byCounts {
+		return a.client.unanswered(err)
+	}
+	return Verdict{}, err
 }
 
 // record counts a request that was decided without a node. mu is held.

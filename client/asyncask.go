@@ -105,10 +105,10 @@ func (a *Async) hasUnconfirmed(k *asyncKey) bool {
 func (a *Async) check(ctx context.Context, r Request) (Verdict, error) {
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		err := fmt.Errorf("%w: earlier calls are still under way: %w", ErrNoNode, ctx.Err())
-		if !r.byCounts && (r.fallsBack || a.client.fallsBack()) {
+		if !r.byCounts && a.client.fallsBackFor(&r) {
 			return checked(a.client.decideLocally(&r, err))
 		}
-		return Verdict{}, err
+		return a.unanswered(&r, err)
 	}
 	r.remembered = true
 	v, err := a.client.Check(ctx, r)

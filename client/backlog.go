@@ -62,7 +62,7 @@ type backlog struct {
 
 // forReport returns a copy of what identifies a request, which shares no memory with it.
 func (r *Request) forReport() Request {
-	own := Request{Domain: r.Domain, Attributes: slices.Clone(r.Attributes), sent: r.sent}
+	own := Request{Domain: r.Domain, Attributes: slices.Clone(r.Attributes), sent: r.sent, onUnreported: r.onUnreported}
 	for i := range own.Attributes {
 		value := &own.Attributes[i].Value
 		*value = strings.Clone(*value) // it may be a part of all that an HTTP request sent
@@ -154,21 +154,33 @@ func (c *Client) sendBacklog(ctx context.Context) {
 	}
 }
 
-// flushBacklog sends what nodes take of the backlog at once, and logs the rest as lost. No goroutine sends any more.
+// flushBacklog sends what nodes take of the backlog at once, and gives up the rest. No goroutine sends any more.
 func (c *Client) flushBacklog() {
-	for left := 1; left > 0; {
+	for {
 		confirmed := c.sendLate(context.Background())
 		c.memory.mu.Lock()
-		left = 0
+		left := map[*func(error)]int{}
 		for _, report := range c.backlog.reports {
-			left += max(int(report.requests), 1)
+			left[report.request.onUnreported] += max(int(report.requests), 1)
 		}
 		c.memory.mu.Unlock()
-		if !confirmed {
-			new(warning).undecided(fmt.Errorf("client: closed before %d requests that it admitted by itself were reported", left))
-			return
+		if confirmed && len(left) > 0 {
+			continue
 		}
+		for hook, n := range left {
+			giveUp(hook, new(warning), fmt.Errorf("client: closed before %d requests that it admitted by itself were reported", n))
+		}
+		return
 	}
+}
+
+// giveUp passes the cause of a lost report to a hook, or else to a warning. The memory's mu is not held.
+func giveUp(hook *func(error), w *warning, err error) {
+	if hook != nil {
+		(*hook)(err)
+		return
+	}
+	w.undecided(err)
 }
 
 // sendLate sends the oldest reports, and reports whether none of them has to be sent again.
@@ -180,6 +192,14 @@ func (c *Client) sendLate(ctx context.Context) (confirmed bool) {
 	ctx, cancel := context.WithTimeout(ctx, max(c.timeout, lateTimeout))
 	defer cancel()
 	verdicts, err := c.batch(ctx, requests, false) // its error is that of the checks, which is logged there
+	for i := range verdicts {
+		if v, r := &verdicts[i], &requests[i]; v.Err != nil {
+			if mayPassLater(v) {
+				r.onUnreported = nil // it is not given up
+			}
+			giveUp(r.onUnreported, &c.unreported, fmt.Errorf("client: the report of %d requests was refused: %w", r.requests, v.Err))
+		}
+	}
 	c.memory.mu.Lock()
 	defer c.memory.mu.Unlock()
 	b, confirmed := &c.backlog, true
@@ -188,9 +208,6 @@ func (c *Client) sendLate(ctx context.Context) (confirmed bool) {
 		return false
 	}
 	for i, report := range reports {
-		if verdicts[i].Err != nil {
-			c.unreported.undecided(fmt.Errorf("client: the report of %d requests was refused: %w", report.requests, verdicts[i].Err))
-		}
 		if mayPassLater(&verdicts[i]) {
 			b.reports, confirmed = append(b.reports, report), false
 			continue

@@ -24,7 +24,7 @@ func (c *Client) Check(ctx context.Context, r Request) (Verdict, error) {
 	if r.intent == reserve && !r.Peek {
 		r.reservationID = rand.Text()
 	}
-	r.fallsBack = (r.fallsBack || c.fallsBack()) && r.intent != report
+	r.fallsBack = c.fallsBackFor(&r) && r.intent != report
 	r.remembered = r.remembered || (r.fallsBack && c.remembers())
 	asked := c.memory.now()
 	var v Verdict
@@ -84,18 +84,26 @@ func lacksAnswer(err error) bool {
 }
 
 // fallsBack reports whether the client's own mode is [FailLocal].
-func (c *Client) fallsBack() bool { return c.noAnswer != nil && *c.noAnswer == FailLocal }
+func (c *Client) fallsBack() bool { return c.noAnswer == FailLocal }
+
+// fallsBackFor reports whether [FailLocal] decides a request that gets no answer.
+func (c *Client) fallsBackFor(r *Request) bool {
+	return r.fallsBack || c.fallsBack() || (r.defaultMode && c.noAnswer == 0)
+}
+
+// useMode gives a request the mode of a middleware or an interceptor.
+func (r *Request) useMode(mode FailMode) { r.fallsBack, r.defaultMode = mode == FailLocal, mode == 0 }
 
 // remembers reports whether [FailLocal] keeps verdicts in the client's memory.
 func (c *Client) remembers() bool { return c.fallback == nil || !c.link.OnlyFallback }
 
 // unanswered returns what a check comes to that failed with err.
 func (c *Client) unanswered(err error) (Verdict, error) {
-	if c.noAnswer == nil || c.fallsBack() || !lacksAnswer(err) {
+	if c.noAnswer == 0 || c.fallsBack() || !lacksAnswer(err) {
 		return Verdict{}, err
 	}
 	v := Verdict{LimitStatus: LimitStatus{Degraded: true, DegradedReason: reasonNoAnswer}, Reason: Unavailable}
-	if *c.noAnswer == FailOpen {
+	if c.noAnswer == FailOpen {
 		v.Allowed, v.Reason = true, NoPolicy
 	}
 	if transport.Refuses(status.Code(err)) || transport.FailedTLS(err) {

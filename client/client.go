@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -25,7 +26,7 @@ type Client struct {
 	life     *life
 	closing  sync.Once
 	timeout  time.Duration
-	noAnswer *FailMode // nil: an error
+	noAnswer FailMode // 0: an error
 	// late is cancelLate, bound once.
 	late transport.LateHandler
 	// running counts the calls that inBackground has begun and not ended.
@@ -84,7 +85,7 @@ type settings struct {
 	frames     bool // checks share frames even with grpc
 	roundRobin bool
 	askOwner   bool
-	noAnswer   *FailMode
+	noAnswer   FailMode
 	atStart    FailMode // of WithBeforeFirstVerdict
 	lookUp     func(ctx context.Context, host string) ([]string, error)
 
@@ -120,7 +121,7 @@ func WithSharedFrames() Option {
 
 // WithRoundRobin sends calls to the nodes in turn. By default calls stay at the node that answered
 // last, which puts more of them into each frame, and clients spread over the addresses of a
-// dns:/// name. Use it if a single client makes more checks than one node can take.
+// name. Use it if a single client makes more checks than one node can take.
 func WithRoundRobin() Option {
 	return func(s *settings) { s.roundRobin = true }
 }
@@ -141,12 +142,12 @@ func WithAskOwner() Option {
 // verdict in place of [ErrUnknownOutcome]; their hits may have been counted then.
 //
 // With [FailLocal], the client goes on limiting by its last verdicts, and reports later what it has admitted.
-// Report returns its error then.
+// Report returns its error then. Middlewares and interceptors have that mode without this option too.
 //
 // The mode also decides if nodes refuse the client's credential or TLS fails. Waiting does not
 // mend that, so it is logged to [log/slog.Default], at most once a minute.
 func WithNoAnswer(mode FailMode) Option {
-	return func(s *settings) { s.noAnswer = &mode }
+	return func(s *settings) { s.noAnswer = cmp.Or(mode, FailLocal) }
 }
 
 // WithBeforeFirstVerdict says what [FailLocal] does with the requests of a domain for which the client has not had a
@@ -156,16 +157,16 @@ func WithBeforeFirstVerdict(mode FailMode) Option {
 	return func(s *settings) { s.atStart = mode }
 }
 
-// WithLookUp sets how the names of dns:/// addresses are looked up, as for tests or a
+// WithLookUp sets how the names in addresses are looked up, as for tests or a
 // registry of services; the default is that of package net.
 func WithLookUp(lookUp func(ctx context.Context, host string) (addrs []string, err error)) Option {
 	return func(s *settings) { s.lookUp = lookUp }
 }
 
-// Dial returns a client of the nodes at the given gRPC addresses. Each is host:port, or
-// dns:///name:port for all addresses that a name has, which are looked up again while the
-// client lives. The given addresses are tried in their order. Those of a name are ranked at
-// random, so that clients spread over them.
+// Dial returns a client of the nodes at the given gRPC addresses. Each is host:port or dns:///name:port.
+// A name stands for all addresses that it has, which are looked up again while the client lives.
+// The given addresses are tried in their order. Those of a name are ranked at random, so that
+// clients spread over them.
 //
 // Dial does not wait for any node: connections are made by the first calls, and made again
 // when they break.

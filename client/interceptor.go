@@ -21,6 +21,7 @@ type CallRequest func(ctx context.Context, method string) Request
 // CallOptions change how the interceptors work. The zero value is ready.
 type CallOptions struct {
 	// NoAnswer says what happens while no node answers, and while nodes refuse the client's credential.
+	// By default, limits go on as with [FailLocal].
 	NoAnswer FailMode
 	// Skip reports the methods that are not checked, as those for health; nil checks all.
 	Skip func(method string) bool
@@ -155,7 +156,7 @@ func (g *gate) enter(ctx context.Context, method string) (own context.Context, e
 		return p.inherit(ctx, g, outer), end, nil
 	}
 	ctx = context.WithValue(ctx, g, p)
-	request.fallsBack = g.opts.NoAnswer == FailLocal
+	request.useMode(g.opts.NoAnswer)
 	v, err := g.checker.Check(ctx, request)
 	if err != nil {
 		g.opts.OnError(ctx, method, err)

@@ -36,7 +36,10 @@ type knownPolicy struct {
 	undescribed bool
 	// optional is set once a verdict on a request that fits it has had no policy of its group.
 	optional bool
-	response *Response // of its last denial
+	// callers counts those that have had the policy, and planless those that fitted it and had neither a plan nor a
+	// policy of its group.
+	callers, planless int
+	response          *Response // of its last denial
 }
 
 // A knownLimit is a limit with the numbers that it has for a key without overrides.
@@ -66,6 +69,7 @@ func newKnownPolicy(id string, described *weirv1.AppliedPolicy, v *Verdict, earl
 		earlier = &knownPolicy{}
 	}
 	p.response, p.optional = earlier.response, earlier.optional
+	p.callers, p.planless = earlier.callers, earlier.planless
 	p.steps = parseSteps(described.GetSteps())
 	p.match = compileAll(described.GetMatch(), earlier.GetMatch(), earlier.match)
 	if slices.EqualFunc(described.GetRoutes(), earlier.GetRoutes(), sameRoute) {
@@ -114,7 +118,7 @@ func (p *knownPolicy) isCurrent(d *weirv1.AppliedPolicy, v *Verdict) bool {
 	sameLimit := func(known knownLimit, l *weirv1.AppliedLimit) bool {
 		return known.isCurrent(l, v.statusAt(l.GetPlace()))
 	}
-	return p.version == v.PolicyVersion && p.GetRank() == d.GetRank() &&
+	return p.version == v.PolicyVersion && p.GetRank() == d.GetRank() && p.GetFailMode() == d.GetFailMode() &&
 		slices.Equal(p.GetKey(), d.GetKey()) && p.GetNormalized() == d.GetNormalized() && maps.Equal(p.GetSteps(), d.GetSteps()) &&
 		maps.Equal(p.GetMatch(), d.GetMatch()) && p.GetPartial() == d.GetPartial() && slices.Equal(p.GetDependsOn(), d.GetDependsOn()) &&
 		slices.EqualFunc(p.GetRoutes(), d.GetRoutes(), sameRoute) && p.GetExact() == d.GetExact() &&
@@ -256,8 +260,12 @@ func (p *knownPolicy) makeID(names []string, r *Request, stripPath bool, steps m
 	return string(id)
 }
 
-// generosity returns the lowest rate of the policy's limits, in hits a second. A balance has none.
+// generosity returns the lowest rate of the policy's limits, in hits a second. It is 0 if the policy has a balance or
+// fails closed.
 func (p *knownPolicy) generosity() float64 {
+	if p.GetFailMode() == "closed" {
+		return 0
+	}
 	lowest := math.Inf(1)
 	for _, l := range p.limits {
 		if l.GetWindow() > 0 {

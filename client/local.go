@@ -36,7 +36,7 @@ func (c *Client) decideLocally(r *Request, err error) Verdict {
 
 // logRefusal logs why no node has decided, if waiting does not mend that.
 func (c *Client) logRefusal(err error) {
-	if c.noAnswer != nil && (transport.Refuses(status.Code(err)) || transport.FailedTLS(err)) {
+	if c.noAnswer != 0 && (transport.Refuses(status.Code(err)) || transport.FailedTLS(err)) {
 		c.hidden.undecided(err)
 	}
 }
@@ -76,7 +76,7 @@ func (m *memory) localVerdict(policies []*knownPolicy, charges []charge, r *Requ
 	case len(policies) > 0 && policies[0].GetAccess() == "block":
 		v.Allowed, v.Reason = false, Blocked
 		return v
-	case m.awaitsFirstVerdict(r), slices.ContainsFunc(charges, func(ch charge) bool { return ch.limit.GetPrepaid() }):
+	case m.awaitsFirstVerdict(r), slices.ContainsFunc(charges, charge.needsNode):
 		v.Allowed, v.Reason = false, Unavailable
 		return v
 	case len(charges) == 0:
@@ -87,7 +87,9 @@ func (m *memory) localVerdict(policies []*knownPolicy, charges []charge, r *Requ
 		s := &statuses[i]
 		*s = marked
 		s.Policy, s.LimitName = ch.policy.GetName(), ch.limit.name
-		s.RetryAfter = ch.count.retryAfter(earlier[ch.count]+ch.limit.cost(r, max(r.Hits, 1)), now)
+		if cost := ch.limit.cost(r, max(r.Hits, 1)); ch.policy.GetFailMode() != "open" || math.IsInf(cost, 1) {
+			s.RetryAfter = ch.count.retryAfter(earlier[ch.count]+cost, now)
+		}
 		s.Allowed = s.RetryAfter == 0
 		allowed = allowed && s.Allowed
 	}
@@ -107,6 +109,12 @@ func (m *memory) localVerdict(policies []*knownPolicy, charges []charge, r *Requ
 		v.Reason, v.Response = Limited, charges[deciding].policy.response
 	}
 	return v
+}
+
+// needsNode reports whether the limit denies every request while no node responds.
+func (ch charge) needsNode() bool {
+	mode := ch.policy.GetFailMode()
+	return mode == "closed" || (ch.limit.GetPrepaid() && mode != "open")
 }
 
 // outranks reports whether s decides in place of another status: by the longest denial, or else by the least room.

@@ -22,7 +22,7 @@ func (c *Client) checkAll(ctx context.Context, requests []Request, together bool
 		}
 	}
 	verdicts, err := c.batch(ctx, requests, together)
-	if c.noAnswer == nil || (err != nil && !lacksAnswer(err)) {
+	if c.noAnswer == 0 || (err != nil && !lacksAnswer(err)) {
 		return verdicts, err
 	}
 	if err != nil {

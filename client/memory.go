@@ -117,8 +117,8 @@ func (m *memory) learn(r *Request, v *Verdict, described *weirv1.Description, as
 		if !v.Allowed && v.Policy == p.GetName() {
 			p.response = v.Response
 		}
-		if p.isPartial() {
-			m.applies.put(p.idBy(p.GetDependsOn(), r), &entry{applies: true, blocked: p.GetAccess() == "block"}, now)
+		if p.isPartial() && m.learnApplies(p, r, true, now) {
+			p.callers++
 		}
 		charges = m.learnCounts(charges, p, d.GetLimits(), r, v, asked)
 	}
@@ -126,6 +126,16 @@ func (m *memory) learn(r *Request, v *Verdict, described *weirv1.Description, as
 		m.learnAbsent(r, applied, now)
 	}
 	return charges
+}
+
+// learnApplies records whether a partial policy applies to the caller of a request, and reports whether that is new.
+func (m *memory) learnApplies(p *knownPolicy, r *Request, applies bool, now float64) bool {
+	id := p.idBy(p.GetDependsOn(), r)
+	if e := m.applies[id]; e != nil && e.applies == applies {
+		return false
+	}
+	m.applies.put(id, &entry{applies: applies, blocked: p.GetAccess() == "block"}, now)
+	return true
 }
 
 // addDomain records that a domain has had a verdict, and evicts another if there are too many.
@@ -215,7 +225,9 @@ func (m *memory) learnAbsent(r *Request, applied []*knownPolicy, now float64) {
 		case byAccess || slices.ContainsFunc(applied, outranks) || !p.fits(r):
 		case p.isPartial() && !p.undescribed:
 			p.optional = p.optional || placeOfGroup(applied, p) < 0
-			m.applies.put(p.idBy(p.GetDependsOn(), r), &entry{}, now)
+			if m.learnApplies(p, r, false, now) && placeOfGroup(applied, p) < 0 && !slices.ContainsFunc(applied, (*knownPolicy).isPlan) {
+				p.planless++
+			}
 		default:
 			removed = append(removed, p)
 		}
@@ -282,14 +294,21 @@ func (m *memory) counted(p *knownPolicy, r *Request) bool {
 
 // addMostGenerous gives a caller the most generous policy that may apply in each group in which its plan is not known.
 // A group with an optional policy is an exception for some callers, and is left out, except for its plans. Of the
-// optional plans that are alone in their groups, a caller without another plan gets the most generous.
+// optional plans that are alone in their groups, a caller without another plan gets the most generous. Plans are left out
+// too if most callers have had none.
 func (m *memory) addMostGenerous(chosen, uncertain []*knownPolicy, r *Request) []*knownPolicy {
 	known := slices.DeleteFunc(slices.Clone(chosen), func(p *knownPolicy) bool { return !p.isPartial() && !m.counted(p, r) })
 	var lonePlan *knownPolicy
+	withPlan := 0
+	for _, p := range uncertain {
+		if p.isPlan() {
+			withPlan += p.callers
+		}
+	}
 	for _, p := range uncertain {
 		lacked := slices.ContainsFunc(uncertain, func(o *knownPolicy) bool { return o.optional && o.GetGroup() == p.GetGroup() })
 		switch at := placeOfGroup(chosen, p); {
-		case lacked && !p.isPlan():
+		case lacked && (!p.isPlan() || p.planless > withPlan):
 		case p.optional && m.aloneInGroup(p, r):
 			if lonePlan == nil || p.generosity() > lonePlan.generosity() {
 				lonePlan = p

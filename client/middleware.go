@@ -31,26 +31,27 @@ type Checker interface {
 
 var _ Checker = (*Client)(nil)
 
-// A FailMode says what becomes of a request on which no verdict could be had.
+// A FailMode says what becomes of a request on which no verdict could be had. In the options of a middleware or an
+// interceptor, the zero FailMode is the client's own mode (see [WithNoAnswer]), or else [FailLocal].
 type FailMode uint8
 
 // The modes.
 const (
-	// FailOpen serves it, uncounted: a limiter that is away must not take the
-	// service with it. The zero FailMode.
-	FailOpen FailMode = iota
 	// FailClosed answers 503 with a Retry-After: nothing passes unlimited.
-	FailClosed
+	FailClosed FailMode = iota + 1
 	// FailLocal goes on limiting by what the client's last verdicts said, and reports later what it has admitted. Each
 	// process may then admit the whole limit. docs/sdks.md has the rules. In the options of a middleware or an
 	// interceptor it needs a Checker that passes its Request to a [Client]; with any other it is FailOpen.
 	FailLocal
+	// FailOpen serves it, uncounted.
+	FailOpen
 )
 
 // MiddlewareOptions change how [Middleware] works. The zero value is ready. Its functions
 // are called by the goroutines of requests and must not block.
 type MiddlewareOptions struct {
 	// NoAnswer says what happens while no node answers, and while nodes refuse the client's credential.
+	// By default, limits go on as with [FailLocal].
 	NoAnswer FailMode
 	// Skip reports the requests that are served without a check, as those for health; nil
 	// checks all.
@@ -82,6 +83,7 @@ type MiddlewareOptions struct {
 	// OnSettleError is told, in place of OnError, why a settlement was given up. A kept settlement then takes a few hundred
 	// bytes, and is repeated without the values of its request's context. If OnSettleError is nil, and the program has an
 	// OnError, [WithGRPC] or [WithKeyFunc], each one keeps its request, and counts as 2 KiB more, plus its URL and header.
+	// It is also told of requests that [FailLocal] has admitted, if nodes refuse their report or the client is closed before it.
 	OnSettleError func(error)
 	// Costs returns what a request has cost, with the keys and by the rules of CostFields, for costs that are in no field.
 	// It is called when the handler has ended, also by a panic. A field of CostFields overrules it.
@@ -144,7 +146,7 @@ func Middleware(c Checker, request func(*http.Request) Request, opts MiddlewareO
 type verdictKey struct{}
 
 // FromContext returns the verdict that [Middleware] had on a request, given the request's
-// context. ok is false if there is none: no node answered, or the request was not checked.
+// context. ok is false if there is none: the request was not checked, or has failed open.
 func FromContext(ctx context.Context) (v Verdict, ok bool) {
 	v, ok = ctx.Value(verdictKey{}).(Verdict)
 	return v, ok
@@ -192,7 +194,10 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 	}
 	given := request // it has the attributes without a value too
 	request = checkable(request)
-	request.fallsBack = m.opts.NoAnswer == FailLocal
+	request.useMode(m.opts.NoAnswer)
+	if m.opts.OnSettleError != nil {
+		request.onUnreported = &m.opts.OnSettleError
+	}
 	otherPaths := m.paths.others(r, request.Attributes)
 	request.followedUp = len(otherPaths) > 0
 	v, err := m.checker.Check(r.Context(), request)

@@ -41,6 +41,7 @@ policies: [{name: p, key: [], meter: true, limits: [{algorithm: fixed_window, ra
 `)
 	s.cut(true)
 	s.client = connect(t, s.addr, options...)
+	opts.NoAnswer = client.FailOpen // FailLocal reports late instead
 	opts.CostFields = map[string]string{"tokens": "X-Tokens"}
 	estimate := func(*http.Request) []client.Attribute {
 		return append([]client.Attribute{client.Attr("tokens", "10")}, more...)

@@ -15,6 +15,8 @@ import (
 
 	"google.golang.org/grpc"
 
+	"google.golang.org/grpc/metadata"
+
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/test/bubble"
@@ -226,5 +228,36 @@ func TestCallOutlastsLookupsAfterItsNodeLeftTheName(t *testing.T) {
 		})
 		nodes.set("127.0.1.1", "127.0.1.2") // nothing listens at the first
 		failuresDuring(t, c, 11*time.Second)
+	})
+}
+
+// The nodes still see the name as the authority of their calls.
+func TestAPlainNameFailsOverFromAFrozenNode(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		var nodes changingName
+		var frozen atomic.Pointer[server] // the first one that is asked
+		for _, host := range []string{"127.0.1.1", "127.0.1.2"} {
+			s := nodes.serve(t, host)
+			freeze := func(ctx context.Context) {
+				if frozen.CompareAndSwap(nil, s) || frozen.Load() == s {
+					<-ctx.Done()
+				}
+			}
+			s.mu.Lock()
+			s.health = freeze
+			s.check = func(ctx context.Context, r *weirv1.CheckRequest) (*weirv1.CheckResponse, error) {
+				if got := metadata.ValueFromIncomingContext(ctx, ":authority"); got[0] != "nodes:"+nodes.port {
+					t.Errorf("the authority is %v, want the name", got)
+				}
+				freeze(ctx)
+				return allow(ctx, r)
+			}
+			s.mu.Unlock()
+		}
+		nodes.set("127.0.1.1", "127.0.1.2")
+		c := connect(t, "nodes:"+nodes.port, client.WithLookUp(nodes.lookUp))
+		if failed := failuresDuring(t, c, 20*time.Second); failed > 0 || frozen.Load() == nil {
+			t.Errorf("%d checks failed, want 0; a node was asked: %t", failed, frozen.Load() != nil)
+		}
 	})
 }

@@ -163,6 +163,7 @@ func testTLSAndKeyCoverEveryPath(t *testing.T) {
 	g := startGuarded(t, listenLocally(), "weir.test")
 	_, port, _ := net.SplitHostPort(g.addr)
 	lookUp := client.WithLookUp(func(context.Context, string) ([]string, error) { return []string{"127.0.0.1"}, nil })
+	twoAddresses := client.WithLookUp(func(context.Context, string) ([]string, error) { return []string{"127.0.0.1", "127.0.0.2"}, nil })
 	trust, key := client.WithTLS(g.trust("")), client.WithKey("good\n")
 	named := g.trust("")
 	named.ServerName = "weir.test"
@@ -176,6 +177,8 @@ func testTLSAndKeyCoverEveryPath(t *testing.T) {
 		{"unary", g.addr, []client.Option{trust, key, client.WithGRPC(grpc.WithUserAgent("test"))}, ""},
 		{"TLS of gRPC", g.addr, []client.Option{key, client.WithGRPC(grpc.WithTransportCredentials(credentials.NewTLS(named)))}, ""},
 		{"name", "dns:///weir.test:" + port, []client.Option{trust, key, lookUp}, ""},
+		{"plain name", "weir.test:" + port, []client.Option{trust, key, twoAddresses}, ""},
+		{"other plain name", "other.test:" + port, []client.Option{trust, key, twoAddresses}, "not other.test"},
 		{"other name", "dns:///other.test:" + port, []client.Option{trust, key, lookUp}, "not other.test"},
 		{"server name", "dns:///other.test:" + port, []client.Option{client.WithTLS(named), key, lookUp}, ""},
 		{"system's roots", g.addr, []client.Option{client.WithTLS(nil), key}, "x509"},
@@ -300,7 +303,7 @@ func testRefusalsAreLoudAndFollowTheFailMode(t *testing.T) {
 				intercept := client.UnaryServerInterceptor(c, func(context.Context, string) client.Request { return client.Request{Domain: "site"} },
 					client.CallOptions{NoAnswer: mode, OnError: func(context.Context, string, error) {}})
 				_, err := intercept(t.Context(), nil, &grpc.UnaryServerInfo{}, func(context.Context, any) (any, error) { return nil, nil })
-				if wantCode := []codes.Code{codes.OK, codes.Unavailable}[mode]; status.Code(err) != wantCode {
+				if wantCode := map[client.FailMode]codes.Code{client.FailClosed: codes.Unavailable}[mode]; status.Code(err) != wantCode {
 					t.Errorf("%s, mode %d, %s: the interceptor returned %v, want %v", name, mode, want, err, wantCode)
 				}
 			}

@@ -55,6 +55,10 @@ type Request struct {
 	local      decided
 	// fallsBack asks for [FailLocal], whatever the client's own mode is.
 	fallsBack bool
+	// defaultMode asks for the client's own mode, or else for [FailLocal].
+	defaultMode bool
+	// onUnreported is told if the request's late report is given up. If it is nil, that is logged.
+	onUnreported *func(error)
 	// byCounts says that an [Async] decides in place of [FailLocal] if no node answers, and reports before its next verdict.
 	byCounts bool
 	// remembered has the verdict described, and kept in the client's memory.

@@ -46,8 +46,8 @@ func testMiddlewareLogsWhatIsNotLimited(t *testing.T) {
 			r.Header.Set("X-Forwarded-For", "198.51.100.1")
 			h.ServeHTTP(httptest.NewRecorder(), r)
 		}
-		_ = c.Close()
 		got := lines.String()
+		_ = c.Close() // it logs the requests that it cannot report
 		if strings.Count(got, "not decided") != tt.undecided || strings.Count(got, "trusted proxy") != tt.untrusted {
 			t.Errorf("case %d: the log has %q, want %d and %d lines", i, got, tt.undecided, tt.untrusted)
 		}

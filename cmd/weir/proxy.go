@@ -39,7 +39,7 @@ type proxyCmd struct {
 	Attribute      []string         `sep:"none" placeholder:"NAME=VALUE" help:"An extra attribute: NAME=header:FIELD, NAME=bearer:FIELD (a key without its scheme), NAME=query:PARAMETER, NAME=cookie:COOKIE, NAME=jwt:CLAIM, NAME=form:FIELD or NAME=json:POINTER from the request, or NAME=VALUE for all requests. With client_ip=header:FIELD, trusted proxies name the client in that field. Repeatable."`
 	ReadBody       []string         `sep:"none" placeholder:"ROUTE" help:"Read attributes of form: and json: from the bodies of this route, such as 'POST /login'. A whole segment {name} or :name matches any segment. Repeatable."`
 	TrustedProxies httpattr.Proxies `placeholder:"CIDR,…" help:"Proxies that are trusted to name the client in X-Forwarded-For, and whose forwarding fields reach the service; default: none."`
-	NoAnswer       string           `enum:"open,closed,local" default:"open" placeholder:"MODE" help:"While no node responds, serve requests (open), refuse them (closed), or go on limiting by the last verdicts and count them later (local) (default ${default}; local with --policies)."`
+	NoAnswer       string           `enum:"open,closed,local" default:"local" placeholder:"MODE" help:"While no node responds, serve requests (open), refuse them (closed), or go on limiting by the last verdicts and count them later (local) (default ${default})."`
 	Async          bool             `help:"Let a request wait for a node only near its limit, and count the others afterwards. With several proxies, a client can slightly exceed its limit."`
 	DenyBody       string           `placeholder:"FILE" help:"File with the body of denials; its extension, such as .html, sets the content type. Default: an RFC 9457 problem document, or a small page for a browser."`
 	MaxConnections int              `default:"20000" placeholder:"N" help:"Maximum number of concurrent client connections; further ones are closed (default ${default})."`
@@ -84,7 +84,7 @@ SIGTERM lets requests in flight end, which takes --grace at most. SIGHUP reads -
 Examples:
 
   weir proxy --policies policies/ --upstream http://127.0.0.1:8080
-  weir proxy --upstream http://127.0.0.1:8080 --domain site --no-answer local
+  weir proxy --upstream http://127.0.0.1:8080 --domain site --no-answer closed
   weir proxy --listen :80 --upstream http://127.0.0.1:8080 --domain site --addr dns:///weir.internal:7070 --attribute api_key=header:X-Api-Key
   weir proxy --upstream http://127.0.0.1:8080 --domain llm --api llm
   weir proxy --listen :443 --public-cert fullchain.pem --public-key privkey.pem --upstream http://127.0.0.1:8080 --domain site`
@@ -191,7 +191,7 @@ func (c *proxyCmd) config(logger *slog.Logger) (cfg proxy.Config, err error) {
 	cfg.StallTimeout = c.Edge.stallTimeout()
 	cfg.NoAnswer = failModes[c.NoAnswer]
 	if c.BeforeFirstVerdict == "closed" && c.NoAnswer == "open" {
-		return cfg, console.Usage("--before-first-verdict closed has no effect with --no-answer open: add --no-answer local")
+		return cfg, console.Usage("--before-first-verdict closed has no effect with --no-answer open: remove one of the two flags")
 	}
 	return cfg, nil
 }

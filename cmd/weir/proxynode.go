@@ -69,9 +69,6 @@ func (c *proxyCmd) checkOwnNode(parsed *kong.Context) (err error) {
 		return console.Usage("--reuse-port: two proxies cannot share the ports and counts of the node that --policies runs: " +
 			"run weir serve and use --addr, or give each proxy its own address and --join")
 	}
-	if !settings.IsOnCommandLine(parsed, "no-answer") {
-		c.NoAnswer = "local"
-	}
 	c.Domain, err = c.Node.chooseDomain(c.Domain)
 	return err
 }

@@ -32,7 +32,7 @@ func limited(weir *client.Client) http.Handler {
 	limit := client.Middleware(weir, client.HTTPRequest("shop-api",
 		client.FromHTTP(nil),                     // client_ip, method, path and host
 		client.FromHeader("client", "X-Client")), // who asks
-		client.MiddlewareOptions{NoAnswer: client.FailLocal})
+		client.MiddlewareOptions{})
 	return limit(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = fmt.Fprintln(w, "your orders")
 	}))

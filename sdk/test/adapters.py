@@ -102,10 +102,10 @@ class Proxies:
     def open(self, call: Json) -> Json:
         listen = free_address()
         command = (f"weir proxy --listen {listen} --upstream http://{self.upstream} --addr {','.join(call['nodes'])} "
-                   f"--domain outage --timeout {call['timeout']}s --no-answer {call['mode']} "
+                   f"--domain outage --timeout {call['timeout']}s "
                    "--attribute client=header:X-Client --trusted-proxies 127.0.0.1/32")
-        if call["mode"] == "local":
-            command += " --before-first-verdict closed"
+        # "local" is the default.
+        command += " --before-first-verdict closed" if call["mode"] == "local" else f" --no-answer {call['mode']}"
         if self.hints:
             command += " --ask-owner"
         if call["reserves"]:

@@ -34,6 +34,11 @@ policies:
   - {name: outside, match: {path: /outside}, when: 'attr["client"] != "staff"', key: [client], limits: [{algorithm: token_bucket, rate: 2/h}]}
   - {name: small, match: {path: /tiers, client.tier: small}, key: [client], limits: [{algorithm: token_bucket, rate: 2/h}]}
   - {name: large, match: {path: /tiers, client.tier: large}, key: [client], limits: [{algorithm: token_bucket, rate: 4/h}]}
+  - {name: throttled, match: {path: /slow, client.tier: throttled}, key: [client], limits: [{rate: 2/h}]}
+  - {name: closed, match: {path: /fails/closed}, key: [client], fail_mode: closed, limits: [{rate: 5/h}]}
+  - {name: strict, match: {path: /fails/strict}, key: [client], partition_mode: strict, limits: [{rate: 5/h}]}
+  - {name: open, match: {path: /fails/open/*}, key: [client], fail_mode: open, meter: true, limits: [{rate: 2/h}]}
+  - {name: beside, match: {path: /fails/open/beside}, key: [client], limits: [{rate: 4/h}]}
   - {name: scraper, group: networks, priority: 0, match: {path: /feed}, when: 'attr["client"] == "scraper"', key: [client], limits: [{algorithm: token_bucket, rate: 2/h}]}
   - {name: crawler, group: networks, priority: 1, match: {path: /feed}, when: 'attr["client"] == "crawler"', key: [client], limits: [{algorithm: token_bucket, rate: 2/h}]}
   - {name: spammer, group: networks, priority: 2, match: {path: /feed}, when: 'attr["client"] == "spammer"', key: [client], limits: [{algorithm: token_bucket, rate: 2/h}]}

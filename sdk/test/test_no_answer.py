@@ -48,8 +48,7 @@ def stage():
 
 def local_client(cable, **options):
     errors = []
-    weir = Client(f"http://{cable.address}", domain="outage", timeout=10, no_answer="local", on_error=errors.append,
-                  **options)
+    weir = Client(f"http://{cable.address}", domain="outage", timeout=10, on_error=errors.append, **options)
     return weir, errors
 
 
@@ -181,7 +180,7 @@ def test_a_forked_child_keeps_denials_but_no_reports_or_permits(stage):
 EXITING_PYTHON = """
 import asyncio, sys, weir_client
 async def main():
-    weir = getattr(weir_client, sys.argv[1])(sys.argv[2], domain="outage", timeout=10, no_answer="local")
+    weir = getattr(weir_client, sys.argv[1])(sys.argv[2], domain="outage", timeout=10)
     for line in sys.stdin:
         verdict = weir.check({"client": "ann", "path": "/fixed"})
         print(bool(await verdict if sys.argv[1] == "AsyncClient" else verdict), flush=True)
@@ -189,7 +188,7 @@ asyncio.run(main())
 """
 EXITING_NODE = """
 const { Client } = require(process.argv[1]);
-const weir = new Client({ nodes: process.argv[2], domain: "outage", timeout: 10000, noAnswer: "local" });
+const weir = new Client({ nodes: process.argv[2], domain: "outage", timeout: 10000 });
 require("node:readline").createInterface({ input: process.stdin })
   .on("line", async () => console.log((await weir.check({ client: "ann", path: "/fixed" })).allowed));
 """
@@ -249,7 +248,7 @@ def test_a_window_may_begin_with_the_first_hit(stage):
 
 
 def test_a_late_report_waits_for_an_upgrade(relay):
-    weir = Client(relay.url, domain="site", timeout=10, no_answer="local", on_error=lambda _: None)
+    weir = Client(relay.url, domain="site", timeout=10, on_error=lambda _: None)
     budget = {"user": os.urandom(8).hex(), "path": "/budget"}
     relay.faults = ["", "overloaded", "no age"]
     left = weir.check(budget).remaining

@@ -11,6 +11,8 @@ import (
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/resolver"
+	"google.golang.org/grpc/resolver/manual"
 
 	"github.com/weir-io/weir/internal/base/bounds"
 	"github.com/weir-io/weir/internal/base/loopback"
@@ -52,7 +54,13 @@ func (cfg *Config) connect(at endpoint) (*node, error) {
 	if len(cfg.GRPC) == 0 && isHostAndPort(at.addr) { // some options of gRPC work only on a *net.TCPConn
 		own = append(own, grpc.WithContextDialer(dialDirect))
 	}
-	conn, err := netstack.NewGRPCClient(at.addr, slices.Concat(own, commonOptions(), cfg.GRPC)...)
+	target := at.addr
+	if at.authority != "" { // grpc.WithAuthority would conflict with a server name in the program's own credentials
+		fixed := manual.NewBuilderWithScheme("weir")
+		fixed.InitialState(resolver.State{Addresses: []resolver.Address{{Addr: at.addr}}})
+		target, own = "weir:///"+at.authority, append(own, grpc.WithResolvers(fixed))
+	}
+	conn, err := netstack.NewGRPCClient(target, slices.Concat(own, commonOptions(), cfg.GRPC)...)
 	if err != nil {
 		return nil, err
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -63,12 +64,27 @@ type publication struct {
 type endpoint struct {
 	addr, name string
 	given      int // the place of the address or its name in pool.given
+	// authority is the name with its port, if it was given without dnsScheme. Proxies may route calls by it.
+	authority string
+}
+
+// isLookedUp reports whether a given address has a name that may stand for several nodes.
+func isLookedUp(addr string) bool {
+	if strings.HasPrefix(addr, dnsScheme) {
+		return true
+	}
+	host, _, err := net.SplitHostPort(addr)
+	if err != nil || !isHostAndPort(addr) || IsLocal(addr) {
+		return false
+	}
+	_, err = netip.ParseAddr(host)
+	return err != nil
 }
 
 // open connects to the addresses that need no look-up, and begins to look names up.
 func (p *pool) open(life *Life) error {
 	p.found, p.demand, p.lost = make(chan struct{}), make(chan struct{}, 1), make(chan struct{}, 1)
-	if !slices.ContainsFunc(p.given, func(a string) bool { return strings.HasPrefix(a, dnsScheme) }) {
+	if !slices.ContainsFunc(p.given, isLookedUp) {
 		all := make([]endpoint, len(p.given))
 		for i, addr := range p.given {
 			all[i] = endpoint{addr: addr, given: i}
@@ -136,7 +152,7 @@ func (p *pool) watch(ctx context.Context) {
 			next.Reset(pause)
 			pause = min(2*pause, lookUpEvery)
 		case r := <-results:
-			if r.err != nil {
+			if r.err != nil && known[r.at].addrs != nil {
 				r.addrs = known[r.at].addrs
 			}
 			known[r.at], busy[r.at] = r, false
@@ -153,11 +169,16 @@ func (p *pool) watch(ctx context.Context) {
 	}
 }
 
-// resolve returns what the i-th given address stands for, in order.
+// resolve returns what the i-th given address stands for, in order. An address without dnsScheme stands for itself unless its
+// name has several addresses, so gRPC looks that name up and reports a failure.
 func (p *pool) resolve(ctx context.Context, i int) lookup {
-	name, ok := strings.CutPrefix(p.given[i], dnsScheme)
-	if !ok {
-		return lookup{at: i, addrs: []endpoint{{addr: name, given: i}}}
+	name, hasScheme := strings.CutPrefix(p.given[i], dnsScheme)
+	found, authority := lookup{at: i}, ""
+	if !hasScheme {
+		found.addrs, authority = []endpoint{{addr: name, given: i}}, name
+	}
+	if !isLookedUp(p.given[i]) {
+		return found
 	}
 	host, port, _ := net.SplitHostPort(name) // open has checked it
 	ips, err := p.lookUp(ctx, host)
@@ -165,11 +186,14 @@ func (p *pool) resolve(ctx context.Context, i int) lookup {
 		err = errors.New("the name has no address")
 	}
 	if err != nil {
-		return lookup{at: i, err: fmt.Errorf("look up %s: %w", host, err)}
+		found.err = fmt.Errorf("look up %s: %w", host, err)
+		return found
 	}
-	found := lookup{at: i}
-	for _, ip := range p.ranked(ips) {
-		found.addrs = append(found.addrs, endpoint{net.JoinHostPort(ip, port), host, i})
+	if hasScheme || len(ips) > 1 {
+		found.addrs = nil
+		for _, ip := range p.ranked(ips) {
+			found.addrs = append(found.addrs, endpoint{net.JoinHostPort(ip, port), host, i, authority})
+		}
 	}
 	return found
 }

@@ -39,7 +39,6 @@ spec:
             - --upstream=http://127.0.0.1:8080
             - --domain=shop
             - --attribute=user=header:X-User
-            - --no-answer=local
             - --addr=weir.weir.svc:7070
             - --tls-ca=/etc/weir/ca.crt
             - --key-file=/etc/weir/key

@@ -30,10 +30,13 @@ export interface BaseOptions extends Credentials {
   domain: string;
   /** Milliseconds for a verdict, over all nodes. The default is 1000. */
   timeout?: number;
-  /** Whether a check is allowed if no node answers or the key is refused. The default is true. */
-  failOpen?: boolean;
-  /** In place of failOpen. With "local", the client goes on limiting by its last verdicts. */
+  /**
+   * What happens if no node answers or the key is refused. With "local", the default, the client goes on limiting by its
+   * last verdicts. "open" allows, and "closed" denies.
+   */
   noAnswer?: "open" | "closed" | "local";
+  /** In place of noAnswer: true is "open", and false is "closed". */
+  failOpen?: boolean;
   /** With "local": whether requests pass ("open", the default) or are denied ("closed") until a node has answered. */
   beforeFirstVerdict?: "open" | "closed";
   /** Gets the errors that are not thrown. By default they go to console.warn. */
@@ -132,13 +135,13 @@ export class BaseClient {
   readonly counts = new CountWatch((message) => this.onError(new WeirError(message)));
 
   protected constructor(options: BaseOptions, nodeAt: (url: string) => Node, sharesCalls: boolean) {
-    const { nodes, domain, timeout = 1000, failOpen = true, onError = errorLog() } = options;
+    const { nodes, domain, timeout = 1000, failOpen, onError = errorLog() } = options;
     const urls = typeof nodes === "string" ? nodes.split(",") : nodes;
     if (!urls?.length || !domain || typeof timeout !== "number" || !(timeout > 0 && timeout < 2 ** 31)) {
       throw new TypeError("weir: give nodes, a domain and a positive timeout");
     }
-    const { noAnswer = failOpen ? "open" : "closed" } = options;
-    if (!(failOpen ? ["open", "closed", "local"] : ["closed"]).includes(noAnswer)) {
+    const { noAnswer = failOpen === undefined ? "local" : failOpen ? "open" : "closed" } = options;
+    if (!(failOpen || failOpen === undefined ? ["open", "closed", "local"] : ["closed"]).includes(noAnswer)) {
       throw new TypeError('weir: give noAnswer as "open", "closed" or "local", and leave failOpen out');
     }
     const { beforeFirstVerdict = "open" } = options;

@@ -109,6 +109,7 @@ export class KnownPolicy {
   readonly partial: boolean;
   readonly dependsOn: string[];
   readonly access: string;
+  readonly failMode: string;
   /** Whether the verdict had no description. */
   readonly undescribed: boolean;
   /** That of its last denial. */
@@ -116,6 +117,10 @@ export class KnownPolicy {
   seenAt = 0;
   /** Whether a verdict on a request that matches it has had no policy of its group. */
   optional = false;
+  /** The number of callers that have had it. */
+  callers = 0;
+  /** The number of callers that matched it, and had neither a plan nor a policy of its group. */
+  planless = 0;
   private readonly match: [string, RegExp][];
   private readonly routes: Route[];
   private readonly steps: [name: string, steps: string[]][];
@@ -128,6 +133,7 @@ export class KnownPolicy {
     this.partial = Boolean(described.partial) && !described.exact;
     this.dependsOn = described.depends_on ?? [];
     this.access = described.access ?? "";
+    this.failMode = described.fail_mode ?? "";
     this.undescribed = Boolean(described.undescribed);
     this.match = Object.entries(described.match ?? {}).map(([name, expr]) => [name, compile(String(expr))]);
     this.routes = (described.routes ?? []).map(({ method = "", path, rank = 0 }: Json) => ({ method, path: compile(path), rank }));
@@ -143,8 +149,9 @@ export class KnownPolicy {
     return this.limits.some(({ limit, prepaid }) => limit === 0 && !prepaid);
   }
 
-  /** The lowest rate of its limits, in hits a second. A balance has none. */
+  /** The lowest rate of its limits, in hits a second. It is 0 if it has a balance or fails closed. */
   get generosity(): number {
+    if (this.failMode === "closed") return 0;
     const counted = this.limits.filter(({ algorithm }) => algorithm !== "concurrency");
     return Math.min(...counted.map(({ limit, window }) => (window ? limit / window : 0)));
   }

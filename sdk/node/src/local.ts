@@ -66,11 +66,14 @@ class Admitted {
 /** The requests of local verdicts that have taken hits. */
 export const admitted = new WeakMap<Verdict, Admitted>();
 
+/** Reports whether a limit denies every request while no node responds. */
+const needsNode = ({ policy, limit }: Charge) => policy.failMode === "closed" || (limit.prepaid && policy.failMode !== "open");
+
 /** Returns the JSON of the verdict on a request that no count decides. */
 function withoutCounts([first]: KnownPolicy[], charges: Charge[]): Json | undefined {
   if (first?.access === "block") return { allowed: false, reason: "blocked", by: first.name };
   if (first?.access) return { allowed: true, reason: "exempt", by: first.name };
-  if (charges.some(({ limit }) => limit.prepaid)) return UNAVAILABLE;
+  if (charges.some(needsNode)) return UNAVAILABLE;
   return charges.length > 0 ? undefined : { allowed: true, reason: first ? "exempt" : "no_policy" };
 }
 
@@ -141,10 +144,10 @@ export class Local {
     const parts = asks.map((ask) => {
       const policies = this.memory.choose(ask);
       const charges = this.memory.charges(policies, ask, now);
-      const waits = charges.map(({ limit, count }) => {
+      const waits = charges.map(({ policy, limit, count }) => {
         const cost = limit.cost(ask) + (ask.peek ? 0 : sums.get(count) ?? 0);
         if (!ask.peek) sums.set(count, cost);
-        return count.retryAfter(cost, now);
+        return policy.failMode === "open" && Number.isFinite(cost) ? 0 : count.retryAfter(cost, now);
       });
       const awaitsFirstVerdict = this.startsClosed && !ask.limit && !this.memory.knows(ask.domain);
       return { ask, charges, waits, uncounted: awaitsFirstVerdict ? UNAVAILABLE : withoutCounts(policies, charges) };

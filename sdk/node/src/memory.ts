@@ -100,8 +100,7 @@ export class Memory {
       const policy = this.learnPolicy(ask.domain, described, verdict);
       policy.seenAt = now;
       if (!verdict.allowed && verdict.policy === policy.name) policy.response = verdict.response;
-      const entry = { counts: [], applies: true, blocked: policy.access === "block" };
-      if (policy.partial) this.applies.put(policy.idBy(policy.dependsOn, ask), entry, now);
+      if (policy.partial && this.learnApplies(policy, ask, true, now)) policy.callers++;
       if (described.limits) learnCounts(policy, described.limits);
       return policy;
     });
@@ -186,6 +185,14 @@ export class Memory {
     this.policies.set(domain, []);
   }
 
+  /** Records whether a partial policy applies to the caller of a request, and reports whether that is new. */
+  private learnApplies(policy: KnownPolicy, ask: Ask, applies: boolean, now: number): boolean {
+    const id = policy.idBy(policy.dependsOn, ask);
+    if (this.applies.get(id)?.applies === applies) return false;
+    this.applies.put(id, { counts: [], applies, blocked: policy.access === "block" }, now);
+    return true;
+  }
+
   private learnPolicy(domain: string, described: Json, verdict: Verdict): KnownPolicy {
     const { group = "", name, access = "", limits = [] } = described;
     const [id, known] = [`${domain} ${group} ${name} ${access} `, this.policies.get(domain) ?? []];
@@ -196,6 +203,7 @@ export class Memory {
       return new KnownLimit(limit, limitName, algorithm);
     }), verdict.policyVersion);
     if (earlier) [policy.response, policy.optional] = [earlier.response, earlier.optional];
+    if (earlier) [policy.callers, policy.planless] = [earlier.callers, earlier.planless];
     const replaced = earlier ?? (known.length === MAX_POLICIES ? lowest(known, (other) => other.seenAt) : undefined);
     this.policies.set(domain, [...known.filter((other) => other !== replaced), policy].sort((a, b) => a.rank - b.rank));
     return policy;
@@ -212,7 +220,8 @@ export class Memory {
         continue;
       } else if (policy.partial && !policy.undescribed) {
         policy.optional ||= applied.every((p) => p.group !== policy.group);
-        this.applies.put(policy.idBy(policy.dependsOn, ask), { counts: [], applies: false }, now);
+        const planless = !applied.some((p) => p.isPlan || p.group === policy.group);
+        if (this.learnApplies(policy, ask, false, now) && planless) policy.planless++;
       } else {
         known.splice(known.indexOf(policy), 1);
       }
@@ -222,13 +231,15 @@ export class Memory {
   /**
    * Adds the most generous policy that may apply in each group in which the caller's plan is not known. A group with an
    * optional policy is an exception for some callers, and is left out, except for its plans. Of the optional plans
-   * that are alone in their groups, a caller without another plan gets the most generous.
+   * that are alone in their groups, a caller without another plan gets the most generous. Plans are left out too if
+   * most callers have had none.
    */
   private withMostGenerous(chosen: Map<string, KnownPolicy>, uncertain: KnownPolicy[], ask: Ask): KnownPolicy[] {
     const known = [...chosen.values()].filter((policy) => policy.partial || this.counted(policy, ask));
     const lacked = new Set(uncertain.filter((policy) => policy.optional).map((policy) => policy.group));
+    const withPlan = uncertain.reduce((sum, { isPlan, callers }) => sum + (isPlan ? callers : 0), 0);
     const lonePlans = [];
-    for (const policy of uncertain.filter(({ isPlan, group }) => isPlan || !lacked.has(group))) {
+    for (const policy of uncertain.filter((p) => !lacked.has(p.group) || (p.isPlan && p.planless <= withPlan))) {
       const other = chosen.get(policy.group);
       if (policy.optional && this.aloneInGroup(policy, ask)) {
         lonePlans.push(policy);

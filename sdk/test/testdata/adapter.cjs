@@ -22,7 +22,7 @@ const operations = {
     if (ca) trusted.set(client, { ca: readFileSync(ca) });
     clients.set(client, new Client({
       nodes: nodes.map((node) => `${ca ? "https" : "http"}://${node}`), ...(ca && { tls: trusted.get(client) }),
-      domain: "outage", timeout: 1000 * timeout, noAnswer: mode,
+      domain: "outage", timeout: 1000 * timeout, noAnswer: mode === "local" ? undefined : mode,
       beforeFirstVerdict: mode === "local" ? "closed" : "open", onError() {},
     }));
   },

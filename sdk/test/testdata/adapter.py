@@ -77,7 +77,8 @@ async def perform(call: dict[str, Any]) -> list[Verdict]:
                 trusted[call["client"]] = ssl.create_default_context(cafile=call["ca"])
             clients[call["client"]] = getattr(weir_client, sys.argv[1])(
                 [f"{scheme}://{node}" for node in call["nodes"]], domain="outage", timeout=call["timeout"],
-                no_answer=call["mode"], before_first_verdict="closed" if call["mode"] == "local" else "open",
+                no_answer=None if call["mode"] == "local" else call["mode"],  # "local" is the default
+                before_first_verdict="closed" if call["mode"] == "local" else "open",
                 on_error=lambda _: None, tls=trusted.get(call["client"]))
         case "check":
             verdict = await invoke(weir.check, subject)

@@ -69,7 +69,7 @@ class Reservation:
 
 
 class BaseClient:
-    def __init__(self, nodes: str | Sequence[str], *, domain: str, timeout: float = 1.0, fail_open: bool = True,
+    def __init__(self, nodes: str | Sequence[str], *, domain: str, timeout: float = 1.0, fail_open: bool | None = None,
                  key: str | KeyFunction | None = None, key_file: str | PathLike[str] | None = None,
                  tls: ssl.SSLContext | None = None, plaintext_key: bool = False,
                  on_error: Callable[[WeirError], None] | None = None,
@@ -79,9 +79,9 @@ class BaseClient:
 
         nodes          URLs of the nodes' HTTP ports, as a list or separated by commas
         timeout        seconds for a verdict, over all nodes
-        fail_open      whether a check is allowed if no node answers or the key is refused
-        no_answer      in place of fail_open: "open", "closed", or "local", which goes on limiting by the last verdicts
-                       and reports later what it has admitted
+        no_answer      what happens if no node answers or the key is refused: "local", the default, goes on limiting by the
+                       last verdicts and reports later what it has admitted; "open" allows, and "closed" denies
+        fail_open      in place of no_answer: True is "open", and False is "closed"
         before_first_verdict
                        with "local": whether requests pass ("open") or are denied ("closed") until a node has answered
         key            an API key or a token, or a function that returns it for each call
@@ -93,9 +93,9 @@ class BaseClient:
         urls = nodes.split(",") if isinstance(nodes, str) else nodes
         if not urls or not domain or not timeout > 0:
             raise ValueError("weir: give nodes, a domain and a positive timeout")
-        if no_answer not in ((None, "open", "closed", "local") if fail_open else (None, "closed")):
+        no_answer = no_answer or ("local" if fail_open is None else "open" if fail_open else "closed")
+        if no_answer not in (("open", "closed", "local") if fail_open or fail_open is None else ("closed",)):
             raise ValueError('weir: give no_answer as "open", "closed" or "local", and leave fail_open out')
-        fail_open = fail_open and no_answer != "closed"
         if before_first_verdict not in (("open", "closed") if no_answer == "local" else ("open",)):
             raise ValueError('weir: give before_first_verdict as "open" or "closed", and only with no_answer="local"')
         if key and key_file:
@@ -104,7 +104,7 @@ class BaseClient:
         if key_file:
             source = KeyFile(key_file)
         cluster = Cluster([Node(url.strip(), bool(source), tls, plaintext_key) for url in urls], timeout, source)
-        self._core = Core(cluster, isinstance(self, Client), domain, fail_open, on_error or ErrorLog(),
+        self._core = Core(cluster, isinstance(self, Client), domain, no_answer != "closed", on_error or ErrorLog(),
                           no_answer == "local", before_first_verdict == "closed")
 
 

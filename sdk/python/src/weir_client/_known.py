@@ -106,9 +106,12 @@ class KnownPolicy:
         self.partial: bool = described.get("partial", False) and not described.get("exact", False)
         self.depends_on: list[str] = described.get("depends_on", [])
         self.access: str = described.get("access", "")
+        self.fail_mode: str = described.get("fail_mode", "")
         self.undescribed: bool = described.get("undescribed", False)  # the verdict had no description
         self.steps = {name: words.split(", ") for name, words in described.get("steps", {}).items()}
         self.optional = False  # a verdict on a request that fits it has had no policy of its group
+        self.callers = 0  # those that have had it
+        self.planless = 0  # the callers that fitted it, and had neither a plan nor a policy of its group
         self.response: Json | None = None  # of its last denial
         self.content: Json = {}  # what its verdict said of it, to compare with later verdicts
 
@@ -172,7 +175,9 @@ class KnownPolicy:
 
     @property
     def generosity(self) -> float:
-        """The lowest rate of its limits, in hits a second. A balance has none."""
+        """The lowest rate of its limits, in hits a second. It is 0 if it has a balance or fails closed."""
+        if self.fail_mode == "closed":
+            return 0
         rates = [one.limit / one.window if one.window else 0 for one in self.limits if one.algorithm != "concurrency"]
         return min(rates, default=math.inf)
 

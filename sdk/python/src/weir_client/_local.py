@@ -63,7 +63,7 @@ def without_counts(policies: Sequence[KnownPolicy], charges: Sequence[Charge]) -
     if policies and policies[0].access:
         blocked = policies[0].access == "block"
         return Verdict(allowed=not blocked, reason="blocked" if blocked else "exempt", by=policies[0].name, **MARKED)
-    if any(charge.limit.prepaid for charge in charges):
+    if any(charge.needs_node for charge in charges):
         return Verdict(allowed=False, reason="unavailable", **MARKED)
     return None if charges else Verdict(reason="exempt" if policies else "no_policy", **MARKED)
 
@@ -165,9 +165,10 @@ class Local:
         waits: list[list[float]] = []
         for ask, charges in zip(asks, charged):
             waits.append([])
-            for _, limit, count in charges:
+            for policy, limit, count in charges:
                 cost = limit.cost(ask)
                 if not ask.peek:
                     cost = sums[id(count)] = sums.get(id(count), 0) + cost
-                waits[-1].append(count.retry_after(cost, now))
+                fails_open = policy.fail_mode == "open" and math.isfinite(cost)
+                waits[-1].append(0 if fails_open else count.retry_after(cost, now))
         return waits

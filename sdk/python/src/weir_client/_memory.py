@@ -48,6 +48,11 @@ class Charge(NamedTuple):
     limit: KnownLimit
     counted: Count
 
+    @property
+    def needs_node(self) -> bool:
+        """Whether the limit denies every request while no node responds."""
+        return self.policy.fail_mode == "closed" or (self.limit.prepaid and self.policy.fail_mode != "open")
+
 
 class Memory:
     """Its user holds a lock."""
@@ -74,12 +79,20 @@ class Memory:
             applied.append(policy)
             if not verdict and verdict.policy == policy.name:
                 policy.response = dict(verdict.response) if verdict.response else None
-            if policy.partial:
-                self.applies.put(policy.id_by(policy.depends_on, ask), Entry((), True, policy.access == "block"), now)
+            if policy.partial and self.learn_applies(policy, ask, True, now):
+                policy.callers += 1
             if policy.limits:
                 self.learn_counts(policy, described["limits"], ask, verdict, asked, now)
         if description:
             self.learn_absent(ask, applied, now)
+
+    def learn_applies(self, policy: KnownPolicy, ask: Ask, applies: bool, now: float) -> bool:
+        """Records whether a partial policy applies to the caller of a request, and reports whether that is new."""
+        id = policy.id_by(policy.depends_on, ask)
+        if id in self.applies and self.applies[id].applies == applies:
+            return False
+        self.applies.put(id, Entry((), applies, policy.access == "block"), now)
+        return True
 
     def learn_policy(self, domain: str, described: Json, verdict: Verdict) -> KnownPolicy:
         id = domain, described.get("group"), described["name"], described.get("access")
@@ -97,6 +110,7 @@ class Memory:
         policy.content = content
         if earlier:
             policy.response, policy.optional = earlier.response, earlier.optional
+            policy.callers, policy.planless = earlier.callers, earlier.planless
         elif len(known) == MAX_POLICIES:
             earlier = min(known, key=lambda other: other.seen_at)
         self.policies[domain] = sorted([*(p for p in known if p is not earlier), policy], key=lambda p: p.rank)
@@ -163,7 +177,8 @@ class Memory:
                 continue
             elif policy.partial and not policy.undescribed:
                 policy.optional |= all(p.group != policy.group for p in applied)
-                self.applies.put(policy.id_by(policy.depends_on, ask), Entry(), now)
+                if self.learn_applies(policy, ask, False, now):
+                    policy.planless += not any(p.is_plan or p.group == policy.group for p in applied)
             else:
                 self.policies[ask.domain].remove(policy)
 
@@ -191,12 +206,14 @@ class Memory:
         """Adds the most generous policy that may apply in each group in which the caller's plan is not known.
 
         A group with an optional policy is an exception for some callers, and is left out, except for its plans. Of the
-        optional plans that are alone in their groups, a caller without another plan gets the most generous.
+        optional plans that are alone in their groups, a caller without another plan gets the most generous. Plans are
+        left out too if most callers have had none.
         """
         known = {group for group, policy in chosen.items() if policy.partial or self.counted(policy, ask)}
         lacked = {policy.group for policy in uncertain if policy.optional}
+        with_plan = sum(policy.callers for policy in uncertain if policy.is_plan)
         lone_plans = []
-        for policy in (policy for policy in uncertain if policy.is_plan or policy.group not in lacked):
+        for policy in (p for p in uncertain if p.group not in lacked or (p.is_plan and p.planless <= with_plan)):
             other = chosen.get(policy.group)
             if policy.optional and self.alone_in_group(policy, ask):
                 lone_plans.append(policy)

@@ -30,8 +30,7 @@ def _client_options(uri: str, options: dict[str, Any]) -> dict[str, Any]:
     if not parts.netloc or not domain or "@" in parts.netloc or parts.query or parts.fragment:
         raise ValueError("weir: write the storage's URI as weir://HOST:PORT/DOMAIN, and give a key in its options")
     scheme = "https" if parts.scheme.endswith("weirs") else "http"
-    mode = {} if "fail_open" in options else {"no_answer": "local"}
-    return {"nodes": [f"{scheme}://{node}" for node in parts.netloc.split(",")], "domain": domain, **mode, **options}
+    return {"nodes": [f"{scheme}://{node}" for node in parts.netloc.split(",")], "domain": domain, **options}
 
 
 def _rate(key: str) -> str:
@@ -132,7 +131,7 @@ class _Counts:
 
 
 class WeirStorage(storage.Storage, storage.MovingWindowSupport, storage.SlidingWindowCounterSupport):
-    """The synchronous storage. Unless its options say otherwise, its client has no_answer="local"."""
+    """The synchronous storage."""
 
     STORAGE_SCHEME = ["weir", "weirs"]
 

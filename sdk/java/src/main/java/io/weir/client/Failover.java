@@ -72,7 +72,8 @@ final class Failover {
             throw refusal;
         }
         Collections.sort(failures);
-        throw new WeirException(Kind.UNAVAILABLE, "no node answered: " + String.join("; ", failures));
+        String advice = Name.cacheAdvice(cluster.nodes());
+        throw new WeirException(Kind.UNAVAILABLE, "no node answered: " + String.join("; ", failures) + advice);
     }
 
     /** Ends an attempt, begins one, or waits. It returns the call's answer once that has come. */

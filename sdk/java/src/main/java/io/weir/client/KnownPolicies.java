@@ -50,8 +50,9 @@ final class KnownPolicies {
             if (!verdict.allowed() && verdict.deciding.policy.equals(policy.name)) {
                 policy.response = verdict.json.object("response");
             }
-            if (policy.partial) {
-                callers.put(policy.callerId(check), policy.access.equals("block") ? Applies.BLOCKS : Applies.YES);
+            Applies applies = policy.access.equals("block") ? Applies.BLOCKS : Applies.YES;
+            if (policy.partial && learnApplies(policy, check, applies)) {
+                policy.callers++;
             }
             if (!statuses.isEmpty()) {
                 counts.learn(policy, check, statuses, asked, now);
@@ -93,6 +94,14 @@ final class KnownPolicies {
         return withMostGenerous(byGroup, uncertain, check);
     }
 
+    /** Records whether a partial policy applies to the caller of a check, and reports whether that is new. */
+    private boolean learnApplies(KnownPolicy policy, Check check, Applies applies) {
+        String id = policy.callerId(check);
+        boolean isNew = callers.get(id) != applies;
+        callers.put(id, applies);
+        return isNew;
+    }
+
     private KnownPolicy learnPolicy(Json described, List<LimitStatus> statuses, double version) {
         String id = described.text("group") + " " + described.text("name") + " " + described.text("access");
         KnownPolicy earlier = policies.stream()
@@ -111,6 +120,8 @@ final class KnownPolicies {
         if (earlier != null) {
             policy.response = earlier.response;
             policy.optional = earlier.optional;
+            policy.callers = earlier.callers;
+            policy.planless = earlier.planless;
             policies.remove(earlier);
         } else if (policies.size() == MAX_POLICIES) {
             policies.remove(Collections.min(policies, Comparator.comparingDouble(other -> other.seenAt)));
@@ -138,7 +149,10 @@ final class KnownPolicies {
             }
             if (policy.partial) {
                 policy.optional |= applied.stream().noneMatch(other -> other.group.equals(policy.group));
-                callers.put(policy.callerId(check), Applies.NO);
+                if (learnApplies(policy, check, Applies.NO)
+                        && applied.stream().noneMatch(other -> other.isPlan() || other.group.equals(policy.group))) {
+                    policy.planless++;
+                }
             } else {
                 known.remove();
             }
@@ -161,18 +175,23 @@ final class KnownPolicies {
     /**
      * Adds the most generous policy that may apply in each group in which the caller's plan is not known. A group with an
      * optional policy is an exception for some callers, and is left out, except for its plans. Of the optional plans
-     * that are alone in their groups, a caller without another plan gets the most generous.
+     * that are alone in their groups, a caller without another plan gets the most generous. Plans are left out too if
+     * most callers have had none.
      */
     private List<KnownPolicy> withMostGenerous(
             Map<String, KnownPolicy> byGroup, List<KnownPolicy> uncertain, Check check) {
         List<KnownPolicy> certain = byGroup.values().stream()
                 .filter(policy -> policy.partial || counts.isTold(policy, check))
                 .toList();
+        long withPlan = uncertain.stream()
+                .filter(KnownPolicy::isPlan)
+                .mapToLong(plan -> plan.callers)
+                .sum();
         List<KnownPolicy> lonePlans = new ArrayList<>();
         for (KnownPolicy policy : uncertain) {
             KnownPolicy other = byGroup.get(policy.group);
             boolean lacked = uncertain.stream().anyMatch(one -> one.optional && one.group.equals(policy.group));
-            if (lacked && !policy.isPlan()) {
+            if (lacked && (!policy.isPlan() || policy.planless > withPlan)) {
                 continue;
             }
             if (policy.optional && isAloneInGroup(policy, check)) {

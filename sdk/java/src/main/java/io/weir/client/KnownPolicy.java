@@ -38,6 +38,11 @@ final class KnownPolicy {
     /** It is "allow" or "block" for a record or a list, and otherwise empty. */
     final String access;
 
+    /** Whether it denies or admits every request while no node responds. */
+    final boolean failsClosed;
+
+    final boolean failsOpen;
+
     /** The response of its last denial. */
     Json response = Json.EMPTY;
 
@@ -45,6 +50,12 @@ final class KnownPolicy {
 
     /** Whether a verdict on a request that matches it has had no policy of its group. */
     boolean optional;
+
+    /** The number of callers that have had it. */
+    long callers;
+
+    /** The number of callers that matched it, and had neither a plan nor a policy of its group. */
+    long planless;
 
     private final Map<String, Pattern> conditions;
 
@@ -74,6 +85,8 @@ final class KnownPolicy {
         partial = described.flag("partial") && !described.flag("exact");
         dependsOn = described.list("depends_on", String.class);
         access = described.text("access");
+        failsClosed = described.text("fail_mode").equals("closed");
+        failsOpen = described.text("fail_mode").equals("open");
         steps = described.object("steps");
         conditions = compileAll(described.object("match"));
         routes = described.list("routes", Json.class).stream().map(Route::new).toList();
@@ -118,6 +131,9 @@ final class KnownPolicy {
 
     /** Returns the lowest rate of its limits, in hits a second. That of a balance is 0. */
     double generosity() {
+        if (failsClosed) {
+            return 0;
+        }
         return limits.stream()
                 .filter(limit -> !limit.isConcurrency())
                 .mapToDouble(limit -> limit.window > 0 ? limit.limit / limit.window : 0)

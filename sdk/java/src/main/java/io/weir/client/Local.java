@@ -115,15 +115,15 @@ final class Local {
         List<Double> waits = new ArrayList<>();
         for (Charge charge : charges) {
             double cost = sums.merge(charge.count(), charge.limit().cost(check), Double::sum);
-            waits.add(charge.count().retryAfter(cost, now));
+            boolean failsOpen = charge.policy().failsOpen && Double.isFinite(cost);
+            waits.add(failsOpen ? 0 : charge.count().retryAfter(cost, now));
         }
         return new Part(check, charges, waits, withoutCounts(check, chosen, charges));
     }
 
     /** Returns the fields of the verdict on a check that no count decides, or else null. */
     private @Nullable Map<String, Object> withoutCounts(Check check, List<KnownPolicy> chosen, List<Charge> charges) {
-        if ((awaitsFirstVerdict && check.limit == null)
-                || charges.stream().anyMatch(charge -> charge.limit().prepaid)) {
+        if ((awaitsFirstVerdict && check.limit == null) || charges.stream().anyMatch(Charge::needsNode)) {
             return Verdict.withoutAnswer(false, "unavailable");
         } else if (!charges.isEmpty()) {
             return null;

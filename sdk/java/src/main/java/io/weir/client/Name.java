@@ -3,6 +3,7 @@ package io.weir.client;
 import io.weir.client.internal.Mutex;
 import java.net.InetAddress;
 import java.net.UnknownHostException;
+import java.security.Security;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
@@ -33,6 +34,19 @@ final class Name {
         this.cluster = cluster;
         this.given = given;
         nodes = List.of(given);
+    }
+
+    /**
+     * Returns what an error adds if the JVM may have cached old addresses of some nodes. That cache is shared by the
+     * whole program, so the client does not change it.
+     */
+    static String cacheAdvice(List<Node> nodes) {
+        boolean isSet = Security.getProperty("networkaddress.cache.ttl") != null
+                || System.getProperty("sun.net.inetaddr.ttl") != null;
+        return isSet || nodes.stream().noneMatch(Node::hasName)
+                ? ""
+                : " (if a name has new addresses, the JVM keeps the old ones for 30 s:"
+                        + " set the security property networkaddress.cache.ttl to 1)";
     }
 
     /** Starts a lookup if one is due. It gets the time at which a node last failed. */

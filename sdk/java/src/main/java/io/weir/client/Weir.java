@@ -317,7 +317,7 @@ public final class Weir implements AutoCloseable {
         private final String nodes;
         private String domain = "";
         private Duration timeout = Duration.ofSeconds(1);
-        private NoAnswer noAnswer = NoAnswer.OPEN;
+        private NoAnswer noAnswer = NoAnswer.LOCAL;
         private NoAnswer beforeFirstVerdict = NoAnswer.OPEN;
         private @Nullable Supplier<String> key;
         private boolean plaintextKey;
@@ -341,7 +341,7 @@ public final class Weir implements AutoCloseable {
             return this;
         }
 
-        /** Sets what happens if no node answers. <b>By default, requests pass.</b> */
+        /** Sets what happens if no node answers. The default is {@code LOCAL}. */
         public Builder noAnswer(NoAnswer mode) {
             this.noAnswer = mode;
             return this;

@@ -147,9 +147,11 @@ final class Adapter {
                         .toArray(String[]::new))
                 .domain("outage")
                 .timeout(Time.duration(call.number("timeout")))
-                .noAnswer(local ? NoAnswer.LOCAL : NoAnswer.CLOSED)
                 .beforeFirstVerdict(local ? NoAnswer.CLOSED : NoAnswer.OPEN)
                 .onError(error -> {});
+        if (!local) { // it is the default
+            builder.noAnswer(NoAnswer.CLOSED);
+        }
         if (call.has("ca")) {
             trust(call);
             builder.tlsSource(() -> trusted.get(call.text("client")));

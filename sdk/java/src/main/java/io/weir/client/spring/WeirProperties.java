@@ -17,7 +17,7 @@ record WeirProperties(
         @DefaultValue List<String> nodes,
         @DefaultValue("") String domain,
         @DefaultValue("1s") Duration timeout,
-        @DefaultValue("open") Weir.NoAnswer noAnswer,
+        @DefaultValue("local") Weir.NoAnswer noAnswer,
         @DefaultValue("open") Weir.NoAnswer beforeFirstVerdict,
         @DefaultValue("") String key,
         @DefaultValue("") String keyFile,
