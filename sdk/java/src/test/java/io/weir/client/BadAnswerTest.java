@@ -93,6 +93,20 @@ class BadAnswerTest {
         }
     }
 
+    @Test
+    void onlyTheErrorOfANameMentionsTheCacheOfLookups() {
+        for (String host : List.of("localhost", "127.0.0.1")) {
+            List<String> errors = new CopyOnWriteArrayList<>();
+            try (Weir weir = Nodes.client("http://" + host + ":" + Nodes.freePort(), "jvm")
+                    .onError(error -> errors.add(error.getMessage()))
+                    .build()) {
+                weir.limit("ann", "1/s");
+                assertEquals(
+                        host.equals("localhost"), errors.get(0).contains("networkaddress.cache.ttl"), errors.get(0));
+            }
+        }
+    }
+
     private static void run(Case bad) throws Exception {
         List<String> errors = new CopyOnWriteArrayList<>();
         Duration timeout = Duration.ofMillis(bad.pause > 0 ? 500 : 20_000);
