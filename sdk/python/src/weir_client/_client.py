@@ -79,8 +79,8 @@ class BaseClient:
 
         nodes          URLs of the nodes' HTTP ports, as a list or separated by commas
         timeout        seconds for a verdict, over all nodes
-        no_answer      what happens if no node answers or the key is refused: "local", the default, goes on limiting by the
-                       last verdicts and reports later what it has admitted; "open" allows, and "closed" denies
+        no_answer      what happens if no node answers or the key is refused: "local", the default, goes on limiting by
+                       the last verdicts and reports later what it has admitted; "open" allows, and "closed" denies
         fail_open      in place of no_answer: True is "open", and False is "closed"
         before_first_verdict
                        with "local": whether requests pass ("open") or are denied ("closed") until a node has answered

@@ -7,7 +7,7 @@ from ._verdict import LimitStatus
 
 SLOT_SHARE = 0.01  # of a sliding limit; so many hits may share a slot, and come back with the latest of them
 TOLD_SLOT_SHARE = 0.05  # the same for the hits of verdicts; it is larger, because all keys have those
-JUST_TAKEN = 0.001  # seconds by which the reset of a sliding limit may be less than its window if it has just taken hits
+JUST_TAKEN = 0.001  # seconds by which a sliding limit's reset may be less than its window if it has just taken hits
 TOLERANCE = 1e-6  # hits; it absorbs the rounding of floats
 BUCKETS = ("token_bucket", "leaky_bucket")
 SLIDING = ("sliding_window", "sliding_log")

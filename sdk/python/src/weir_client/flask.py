@@ -31,7 +31,8 @@ def _record_views(scaffold: Any) -> None:
     add = scaffold.add_url_rule
 
     @functools.wraps(add)
-    def add_url_rule(self: Any, rule: str, endpoint: Any = None, view_func: Any = None, *args: Any, **kwargs: Any) -> Any:
+    def add_url_rule(self: Any, rule: str, endpoint: Any = None, view_func: Any = None, *args: Any,
+                     **kwargs: Any) -> Any:
         if inspect.isfunction(view_func):
             _routed.add(view_func)
         return add(self, rule, endpoint, view_func, *args, **kwargs)
