@@ -34,10 +34,10 @@ function outage(t) {
 }
 
 /** Returns a client with a list of the errors that tell of lost settlements. */
-function connect(nodes, Kind = Client) {
+function connect(nodes, Kind = Client, noAnswer = "open") {
   const lost = [];
-  const onError = ({ message }) => message.startsWith("requests pass") || lost.push(message);
-  return Object.assign(new Kind({ nodes, domain: "site", timeout: 10000, onError }), { lost });
+  const onError = ({ message }) => /^requests (pass|are limited)/.test(message) || lost.push(message);
+  return Object.assign(new Kind({ nodes, domain: "site", timeout: 10000, noAnswer, onError }), { lost });
 }
 
 async function settle(weir, subjects, cost) {
@@ -92,10 +92,12 @@ test("a kept settlement does not hold its request", async (t) => {
 });
 
 describe("the end of a client", { concurrency: true }, () => {
-  for (const [name, Kind] of [["close", Client], ["close of weir-client/web", web.Client]]) {
+  for (const [name, Kind, mode] of [
+    ["close", Client], ["close of weir-client/web", web.Client], ["close in the mode local", Client, "local"],
+  ]) {
     test(`${name} waits for a node that returns within 15 s`, async (t) => {
       const [{ url, end }, limit] = [outage(t), newLimit()];
-      const weir = connect(url, Kind);
+      const weir = connect(url, Kind, mode);
       await settle(weir, Array(50).fill(limit), 3);
       await Promise.all([weir.close(), sleep(2000).then(end)]);
       assert.deepEqual([weir.lost, await used(limit)], [[], 150]);
@@ -132,7 +134,7 @@ describe("the end of a client", { concurrency: true }, () => {
   /** Starts a process that settles 50 costs and runs out of work. */
   const exiting = (url, limit) => promisify(execFile)(process.execPath, ["-e", `
     const { Client, Limit } = require("weir-client");
-    const weir = new Client({ nodes: "${url}", domain: "site", timeout: 10000 });
+    const weir = new Client({ nodes: "${url}", domain: "site", timeout: 10000, noAnswer: "open" });
     const limit = new Limit(...${JSON.stringify([limit.key, limit.rate, limit.options])});
     (async () => {
       for (let i = 0; i < 50; i++) await (await weir.reserve(limit)).settle(3);

@@ -49,12 +49,12 @@ async def result(value):
 class Outage:
     """A client of either kind behind a cable, with the errors that tell of lost settlements."""
 
-    def __init__(self, kind, cable, run):
+    def __init__(self, kind, cable, run, mode="open"):
         self.lost, self.run = [], run
-        self.weir = kind(f"http://{cable.address}", domain="site", timeout=10, on_error=self.record)
+        self.weir = kind(f"http://{cable.address}", domain="site", timeout=10, no_answer=mode, on_error=self.record)
 
     def record(self, error):
-        if not str(error).startswith("requests pass"):
+        if not str(error).startswith(("requests pass", "requests are limited")):
             self.lost.append(str(error))
 
     def settle(self, subjects, *hits, **costs):
@@ -131,10 +131,14 @@ def test_a_kept_settlement_does_not_hold_its_attributes(outage):
     assert outage.lost == ["closed before 300 settlements were sent, so their estimates stay counted"]
 
 
-def test_close_waits_for_a_node_that_returns_within_15_s(outage, cable, admin, limit):
-    outage.settle([limit] * 50, 3)
-    threading.Timer(2, cable.mend).start()
-    outage.close()
+@pytest.mark.parametrize("mode", ["open", "local"])
+@pytest.mark.parametrize("kind", [Client, AsyncClient])
+def test_close_waits_for_a_node_that_returns_within_15_s(cable, admin, limit, kind, mode):
+    with asyncio.Runner() as runner:
+        outage = Outage(kind, cable, runner.run, mode)
+        outage.settle([limit] * 50, 3)
+        threading.Timer(2, cable.mend).start()
+        outage.close()
     assert (outage.lost, COUNT - admin.peek(limit).remaining) == ([], 150)
 
 
@@ -177,7 +181,7 @@ def test_settlements_that_keep_failing_do_not_block_others_at_close(node, admin,
 
 EXITING = """
 import sys, weir_client
-weir = weir_client.Client(sys.argv[1], domain="site", timeout=10)
+weir = weir_client.Client(sys.argv[1], domain="site", timeout=10, no_answer="open")
 limit = weir_client.Limit(sys.argv[2], sys.argv[3], algorithm="fixed_window", anchor="first_hit")
 for _ in range(50):
     weir.reserve(limit).settle(3)
@@ -198,5 +202,5 @@ def test_an_exit_sends_or_reports_what_is_kept(cable, admin, limit, node_returns
 
 
 def test_node_outbox(node):
-    stage = {"node": node, "freePorts": [int(free_address().split(":")[1]) for _ in range(10)]}
+    stage = {"node": node, "freePorts": [int(free_address().split(":")[1]) for _ in range(12)]}
     subprocess.run(["node", "outbox.test.cjs"], env={**os.environ, "STAGE": json.dumps(stage)}, check=True, timeout=300)

@@ -55,6 +55,9 @@ func TestFirstCommands(t *testing.T) {
 			processes.Env = append(os.Environ(), "PATH="+filepath.Dir(build(t))+":"+os.Getenv("PATH"), "WEIR_ADDR="+grpc,
 				"WEIR_GRPC_ADDR="+grpc, "WEIR_HTTP_ADDR="+web, "WEIR_PEER_ADDR="+freeaddr.Free(t), "WEIR_GOSSIP_ADDR="+freeaddr.Free(t))
 			process.LaunchShell(t, processes)
+			poll.Eventually(t, "the node", func() error { // a proxy would count earlier requests later
+				return exec.CommandContext(t.Context(), build(t), "check", "demo", "--addr", grpc).Run()
+			})
 			allowed := 0
 			poll.Eventually(t, "a denial", func() error {
 				out, _ := exec.CommandContext(t.Context(), "bash", "-c", script[last+1:]).Output() // fails until all listen

@@ -84,6 +84,7 @@ export class Backlog {
   private busyUntil = 0;
   private run = 0; // numbers the chains of timers and calls, of which only the last goes on
   private pushed = 0; // when the last report was added
+  private retryUntil = 0; // flush retries until then
 
   constructor(
     private readonly batcher: Batcher,
@@ -127,15 +128,25 @@ export class Backlog {
     if (report.requests === 0) this.drop(report);
   }
 
-  /** Sends what nodes take at once, and gives up the rest. */
+  /** Has flush retry for as long as a settlement is retried. */
+  settled(): void {
+    this.retryUntil = performance.now() + REPEAT_TIME;
+  }
+
+  /** Sends what nodes take, and gives up the rest. */
   async flush(ending = "closed"): Promise<void> {
-    await this.sendAll();
+    await this.drain();
     this.giveUp(ending);
   }
 
-  /** Sends what nodes take at once. */
-  async sendAll(): Promise<void> {
-    for (let confirmed = true; confirmed && this.reports.size > 0;) confirmed = await this.send();
+  /** Sends what nodes take, with retries until the last settlement is REPEAT_TIME old. */
+  async drain(): Promise<void> {
+    const until = this.retryUntil;
+    while (this.reports.size > 0) {
+      if (await this.send()) continue;
+      if (performance.now() >= until) return;
+      await sleep(RETRY);
+    }
   }
 
   /** Sends the reports if the runtime has ended their timer together with its request. A check awaits the result. */

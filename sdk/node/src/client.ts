@@ -366,7 +366,7 @@ export class BaseClient {
       while (this.jobs.has(job) && performance.now() < began + longest) await sleep(10);
       this.jobs.delete(job);
     }
-    await Promise.all([this.outbox.drain(), this.local?.backlog.sendAll()]);
+    await Promise.all([this.outbox.drain(), this.local?.backlog.drain()]);
   }
 
   /** @internal Tells the runtime of work that may outlast the response. */

@@ -33,6 +33,7 @@ class Admitted {
     const settled = this.settled(costs);
     for (const { limit, count } of this.charges) count.take(limit.cost(settled) - limit.cost(this.ask), seconds());
     if (this.report) this.backlog.withdraw(this.report, this.ask.hits);
+    this.backlog.settled();
     this.ask = settled;
     this.owe();
   }

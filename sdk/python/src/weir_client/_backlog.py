@@ -11,7 +11,7 @@ from collections.abc import Callable, Sequence
 
 from ._batch import Result, decide
 from ._check_id import Sent
-from ._cluster import Cluster
+from ._cluster import REPEAT_TIME, Cluster
 from ._errors import BadRequest, WeirError
 from ._io import IO, Blocking, run
 from ._known import Ask
@@ -72,6 +72,7 @@ class Backlog:
         self.reports: OrderedDict[str, Report] = OrderedDict()  # by their keys, until a node has confirmed them
         self.latest: dict[str, Report] = {}  # by their texts
         self.size, self.lost, self.sending = 0, 0, False
+        self.retry_until = 0.0  # flush retries until then
         self.exit_io = Blocking()  # no event loop runs at the exit
 
     def add(self, ask: Ask, charges: Sequence[Charge], at: float, sent: Sent | None = None) -> Report | None:
@@ -117,6 +118,10 @@ class Backlog:
             if not report.requests:
                 self.drop(report)
 
+    def settled(self, now: float) -> None:
+        """Has flush retry for as long as a settlement is retried."""
+        self.retry_until = now + REPEAT_TIME
+
     def send_soon(self, io: IO) -> None:
         with self.lock:
             if self.sending or not self.reports:
@@ -137,10 +142,14 @@ class Backlog:
         self.send_soon(io)  # another thread may have added a report just now
 
     async def flush(self, io: IO, ending: str = "closed") -> None:
-        """Sends what nodes take at once, and gives up the rest."""
-        confirmed = True
-        while self.reports and confirmed:
-            confirmed = await self.send(io)
+        """Sends what nodes take, with retries until the last settlement is REPEAT_TIME old, and gives up the rest."""
+        retry_until = self.retry_until
+        while self.reports:
+            if await self.send(io):
+                continue
+            if time.monotonic() >= retry_until:
+                break
+            await io.sleep(RETRY)
         with self.lock:
             left = sum(report.requests for report in self.reports.values())
             self.reports, self.latest, self.size = OrderedDict(), {}, 0

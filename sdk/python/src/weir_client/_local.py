@@ -39,6 +39,7 @@ class Admitted:
                 count.take(limit.cost(settled) - limit.cost(self.ask), now)
             if self.report:
                 self.local.backlog.withdraw(self.report, self.ask.hits)
+            self.local.backlog.settled(now)
             self.ask = settled
             self.report = self.owe()
 
