@@ -37,7 +37,7 @@ func (n *Node) Decide(ctx context.Context, b *charge.Batch) {
 		return
 	}
 	asked := reading{mono: time.Since(n.began), now: n.clock.Now(), epoch: v.Table.Epoch}
-	if tenure != 0 && withheld == 0 && !n.estimates.isPaused(asked.mono) { // a node without a lease may be cut off
+	if tenure != 0 && withheld == 0 && n.mayEstimate(asked.mono) { // a node without a lease may be cut off
 		if rest = n.estimate(eventual.Moment{Now: asked.now, Members: int64(len(v.Table.Members))}, b, rest); len(rest) == 0 {
 			return
 		}

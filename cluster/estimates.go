@@ -22,6 +22,8 @@ const (
 	reportTimeout = 5 * time.Second
 	// backlogPause is for how long no check is estimated after owners could not keep up with the reports.
 	backlogPause = time.Second
+	// maxReports is how many reports may be under way before the node counts as overloaded.
+	maxReports = 8192
 )
 
 // estimates is the state of the checks that a node has admitted by itself.
@@ -31,6 +33,7 @@ type estimates struct {
 	// pausedUntil is the time since the process began until which all checks go to their owners. Their callers then wait
 	// or are refused, as under any overload. Estimated checks would go on adding reports that delay other domains.
 	pausedUntil atomic.Int64
+	underWay    atomic.Int64 // reports
 
 	isDue atomic.Bool   // hits wait for the next round of reports
 	due   chan struct{} // gets a value when isDue is set; room for one
@@ -46,7 +49,19 @@ func (e *estimates) markDue() {
 	}
 }
 
-func (e *estimates) isPaused(now time.Duration) bool { return int64(now) < e.pausedUntil.Load() }
+// isBehind reports whether the owners do not keep up with the reports, or did not a moment ago.
+func (e *estimates) isBehind(now time.Duration) bool {
+	return int64(now) < e.pausedUntil.Load() || e.underWay.Load() > maxReports
+}
+
+// mayEstimate reports whether checks may pass without their owners. A pause lasts until the overload has ended.
+func (n *Node) mayEstimate(now time.Duration) bool {
+	behind := n.estimates.isBehind(now)
+	if behind && n.cfg.Overloaded() {
+		n.pauseEstimates()
+	}
+	return !behind
+}
 
 // pauseEstimates records that an owner responds, but cannot keep up with this node's reports.
 func (n *Node) pauseEstimates() {
@@ -55,7 +70,7 @@ func (n *Node) pauseEstimates() {
 
 // overloaded reports whether the calls of this node's clients, or its reports, have to wait for their turn.
 func (n *Node) overloaded() bool {
-	return n.cfg.Overloaded() || n.estimates.isPaused(time.Since(n.began))
+	return n.cfg.Overloaded() || n.estimates.isBehind(time.Since(n.began))
 }
 
 // estimate admits those items at some places of a batch that need not wait for their owners, and returns the other places.
@@ -187,7 +202,9 @@ func (n *Node) sendReports(ctx context.Context, b *charge.Batch) {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	began := time.Since(n.began)
+	n.estimates.underWay.Add(int64(len(b.Charges)))
 	n.Decide(ctx, b)
+	n.estimates.underWay.Add(-int64(len(b.Charges)))
 	call := n.endOfCall(began, n.clock.Now())
 	for i := range b.Charges {
 		if n.estimates.table.Confirm(call, &b.Charges[i], &b.Statuses[i], b.Items[i].Err) {

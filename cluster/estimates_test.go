@@ -68,3 +68,33 @@ func TestCloseWaitsForReportsOfEstimatedHits(t *testing.T) {
 		}
 	})
 }
+
+func TestChecksGoToTheOwnerWhileReportsAreBehind(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		members := startMembers(t, 2)
+		routeBy(t, members, tableOf(1, members, func(int) int { return 1 }))
+		awaitRights(t, members...)
+		rule := window(1000, 1, bucket.FailLocal)
+		bubble.Network().Add(memnet.Fault{Port: members[1].port(), Delay: 20 * time.Millisecond})
+		keyOf := func(i int) bucket.Charge { return hit(bucket.Hash{Hi: uint64(i), Lo: 1}, rule) }
+		for i := range maxReports + 1 {
+			estimateHit(t, members[0], keyOf(i))
+		}
+		time.Sleep(reportDelay + time.Millisecond)
+		if !members[0].overloaded() {
+			t.Error("the node does not count as overloaded")
+		}
+		c := keyOf(0)
+		c.Eventual = true
+		b := &charge.Batch{Items: []charge.Item{{End: 1, MayEstimate: true}}, Charges: []bucket.Charge{c}, Statuses: make([]bucket.Status, 1)}
+		members[0].Decide(t.Context(), b)
+		if it := b.Items[0]; it.Estimated || !it.Allowed {
+			t.Errorf("got %+v, want the owner's verdict", it)
+		}
+		time.Sleep(2 * backlogPause)
+		estimateHit(t, members[0], keyOf(1))
+		if first, last := hitsAt(members[1], keyOf(0)), hitsAt(members[1], keyOf(maxReports)); first != 2 || last != 1 {
+			t.Errorf("the owner has %d and %d hits, want 2 and 1", first, last)
+		}
+	})
+}
