@@ -38,8 +38,8 @@ type fleetFault struct {
 	forgets bool
 	// splits is set if a release cannot reach the node that counts its permit, when they are on different sides.
 	splits bool
-	// unsteady is set if links come and go, so that answers and releases are held up.
-	unsteady bool
+	// missesReleases is set if a count may lack releases for a while: links hold them up, or a copy on a disk is older.
+	missesReleases bool
 	// setBack is by how much all wall clocks are behind the nodes' time.
 	setBack time.Duration
 	always  bool // it also runs with -short
@@ -47,7 +47,10 @@ type fleetFault struct {
 
 var fleetFaults = []fleetFault{
 	{name: "crash", size: 3, lasts: 20 * time.Second, sides: 2, always: true, begin: func(f *faultyFleet) func() { return f.crash(0) }},
-	{name: "crash of owner and replica", size: 5, lasts: 20 * time.Second, sides: 2, begin: func(f *faultyFleet) func() { return f.crash(1, 4) }},
+	{
+		name: "crash of owner and replica", size: 5, lasts: 20 * time.Second, sides: 2, missesReleases: true,
+		begin: func(f *faultyFleet) func() { return f.crash(1, 4) },
+	},
 	{name: "frozen node", size: 3, lasts: 15 * time.Second, sides: 2, begin: (*faultyFleet).freeze},
 	{
 		name: "one of three is cut off", size: 3, lasts: 30 * time.Second, sides: 2, splits: true, always: true,
@@ -64,15 +67,15 @@ var fleetFaults = []fleetFault{
 	{name: "two voters are dead", size: 3, lasts: 2 * time.Minute, sides: 2, begin: func(f *faultyFleet) func() { return f.crash(0, 1) }},
 	{name: "stop in turn", size: 3, lasts: 50 * time.Second, sides: 3, forgets: true, begin: (*faultyFleet).stopInTurn},
 	{
-		name: "loss on all links", size: 3, lasts: 40 * time.Second, sides: 3, splits: true, unsteady: true,
+		name: "loss on all links", size: 3, lasts: 40 * time.Second, sides: 3, splits: true, missesReleases: true,
 		begin: func(f *faultyFleet) func() { return f.between(memnet.Fault{Loss: 0.3}, 0, 1, 2) },
 	},
 	{
-		name: "link flaps quickly", size: 3, lasts: 40 * time.Second, sides: 2, splits: true, unsteady: true, always: true,
+		name: "link flaps quickly", size: 3, lasts: 40 * time.Second, sides: 2, splits: true, missesReleases: true, always: true,
 		begin: func(f *faultyFleet) func() { return f.flap(3*time.Second, 2*time.Second) },
 	},
 	{
-		name: "link flaps slowly", size: 3, lasts: time.Minute, sides: 2, splits: true, unsteady: true,
+		name: "link flaps slowly", size: 3, lasts: time.Minute, sides: 2, splits: true, missesReleases: true,
 		begin: func(f *faultyFleet) func() { return f.flap(8*time.Second, 7*time.Second) },
 	},
 	{name: "all clocks went back", size: 3, lasts: 30 * time.Second, sides: 1, setBack: time.Hour, begin: func(*faultyFleet) func() { return func() {} }},
@@ -84,7 +87,7 @@ func (fault *fleetFault) permitsDenied(kind callerKind) float64 {
 	if fault.forgets || (fault.splits && kind == spreadsPermits) {
 		return math.Inf(1)
 	}
-	if fault.unsteady {
+	if fault.missesReleases {
 		return 5
 	}
 	return 1
