@@ -198,7 +198,7 @@ func (p *knownPolicy) fits(r *Request) bool {
 func (p *knownPolicy) routeOf(r *Request) *weirv1.AppliedRoute {
 	for i, route := range p.GetRoutes() {
 		method := r.value(httpattr.NameMethod)
-		hasMethod := route.GetMethod() == "" || route.GetMethod() == method || (method == "" && len(p.limits) > 0)
+		hasMethod := route.GetMethod() == "" || strings.EqualFold(route.GetMethod(), method) || (method == "" && len(p.limits) > 0)
 		if hasMethod && p.paths[i] != nil && p.matches(p.paths[i], httpattr.NamePath, r.value(httpattr.NamePath)) {
 			return route
 		}
@@ -215,10 +215,16 @@ func (p *knownPolicy) rankFor(r *Request) uint32 {
 }
 
 // matches reports whether the value of an attribute meets a condition. As on a node, a path may do so as sent or without
-// its parameters. For an unlimited policy it must do both, unless the condition names the semicolon.
+// its parameters. For an unlimited policy it must do both, unless the condition names the semicolon. A method may also
+// meet it in upper case, and a host in lower case.
 func (p *knownPolicy) matches(expr *regexp.Regexp, name, value string) bool {
 	asSent := expr.MatchString(value)
-	if name != httpattr.NamePath || !urlpath.HasParameters(value) {
+	switch {
+	case name == httpattr.NameMethod:
+		return asSent || expr.MatchString(strings.ToUpper(value))
+	case name == httpattr.NameHost:
+		return asSent || expr.MatchString(strings.ToLower(value))
+	case name != httpattr.NamePath || !urlpath.HasParameters(value):
 		return asSent
 	}
 	stripped := expr.MatchString(urlpath.WithoutParameters(value))

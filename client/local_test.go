@@ -159,7 +159,7 @@ type sharedCase struct {
 }
 
 type sharedStep struct {
-	Method, Path, IP, As                 string
+	Method, Host, Path, IP, As           string
 	N, Batch                             int
 	Pass                                 *int
 	Tokens, Cost                         uint32
@@ -179,6 +179,9 @@ func (s *sharedStep) request(id string, i int) client.Request {
 	}}
 	if s.Method != "" {
 		r.Attributes = append(r.Attributes, client.Attr("method", s.Method))
+	}
+	if s.Host != "" {
+		r.Attributes = append(r.Attributes, client.Attr("host", s.Host))
 	}
 	if s.Tokens > 0 {
 		r.Attributes = append(r.Attributes, client.Attr("tokens", fmt.Sprint(s.Tokens)))

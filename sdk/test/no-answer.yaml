@@ -45,5 +45,7 @@ policies:
   - {name: browse, group: site, routes: ["GET /site/search", "POST /site/upload"], key: [client], limits: [{algorithm: token_bucket, rate: 20/h}]}
   - {name: account, group: site, routes: ["POST /site/login", /site/reset], key: [client], limits: [{algorithm: token_bucket, rate: 3/h}]}
   - {name: site, group: site, routes: [/site/**], key: [client], limits: [{algorithm: token_bucket, rate: 5/h}]}
+  - {name: verbs, match: {path: /verbs, method: PUT}, key: [client], limits: [{rate: 2/h}]}
+  - {name: hosts, match: {path: /hosts, host: shop.example}, key: [client], limits: [{rate: 2/h}]}
   - {name: shop, group: shop, routes: [/shop/**, /shop/orders/new], key: [client], limits: [{algorithm: token_bucket, rate: 6/h}]}
   - {name: shop-orders, group: shop, routes: [/shop/orders/*], key: [client], limits: [{algorithm: token_bucket, rate: 2/h}]}

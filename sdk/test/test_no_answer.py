@@ -54,7 +54,7 @@ def local_client(cable, **options):
 
 def start(caller, client, step, i):
     """Starts the i-th request of a step."""
-    names = {"method": "method", "path": "path", "ip": "client_ip", "tokens": "tokens"}
+    names = {"method": "method", "host": "host", "path": "path", "ip": "client_ip", "tokens": "tokens"}
     attributes = {name: str(step[field]).replace("#", str(i)) for field, name in names.items() if field in step}
     fields = {name: step[name] for name in ("cost", "per_hour", "together") if name in step}
     if "batch" in step:

@@ -184,7 +184,8 @@ export class KnownPolicy {
   /** Returns the first of the described routes that a request matches. */
   private routeOf({ attributes }: Ask): Route | undefined {
     const [method, path] = [attributes.get("method"), attributes.get("path") ?? ""];
-    const hasMethod = (route: Route): boolean => !route.method || (method ? route.method === method : this.limits.length > 0);
+    const hasMethod = (route: Route): boolean =>
+      !route.method || (method ? route.method === method || route.method === method.toUpperCase() : this.limits.length > 0);
     return this.routes.find((route) => hasMethod(route) && this.matches(route.path, "path", path));
   }
 
@@ -208,10 +209,13 @@ export class KnownPolicy {
 
   /**
    * Reports whether a value meets its condition. As on a node, a path may do so as sent or without its parameters.
-   * For an unlimited policy it must do both, unless the condition names the semicolon.
+   * For an unlimited policy it must do both, unless the condition names the semicolon. A method may also meet it
+   * in upper case, and a host in lower case.
    */
   private matches(expr: RegExp, name: string, value: string): boolean {
     const asSent = expr.test(value);
+    if (name === "method") return asSent || expr.test(value.toUpperCase());
+    if (name === "host") return asSent || expr.test(value.toLowerCase());
     if (name !== "path" || !value.includes(";")) return asSent;
     const stripped = expr.test(withoutParameters(value));
     if (this.limits.length > 0) return asSent || stripped;

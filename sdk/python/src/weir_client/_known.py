@@ -126,7 +126,7 @@ class KnownPolicy:
         """Returns the first of the described routes that a request matches."""
         method, path = ask.attributes.get("method", ""), ask.attributes.get("path", "")
         for route in self.routes:
-            has_method = route.method in ("", method) or (not method and bool(self.limits))
+            has_method = route.method in ("", method, method.upper()) or (not method and bool(self.limits))
             if has_method and self.matches(route.path, "path", path):
                 return route
         return None
@@ -139,9 +139,12 @@ class KnownPolicy:
     def matches(self, expr: re.Pattern[str], name: str, value: str) -> bool:
         """Reports whether a value meets its condition. As on a node, a path may do so as sent or without parameters.
 
-        For an unlimited policy it must do both, unless the condition names the semicolon.
+        For an unlimited policy it must do both, unless the condition names the semicolon. A method may also
+        meet it in upper case, and a host in lower case.
         """
         meets = expr.fullmatch
+        if name in ("method", "host"):
+            return bool(meets(value) or meets(value.upper() if name == "method" else value.lower()))
         if name != "path" or ";" not in value:
             return bool(meets(value))
         as_sent, stripped = bool(meets(value)), bool(meets(without_parameters(value)))

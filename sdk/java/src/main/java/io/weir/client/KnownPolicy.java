@@ -7,6 +7,7 @@ import java.math.BigInteger;
 import java.net.InetAddress;
 import java.util.HashMap;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.regex.Matcher;
@@ -160,8 +161,8 @@ final class KnownPolicy {
         String method = check.attributes.get("method");
         String path = check.attributes.getOrDefault("path", "");
         return routes.stream()
-                .filter(route ->
-                        route.method.isEmpty() || (method == null ? !limits.isEmpty() : method.equals(route.method)))
+                .filter(route -> route.method.isEmpty()
+                        || (method == null ? !limits.isEmpty() : method.equalsIgnoreCase(route.method)))
                 .filter(route -> meets(route.path, "path", path))
                 .findFirst();
     }
@@ -198,13 +199,18 @@ final class KnownPolicy {
 
     /**
      * Reports whether a value meets its condition. As on a node, a path may do so as sent or without its parameters.
-     * For an unlimited policy it must do both, unless the condition names the semicolon.
+     * For an unlimited policy it must do both, unless the condition names the semicolon. A method may also meet it in
+     * upper case, and a host in lower case.
      */
     private boolean meets(Pattern condition, String attribute, @Nullable String value) {
         if (value == null) {
             return false;
         }
         boolean asSent = condition.matcher(value).matches();
+        if (attribute.equals("method") || attribute.equals("host")) {
+            String usual = attribute.equals("method") ? value.toUpperCase(Locale.ROOT) : value.toLowerCase(Locale.ROOT);
+            return asSent || condition.matcher(usual).matches();
+        }
         if (!attribute.equals("path") || !value.contains(";")) {
             return asSent;
         }
