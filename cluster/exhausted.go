@@ -100,9 +100,13 @@ func (s *exhaustedSet) endingBefore(until int64) (first *exhaustedSlot) {
 // forget drops the denials of some buckets.
 func (e *exhausted) forget(charges []bucket.Charge) {
 	for i := range charges {
-		if slot, known := e.find(charges[i].Bucket()); known != nil {
-			slot.entry.CompareAndSwap(known, nil)
-		}
+		e.forgetBucket(charges[i].Bucket())
+	}
+}
+
+func (e *exhausted) forgetBucket(name bucket.Hash) {
+	if slot, known := e.find(name); known != nil {
+		slot.entry.CompareAndSwap(known, nil)
 	}
 }
 

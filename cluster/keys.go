@@ -15,6 +15,7 @@ import (
 func (n *Node) Reset(ctx context.Context, charges []bucket.Charge) error {
 	_, err := n.forEach(ctx, wire.Reset, charges, nil)
 	if err == nil && len(n.Table().Members) > 1 {
+		n.queueResets(charges)
 		_ = await.Sleep(ctx, charge.RepeatTime)
 	}
 	return err

@@ -98,6 +98,7 @@ type Node struct {
 	estimates estimates
 	exhausted exhausted
 	releases  pendingReleases
+	resets    chan bucket.Hash // has the buckets that announceResets is to tell the members of
 
 	// sendsMerge is set once this node has begun to tell the members that they have lost a merge.
 	sendsMerge atomic.Bool
@@ -145,7 +146,7 @@ func New(cfg Config) (*Node, error) {
 		peers: map[string]*peer.Peer{}, oneWay: oneWayPeers{all: map[event.Process]oneWayPeer{}},
 	}
 	n.estimates.due, n.estimates.last, n.estimates.done = make(chan struct{}, 1), make(chan struct{}), make(chan struct{})
-	n.releases.waiting = make(chan struct{}, 1)
+	n.releases.waiting, n.resets = make(chan struct{}, 1), make(chan bucket.Hash, maxUnannouncedResets)
 	n.stores.Overlay.OnDefer = cfg.AtRisk
 	n.routing = route.Config{Stores: n.stores, Hop: cfg.ForwardTimeout, Overloaded: overload(n.overloaded), HoldsAnswers: true}
 	n.view.Store(&view{View: route.View{Table: &ring.Table{}, Self: ring.None, Named: ring.None}})
@@ -194,6 +195,7 @@ func (n *Node) Start() error {
 	})
 	n.gossip.Store(g) // after the founder, which Refuse uses once there is gossip
 	n.Handle(removedTopic, n.removed)
+	resetTopic.Handle(n, n.forgetResets)
 	n.server = newServer(n)
 	ctx, stop := context.WithCancel(context.Background())
 	n.stop = stop
@@ -201,6 +203,7 @@ func (n *Node) Start() error {
 	n.wg.Go(func() { n.watchCold(ctx) })
 	n.wg.Go(func() { n.reportEstimates(ctx) })
 	n.wg.Go(func() { n.retryReleases(ctx) })
+	n.wg.Go(func() { n.announceResets(ctx) })
 	n.wg.Go(func() { n.serve() })
 	n.wg.Go(func() { n.cfg.Listener.ServeStreams(n.serveFrames) })
 	n.wg.Go(func() { n.keeper.run(ctx) })
