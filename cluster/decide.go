@@ -21,6 +21,9 @@ import (
 func (n *Node) Decide(ctx context.Context, b *charge.Batch) {
 	v, tenure := n.view.Load(), n.control.Tenure()
 	if len(v.Table.Members) > 1 {
+		if refused := n.refuseAbandoned(b); refused {
+			return
+		}
 		defer n.awaitBatch(ctx, b)
 	}
 	frees := len(v.Table.Members) > 1 && givesBack(b.Charges)

@@ -75,6 +75,22 @@ func (q *pendingReleases) take(now time.Duration) (permits []charge.Permit) {
 	return permits
 }
 
+// refuseAbandoned refuses a batch that asks for permits with a check's id, if this process has just resumed. Its client has
+// probably got them from another node by now, and would never release these. A client that still waits asks again.
+func (n *Node) refuseAbandoned(b *charge.Batch) (refused bool) {
+	for i := 0; i < len(b.Charges) && !refused; i++ {
+		c := &b.Charges[i]
+		refused = c.CheckID != 0 && c.Intent == bucket.Ask && c.Rule.Limit.Algorithm == bucket.Concurrency
+	}
+	if !refused || !n.control.JustResumed() {
+		return false
+	}
+	for i := range b.Items {
+		b.Items[i].Allowed, b.Items[i].Err = false, charge.ErrResumed
+	}
+	return true
+}
+
 // Release frees permits and returns how many are known to have been held. Those that were given on rights, and that no
 // owner knows yet, are freed at the member that gave them. A release that reaches no owner is no error, since the
 // node repeats it.

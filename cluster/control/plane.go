@@ -81,6 +81,8 @@ type Plane struct {
 	published atomic.Pointer[core.Published] // stored under mu
 	alone     atomic.Bool                    // stored by run
 
+	suspension suspension // ticked by run
+
 	refused atomic.Uint64 // streams of notes or frames that this node ended
 
 	ctx  context.Context // of proposals and notes; ends when Close begins
@@ -157,6 +159,7 @@ func (p *Plane) Close() {
 
 func (p *Plane) run() {
 	for {
+		p.suspension.tick(time.Since(p.start))
 		now := core.Tick{Alive: p.cfg.Alive(), Raft: p.cfg.Raft(), Observed: p.cfg.Observed()}
 		if now.Raft.Leading {
 			now.Candidates = p.cfg.Candidates()

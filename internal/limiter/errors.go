@@ -63,7 +63,7 @@ func undecided(err error) *Error {
 	switch {
 	case errors.Is(err, charge.ErrShed):
 		return errQueueFull
-	case errors.Is(err, charge.ErrStarting):
+	case errors.Is(err, charge.ErrStarting), errors.Is(err, charge.ErrResumed):
 		return &Error{Code: Shed, Message: err.Error() + tryAgain}
 	case errors.Is(err, charge.ErrTooMany):
 		return &Error{Code: InvalidArgument, Message: err.Error() + ": have fewer policies apply to one request", TooMany: true}

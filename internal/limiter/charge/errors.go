@@ -6,6 +6,8 @@ var (
 	// ErrStarting is set on items that arrive before the node has applied a table. It is
 	// safe to retry.
 	ErrStarting = errors.New("no table yet: the node is starting")
+	// ErrResumed is set on items that may have waited while the process stood still. It is safe to retry.
+	ErrResumed = errors.New("the node has just resumed after a pause")
 	// ErrShed is set on items for which a queue had no room. It is safe to retry.
 	ErrShed = errors.New("overloaded: the queue to the owner is full")
 	// ErrTooMany is set on items with more charges for one other node than a single
