@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/weir-io/weir/internal/api/apitest"
 	"github.com/weir-io/weir/internal/policy/records"
@@ -166,6 +167,24 @@ func testRefreshKeepsTheActionOfAList(t *testing.T) {
 	}
 }
 
+func TestForCountsFromTheNodesTime(t *testing.T) { bubble.Run(t, testForCountsFromTheNodesTime) }
+
+func testForCountsFromTheNodesTime(t *testing.T) {
+	n := apitest.Open(t, apitest.Shop)
+	now := time.Now().Add(time.Hour).UTC() // as after the clocks were set back
+	n.Buckets.Time.Store(now.UnixNano())
+	at := func(line string) result { return weir(t, append(strings.Fields(line), "--addr", n.Addr)...) }
+	at("lists put shop abusers 192.0.2.1 --of client_ip --action block").want(t, exitOK)
+	for change, read := range map[string]string{
+		"clients put shop eve --access block": "clients get shop eve",
+		"lists add shop abusers 192.0.2.2":    "lists get shop abusers",
+	} {
+		at(change+" --for 10m").want(t, exitOK)
+		at(read).want(t, exitOK, now.Add(10*time.Minute).Format(time.RFC3339))
+	}
+	at("clients set shop bob --access block --until "+now.Add(-time.Minute).Format(time.RFC3339)).want(t, exitUsage, "has passed")
+}
+
 func TestPutKeepsTheBlockOfAClient(t *testing.T) { bubble.Run(t, testPutKeepsTheBlockOfAClient) }
 
 func testPutKeepsTheBlockOfAClient(t *testing.T) {
@@ -182,6 +201,8 @@ func testPutKeepsTheBlockOfAClient(t *testing.T) {
 	if got := put("--access", "none"); got.Access == "block" {
 		t.Error("--access none has no effect")
 	}
+	put("--access", "block")
+	at(`{"domain":"shop","id":"mallory"}`, "clients", "apply", "-f", "-").want(t, exitOK, "ends the block of 1 of its records")
 }
 
 func TestListLargerThanAnAnswer(t *testing.T) {

@@ -89,18 +89,7 @@ func (a *Admin) deleteOf(change func(*weirv1.RecordName) *weirv1.RecordChange) h
 // putClient makes the body the record of the client that the path names. A block stays unless the body has access.
 func (a *Admin) putClient(w http.ResponseWriter, r *http.Request) {
 	keepBlock := func(members map[string]json.RawMessage) {
-		var was struct {
-			Access string
-			Until  json.RawMessage `json:"access_until"`
-		}
-		got, bad := a.clients(r.Context(), &weirv1.GetRecordsRequest{Domain: r.PathValue("domain"), Name: r.PathValue("name")})
-		if bad != nil || json.Unmarshal(got.GetRecords()[0], &was) != nil || was.Access != "block" || hasMember(members, "access") {
-			return
-		}
-		members["access"] = blockWord
-		if was.Until != nil && !hasMember(members, "access_until") {
-			members["access_until"] = was.Until
-		}
+		a.keepBlock(members, r.PathValue("domain"), r.PathValue("name"))
 	}
 	if raw, ok := a.named(w, r, "id", keepBlock); ok {
 		a.answerRecords(w, r, &weirv1.RecordChange{What: &weirv1.RecordChange_Client{Client: raw}})
@@ -199,6 +188,8 @@ func (a *Admin) postClients(w http.ResponseWriter, r *http.Request) {
 		}
 		if err != nil {
 			problems = append(problems, document.Problem{Line: o.Line, Message: err.Error()})
+		} else {
+			change.What = &weirv1.RecordChange_Client{Client: a.withBlock(o.Text)}
 		}
 		changes = append(changes, change)
 	}

@@ -36,6 +36,7 @@ func (a *Admin) changeRecords(ctx context.Context, in *weirv1.ChangeRecordsReque
 	if refused := confineRecords(ctx, in.GetChanges(), false); refused != nil {
 		return nil, refused
 	}
+	unblocks := a.unblockWarnings(in.GetChanges())
 	for i, change := range in.GetChanges() {
 		if err := cmp.Or(a.keepsEntries(change.GetList()), normalize(change)); err != nil {
 			return nil, changeError(ctx, fmt.Errorf("%w: record %d: %w", policystore.ErrInvalid, i+1, err))
@@ -69,7 +70,7 @@ func (a *Admin) changeRecords(ctx context.Context, in *weirv1.ChangeRecordsReque
 	}
 	out := &weirv1.ChangeRecordsResponse{PolicyVersion: uint64(result.PolicyVersion)}
 	out.Warnings = ignoredSignUps(before, a.cfg.Policies.Records(), in.GetChanges(), time.Unix(0, a.cfg.Clock.Now()))
-	out.Warnings = append(out.Warnings, a.statelessWarnings()...)
+	out.Warnings = slices.Concat(unblocks, out.Warnings, a.statelessWarnings())
 	out.Notes = a.secretIDNotes(before, clients)
 	a.followUp(bound, before, clients, out)
 	if changes := in.GetChanges(); len(changes) == 1 {
@@ -113,6 +114,11 @@ func normalize(change *weirv1.RecordChange) (err error) {
 		}
 	}
 	return err
+}
+
+// GetTime returns the time with which the node compares the ends of records.
+func (a *Admin) GetTime(context.Context, *weirv1.GetTimeRequest) (*weirv1.GetTimeResponse, error) {
+	return &weirv1.GetTimeResponse{TimeNanos: a.cfg.Clock.Now()}, nil
 }
 
 // GetClients returns records of clients.

@@ -80,6 +80,11 @@ func testRecordsOverHTTP(t *testing.T) {
 		{"GET", "/v1/lists/kept/l", "", 200, `"action":"block"`},
 		{"PUT", "/v1/lists/kept/l", `{"attribute":"user","action":"none","entries":[]}`, 200, ""},
 		{"GET", "/v1/lists/kept/l", "", 200, `"action":"none"`},
+		{"PUT", "/v1/clients/kept/m", `{"access":"block"}`, 200, ""},
+		{"POST", "/v1/clients", `{"domain":"kept","id":"m","tier":"silver"}` + "\n" + `{"domain":"kept","id":"n"}`, 200, ""},
+		{"GET", "/v1/clients/kept?access=block", "", 200, `"id":"m"`},
+		{"POST", "/v1/clients", `{"domain":"kept","id":"m","access":"none"}`, 200, ""},
+		{"GET", "/v1/clients/kept?access=block", "", 200, `"clients":[]`},
 
 		// Expired records, access and entries are absent.
 		{"PUT", "/v1/clients/past/gone", `{"expires":"2020-01-01T00:00:00Z"}`, 200, ""},

@@ -151,6 +151,9 @@ func (s *Service) decide(ctx context.Context, c *call) (answer, *limiter.Error) 
 	a := make(answer, 0, 24*len(c.items))
 	for i := range c.items {
 		r := c.items[i].respond(b)
+		if r.resetTime != 0 { // callers compare it with their clocks
+			r.resetTime -= clock.Lead(s.cfg.Clock).Milliseconds()
+		}
 		if r.err != "" {
 			c.client.NoVerdict(getRateLimits, r.err)
 		}

@@ -190,6 +190,15 @@ func (s *System) Follow(majority func() (Majority, bool)) (set time.Duration) {
 	return set
 }
 
+// Lead returns by how much c is ahead of a wall clock that was set back. A time that another program compares with its
+// own clock is lowered by that.
+func Lead(c Clock) time.Duration {
+	if s, ok := c.(*System); ok {
+		return time.Duration(s.lead.Load())
+	}
+	return 0
+}
+
 // Dates returns a clock by which credentials begin and expire. Unlike c, it goes back when the wall clock is set back.
 func Dates(c Clock) Clock {
 	if s, ok := c.(*System); ok {

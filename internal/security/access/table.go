@@ -100,6 +100,7 @@ var table = slices.Concat(
 		securityService+"StreamIncidents", "GET /v1/incidents/stream",
 	),
 	rules(Rule{Roles: reading, Scope: Any},
+		adminService+"GetTime",
 		"/grpc.reflection.v1.ServerReflection/ServerReflectionInfo",
 		"/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo",
 	),

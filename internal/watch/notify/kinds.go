@@ -39,7 +39,11 @@ type message struct {
 	to      *Receiver
 	cluster string
 	now     time.Time
+	lead    time.Duration // by which the node's time is ahead of the wall clock
 }
+
+// onWallClock converts a time of the node for a receiver that compares it with its own clock.
+func (m message) onWallClock(t time.Time) time.Time { return t.Add(-m.lead) }
 
 type object = map[string]any
 
@@ -108,7 +112,7 @@ func alertmanagerBody(m message) any {
 		if m.resolved {
 			ends = e.Until
 		}
-		alerts[i] = object{"labels": labels, "startsAt": e.Since, "endsAt": ends, "annotations": object{
+		alerts[i] = object{"labels": labels, "startsAt": m.onWallClock(e.Since), "endsAt": m.onWallClock(ends), "annotations": object{
 			"summary": printable.Text(e.Summary), "description": e.Description, "runbook_url": e.Runbook,
 		}}
 	}

@@ -63,6 +63,31 @@ func at(v any, path string) string {
 	return fmt.Sprint(v)
 }
 
+// Receivers refuse a signature from the future, and Alertmanager keeps an alert until its end.
+func TestReceiversGetTheWallClockAfterItWasSetBack(t *testing.T) {
+	for _, kind := range []string{webhook, alertmanager} {
+		bubble.Subtest(t, kind, func(t *testing.T) {
+			times := make(chan time.Time)
+			server := bubble.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+				seconds, _ := strconv.ParseInt(r.Header.Get("webhook-timestamp"), 10, 64)
+				sent := time.Unix(seconds, 0)
+				var alerts []struct{ EndsAt time.Time }
+				if json.NewDecoder(r.Body).Decode(&alerts) == nil {
+					sent = alerts[0].EndsAt.Add(-alertmanagerLife)
+				}
+				times <- sent
+			}))
+			defer server.Close()
+			n := start(t, kind, server.URL, nil)
+			n.cfg.Clock.(*clock.System).Advance(time.Hour)
+			n.Update([]Alert{alert("WeirNodeDown", "n2")})
+			if sent := <-times; time.Until(sent).Abs() > time.Second {
+				t.Errorf("the message is dated %v, want %v", sent, time.Now())
+			}
+		})
+	}
+}
+
 func TestEachReceiverThroughAnOutage(t *testing.T) {
 	const hostile = "<!channel> <script>\n\x1b[2J"
 	const shown = `<!channel> <script>\n\x1b[2J does not answer`

@@ -18,6 +18,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/weir-io/weir/internal/base/clock"
 	"github.com/weir-io/weir/internal/base/printable"
 	"github.com/weir-io/weir/internal/base/retryafter"
 )
@@ -59,7 +60,7 @@ func isRejection(err error) bool {
 
 // send delivers one message. Errors hold no address, since that of Slack is a secret.
 func (n *Notifier) send(ctx context.Context, s *sender, g group) error {
-	m := message{g, &s.Receiver, n.cfg.Cluster(), n.now()}
+	m := message{g, &s.Receiver, n.cfg.Cluster(), n.now(), clock.Lead(n.cfg.Clock)}
 	err := n.post(ctx, m, s.keys[0])
 	badSignature := refusedWith(err,
 		http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden, http.StatusInternalServerError)
@@ -100,7 +101,7 @@ func (n *Notifier) post(ctx context.Context, m message, key []byte) error {
 	request.Header.Set("User-Agent", "weir")
 	switch {
 	case m.to.Type == webhook:
-		sign(request.Header, key, m.id(m.cluster), m.now, body)
+		sign(request.Header, key, m.id(m.cluster), m.onWallClock(m.now), body)
 	case m.to.Type == alertmanager && len(key) > 0:
 		request.Header.Set("Authorization", "Bearer "+string(key))
 	}

@@ -207,7 +207,7 @@ func (x Member_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Member_State.Descriptor instead.
 func (Member_State) EnumDescriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{44, 0}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{46, 0}
 }
 
 // The states of a row.
@@ -264,7 +264,7 @@ func (x Row_State) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Row_State.Descriptor instead.
 func (Row_State) EnumDescriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{47, 0}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{49, 0}
 }
 
 // Asks for one part of a backup.
@@ -1265,6 +1265,89 @@ func (x *WarmResponse) GetWarnings() []string {
 	return nil
 }
 
+// Asks for the node's time.
+type GetTimeRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetTimeRequest) Reset() {
+	*x = GetTimeRequest{}
+	mi := &file_weir_v1_admin_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetTimeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetTimeRequest) ProtoMessage() {}
+
+func (x *GetTimeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_admin_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetTimeRequest.ProtoReflect.Descriptor instead.
+func (*GetTimeRequest) Descriptor() ([]byte, []int) {
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{13}
+}
+
+// The node's time.
+type GetTimeResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Nanoseconds since the Unix epoch.
+	TimeNanos     int64 `protobuf:"varint,1,opt,name=time_nanos,json=timeNanos,proto3" json:"time_nanos,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetTimeResponse) Reset() {
+	*x = GetTimeResponse{}
+	mi := &file_weir_v1_admin_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetTimeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetTimeResponse) ProtoMessage() {}
+
+func (x *GetTimeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_admin_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetTimeResponse.ProtoReflect.Descriptor instead.
+func (*GetTimeResponse) Descriptor() ([]byte, []int) {
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *GetTimeResponse) GetTimeNanos() int64 {
+	if x != nil {
+		return x.TimeNanos
+	}
+	return 0
+}
+
 // Asks for the emergencies.
 type ListEmergenciesRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1274,7 +1357,7 @@ type ListEmergenciesRequest struct {
 
 func (x *ListEmergenciesRequest) Reset() {
 	*x = ListEmergenciesRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[13]
+	mi := &file_weir_v1_admin_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1286,7 +1369,7 @@ func (x *ListEmergenciesRequest) String() string {
 func (*ListEmergenciesRequest) ProtoMessage() {}
 
 func (x *ListEmergenciesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[13]
+	mi := &file_weir_v1_admin_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1299,7 +1382,7 @@ func (x *ListEmergenciesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEmergenciesRequest.ProtoReflect.Descriptor instead.
 func (*ListEmergenciesRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{13}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{15}
 }
 
 // The emergencies that have not ended.
@@ -1313,7 +1396,7 @@ type ListEmergenciesResponse struct {
 
 func (x *ListEmergenciesResponse) Reset() {
 	*x = ListEmergenciesResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[14]
+	mi := &file_weir_v1_admin_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1325,7 +1408,7 @@ func (x *ListEmergenciesResponse) String() string {
 func (*ListEmergenciesResponse) ProtoMessage() {}
 
 func (x *ListEmergenciesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[14]
+	mi := &file_weir_v1_admin_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1338,7 +1421,7 @@ func (x *ListEmergenciesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListEmergenciesResponse.ProtoReflect.Descriptor instead.
 func (*ListEmergenciesResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{14}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ListEmergenciesResponse) GetEmergencies() []*Emergency {
@@ -1371,7 +1454,7 @@ type Emergency struct {
 
 func (x *Emergency) Reset() {
 	*x = Emergency{}
-	mi := &file_weir_v1_admin_proto_msgTypes[15]
+	mi := &file_weir_v1_admin_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1383,7 +1466,7 @@ func (x *Emergency) String() string {
 func (*Emergency) ProtoMessage() {}
 
 func (x *Emergency) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[15]
+	mi := &file_weir_v1_admin_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1396,7 +1479,7 @@ func (x *Emergency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Emergency.ProtoReflect.Descriptor instead.
 func (*Emergency) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{15}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Emergency) GetName() string {
@@ -1473,7 +1556,7 @@ type RecordChange struct {
 
 func (x *RecordChange) Reset() {
 	*x = RecordChange{}
-	mi := &file_weir_v1_admin_proto_msgTypes[16]
+	mi := &file_weir_v1_admin_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1485,7 +1568,7 @@ func (x *RecordChange) String() string {
 func (*RecordChange) ProtoMessage() {}
 
 func (x *RecordChange) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[16]
+	mi := &file_weir_v1_admin_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1498,7 +1581,7 @@ func (x *RecordChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordChange.ProtoReflect.Descriptor instead.
 func (*RecordChange) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{16}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RecordChange) GetWhat() isRecordChange_What {
@@ -1651,7 +1734,7 @@ type RecordName struct {
 
 func (x *RecordName) Reset() {
 	*x = RecordName{}
-	mi := &file_weir_v1_admin_proto_msgTypes[17]
+	mi := &file_weir_v1_admin_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1663,7 +1746,7 @@ func (x *RecordName) String() string {
 func (*RecordName) ProtoMessage() {}
 
 func (x *RecordName) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[17]
+	mi := &file_weir_v1_admin_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1676,7 +1759,7 @@ func (x *RecordName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordName.ProtoReflect.Descriptor instead.
 func (*RecordName) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{17}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RecordName) GetDomain() string {
@@ -1708,7 +1791,7 @@ type EntriesChange struct {
 
 func (x *EntriesChange) Reset() {
 	*x = EntriesChange{}
-	mi := &file_weir_v1_admin_proto_msgTypes[18]
+	mi := &file_weir_v1_admin_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1720,7 +1803,7 @@ func (x *EntriesChange) String() string {
 func (*EntriesChange) ProtoMessage() {}
 
 func (x *EntriesChange) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[18]
+	mi := &file_weir_v1_admin_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1733,7 +1816,7 @@ func (x *EntriesChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EntriesChange.ProtoReflect.Descriptor instead.
 func (*EntriesChange) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{18}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *EntriesChange) GetList() *RecordName {
@@ -1772,7 +1855,7 @@ type ChangeRecordsRequest struct {
 
 func (x *ChangeRecordsRequest) Reset() {
 	*x = ChangeRecordsRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[19]
+	mi := &file_weir_v1_admin_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1784,7 +1867,7 @@ func (x *ChangeRecordsRequest) String() string {
 func (*ChangeRecordsRequest) ProtoMessage() {}
 
 func (x *ChangeRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[19]
+	mi := &file_weir_v1_admin_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1797,7 +1880,7 @@ func (x *ChangeRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeRecordsRequest.ProtoReflect.Descriptor instead.
 func (*ChangeRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{19}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ChangeRecordsRequest) GetChanges() []*RecordChange {
@@ -1845,7 +1928,7 @@ type ChangeRecordsResponse struct {
 
 func (x *ChangeRecordsResponse) Reset() {
 	*x = ChangeRecordsResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[20]
+	mi := &file_weir_v1_admin_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1857,7 +1940,7 @@ func (x *ChangeRecordsResponse) String() string {
 func (*ChangeRecordsResponse) ProtoMessage() {}
 
 func (x *ChangeRecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[20]
+	mi := &file_weir_v1_admin_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1870,7 +1953,7 @@ func (x *ChangeRecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeRecordsResponse.ProtoReflect.Descriptor instead.
 func (*ChangeRecordsResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{20}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ChangeRecordsResponse) GetPolicyVersion() uint64 {
@@ -1948,7 +2031,7 @@ type GetRecordsRequest struct {
 
 func (x *GetRecordsRequest) Reset() {
 	*x = GetRecordsRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[21]
+	mi := &file_weir_v1_admin_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1960,7 +2043,7 @@ func (x *GetRecordsRequest) String() string {
 func (*GetRecordsRequest) ProtoMessage() {}
 
 func (x *GetRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[21]
+	mi := &file_weir_v1_admin_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1973,7 +2056,7 @@ func (x *GetRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRecordsRequest.ProtoReflect.Descriptor instead.
 func (*GetRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{21}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *GetRecordsRequest) GetDomain() string {
@@ -2047,7 +2130,7 @@ type GetRecordsResponse struct {
 
 func (x *GetRecordsResponse) Reset() {
 	*x = GetRecordsResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[22]
+	mi := &file_weir_v1_admin_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2059,7 +2142,7 @@ func (x *GetRecordsResponse) String() string {
 func (*GetRecordsResponse) ProtoMessage() {}
 
 func (x *GetRecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[22]
+	mi := &file_weir_v1_admin_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2072,7 +2155,7 @@ func (x *GetRecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRecordsResponse.ProtoReflect.Descriptor instead.
 func (*GetRecordsResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{22}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *GetRecordsResponse) GetRecords() [][]byte {
@@ -2109,7 +2192,7 @@ type Conflict struct {
 
 func (x *Conflict) Reset() {
 	*x = Conflict{}
-	mi := &file_weir_v1_admin_proto_msgTypes[23]
+	mi := &file_weir_v1_admin_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2121,7 +2204,7 @@ func (x *Conflict) String() string {
 func (*Conflict) ProtoMessage() {}
 
 func (x *Conflict) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[23]
+	mi := &file_weir_v1_admin_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2134,7 +2217,7 @@ func (x *Conflict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Conflict.ProtoReflect.Descriptor instead.
 func (*Conflict) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{23}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Conflict) GetTheirs() []*PlanEntry {
@@ -2170,7 +2253,7 @@ type DocumentProblem struct {
 
 func (x *DocumentProblem) Reset() {
 	*x = DocumentProblem{}
-	mi := &file_weir_v1_admin_proto_msgTypes[24]
+	mi := &file_weir_v1_admin_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2182,7 +2265,7 @@ func (x *DocumentProblem) String() string {
 func (*DocumentProblem) ProtoMessage() {}
 
 func (x *DocumentProblem) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[24]
+	mi := &file_weir_v1_admin_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2195,7 +2278,7 @@ func (x *DocumentProblem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DocumentProblem.ProtoReflect.Descriptor instead.
 func (*DocumentProblem) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{24}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *DocumentProblem) GetFile() string {
@@ -2248,7 +2331,7 @@ type GetPoliciesRequest struct {
 
 func (x *GetPoliciesRequest) Reset() {
 	*x = GetPoliciesRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[25]
+	mi := &file_weir_v1_admin_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2260,7 +2343,7 @@ func (x *GetPoliciesRequest) String() string {
 func (*GetPoliciesRequest) ProtoMessage() {}
 
 func (x *GetPoliciesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[25]
+	mi := &file_weir_v1_admin_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2273,7 +2356,7 @@ func (x *GetPoliciesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPoliciesRequest.ProtoReflect.Descriptor instead.
 func (*GetPoliciesRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{25}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *GetPoliciesRequest) GetDomain() string {
@@ -2316,7 +2399,7 @@ type GetPoliciesResponse struct {
 
 func (x *GetPoliciesResponse) Reset() {
 	*x = GetPoliciesResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[26]
+	mi := &file_weir_v1_admin_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2328,7 +2411,7 @@ func (x *GetPoliciesResponse) String() string {
 func (*GetPoliciesResponse) ProtoMessage() {}
 
 func (x *GetPoliciesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[26]
+	mi := &file_weir_v1_admin_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2341,7 +2424,7 @@ func (x *GetPoliciesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetPoliciesResponse.ProtoReflect.Descriptor instead.
 func (*GetPoliciesResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{26}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *GetPoliciesResponse) GetDocuments() []*Document {
@@ -2394,7 +2477,7 @@ type Quarantined struct {
 
 func (x *Quarantined) Reset() {
 	*x = Quarantined{}
-	mi := &file_weir_v1_admin_proto_msgTypes[27]
+	mi := &file_weir_v1_admin_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2406,7 +2489,7 @@ func (x *Quarantined) String() string {
 func (*Quarantined) ProtoMessage() {}
 
 func (x *Quarantined) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[27]
+	mi := &file_weir_v1_admin_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2419,7 +2502,7 @@ func (x *Quarantined) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quarantined.ProtoReflect.Descriptor instead.
 func (*Quarantined) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{27}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Quarantined) GetDomain() string {
@@ -2470,7 +2553,7 @@ type Revision struct {
 
 func (x *Revision) Reset() {
 	*x = Revision{}
-	mi := &file_weir_v1_admin_proto_msgTypes[28]
+	mi := &file_weir_v1_admin_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2482,7 +2565,7 @@ func (x *Revision) String() string {
 func (*Revision) ProtoMessage() {}
 
 func (x *Revision) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[28]
+	mi := &file_weir_v1_admin_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2495,7 +2578,7 @@ func (x *Revision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revision.ProtoReflect.Descriptor instead.
 func (*Revision) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{28}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Revision) GetVersion() uint64 {
@@ -2580,7 +2663,7 @@ type GetHistoryRequest struct {
 
 func (x *GetHistoryRequest) Reset() {
 	*x = GetHistoryRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[29]
+	mi := &file_weir_v1_admin_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2592,7 +2675,7 @@ func (x *GetHistoryRequest) String() string {
 func (*GetHistoryRequest) ProtoMessage() {}
 
 func (x *GetHistoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[29]
+	mi := &file_weir_v1_admin_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2605,7 +2688,7 @@ func (x *GetHistoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetHistoryRequest.ProtoReflect.Descriptor instead.
 func (*GetHistoryRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{29}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *GetHistoryRequest) GetDomain() string {
@@ -2656,7 +2739,7 @@ type GetHistoryResponse struct {
 
 func (x *GetHistoryResponse) Reset() {
 	*x = GetHistoryResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[30]
+	mi := &file_weir_v1_admin_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2668,7 +2751,7 @@ func (x *GetHistoryResponse) String() string {
 func (*GetHistoryResponse) ProtoMessage() {}
 
 func (x *GetHistoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[30]
+	mi := &file_weir_v1_admin_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2681,7 +2764,7 @@ func (x *GetHistoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetHistoryResponse.ProtoReflect.Descriptor instead.
 func (*GetHistoryResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{30}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *GetHistoryResponse) GetChanges() []*Revision {
@@ -2713,7 +2796,7 @@ type DiffPoliciesRequest struct {
 
 func (x *DiffPoliciesRequest) Reset() {
 	*x = DiffPoliciesRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[31]
+	mi := &file_weir_v1_admin_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2725,7 +2808,7 @@ func (x *DiffPoliciesRequest) String() string {
 func (*DiffPoliciesRequest) ProtoMessage() {}
 
 func (x *DiffPoliciesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[31]
+	mi := &file_weir_v1_admin_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2738,7 +2821,7 @@ func (x *DiffPoliciesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffPoliciesRequest.ProtoReflect.Descriptor instead.
 func (*DiffPoliciesRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{31}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *DiffPoliciesRequest) GetDomain() string {
@@ -2775,7 +2858,7 @@ type DiffPoliciesResponse struct {
 
 func (x *DiffPoliciesResponse) Reset() {
 	*x = DiffPoliciesResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[32]
+	mi := &file_weir_v1_admin_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2787,7 +2870,7 @@ func (x *DiffPoliciesResponse) String() string {
 func (*DiffPoliciesResponse) ProtoMessage() {}
 
 func (x *DiffPoliciesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[32]
+	mi := &file_weir_v1_admin_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2800,7 +2883,7 @@ func (x *DiffPoliciesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffPoliciesResponse.ProtoReflect.Descriptor instead.
 func (*DiffPoliciesResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{32}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *DiffPoliciesResponse) GetPlan() []*PlanEntry {
@@ -2842,7 +2925,7 @@ type RollbackRequest struct {
 
 func (x *RollbackRequest) Reset() {
 	*x = RollbackRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[33]
+	mi := &file_weir_v1_admin_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2854,7 +2937,7 @@ func (x *RollbackRequest) String() string {
 func (*RollbackRequest) ProtoMessage() {}
 
 func (x *RollbackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[33]
+	mi := &file_weir_v1_admin_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2867,7 +2950,7 @@ func (x *RollbackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackRequest.ProtoReflect.Descriptor instead.
 func (*RollbackRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{33}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *RollbackRequest) GetDomain() string {
@@ -2943,7 +3026,7 @@ type InspectKeyRequest struct {
 
 func (x *InspectKeyRequest) Reset() {
 	*x = InspectKeyRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[34]
+	mi := &file_weir_v1_admin_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2955,7 +3038,7 @@ func (x *InspectKeyRequest) String() string {
 func (*InspectKeyRequest) ProtoMessage() {}
 
 func (x *InspectKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[34]
+	mi := &file_weir_v1_admin_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2968,7 +3051,7 @@ func (x *InspectKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectKeyRequest.ProtoReflect.Descriptor instead.
 func (*InspectKeyRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{34}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *InspectKeyRequest) GetDomain() string {
@@ -3014,7 +3097,7 @@ type InspectKeyResponse struct {
 
 func (x *InspectKeyResponse) Reset() {
 	*x = InspectKeyResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[35]
+	mi := &file_weir_v1_admin_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3026,7 +3109,7 @@ func (x *InspectKeyResponse) String() string {
 func (*InspectKeyResponse) ProtoMessage() {}
 
 func (x *InspectKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[35]
+	mi := &file_weir_v1_admin_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3039,7 +3122,7 @@ func (x *InspectKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectKeyResponse.ProtoReflect.Descriptor instead.
 func (*InspectKeyResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{35}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *InspectKeyResponse) GetBuckets() []*BucketStatus {
@@ -3078,7 +3161,7 @@ type BucketStatus struct {
 
 func (x *BucketStatus) Reset() {
 	*x = BucketStatus{}
-	mi := &file_weir_v1_admin_proto_msgTypes[36]
+	mi := &file_weir_v1_admin_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3090,7 +3173,7 @@ func (x *BucketStatus) String() string {
 func (*BucketStatus) ProtoMessage() {}
 
 func (x *BucketStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[36]
+	mi := &file_weir_v1_admin_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3103,7 +3186,7 @@ func (x *BucketStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BucketStatus.ProtoReflect.Descriptor instead.
 func (*BucketStatus) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{36}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *BucketStatus) GetStatus() *LimitStatus {
@@ -3150,7 +3233,7 @@ type ExplainRequest struct {
 
 func (x *ExplainRequest) Reset() {
 	*x = ExplainRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[37]
+	mi := &file_weir_v1_admin_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3162,7 +3245,7 @@ func (x *ExplainRequest) String() string {
 func (*ExplainRequest) ProtoMessage() {}
 
 func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[37]
+	mi := &file_weir_v1_admin_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3175,7 +3258,7 @@ func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{37}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ExplainRequest) GetDomain() string {
@@ -3260,7 +3343,7 @@ type ExplainResponse struct {
 
 func (x *ExplainResponse) Reset() {
 	*x = ExplainResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[38]
+	mi := &file_weir_v1_admin_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3272,7 +3355,7 @@ func (x *ExplainResponse) String() string {
 func (*ExplainResponse) ProtoMessage() {}
 
 func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[38]
+	mi := &file_weir_v1_admin_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3285,7 +3368,7 @@ func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResponse.ProtoReflect.Descriptor instead.
 func (*ExplainResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{38}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ExplainResponse) GetPolicyVersion() uint64 {
@@ -3381,7 +3464,7 @@ type ListFactorsRequest struct {
 
 func (x *ListFactorsRequest) Reset() {
 	*x = ListFactorsRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[39]
+	mi := &file_weir_v1_admin_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3393,7 +3476,7 @@ func (x *ListFactorsRequest) String() string {
 func (*ListFactorsRequest) ProtoMessage() {}
 
 func (x *ListFactorsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[39]
+	mi := &file_weir_v1_admin_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3406,7 +3489,7 @@ func (x *ListFactorsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFactorsRequest.ProtoReflect.Descriptor instead.
 func (*ListFactorsRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{39}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{41}
 }
 
 // The factors on one node.
@@ -3422,7 +3505,7 @@ type ListFactorsResponse struct {
 
 func (x *ListFactorsResponse) Reset() {
 	*x = ListFactorsResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[40]
+	mi := &file_weir_v1_admin_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3434,7 +3517,7 @@ func (x *ListFactorsResponse) String() string {
 func (*ListFactorsResponse) ProtoMessage() {}
 
 func (x *ListFactorsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[40]
+	mi := &file_weir_v1_admin_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3447,7 +3530,7 @@ func (x *ListFactorsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListFactorsResponse.ProtoReflect.Descriptor instead.
 func (*ListFactorsResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{40}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ListFactorsResponse) GetRound() uint64 {
@@ -3489,7 +3572,7 @@ type Factor struct {
 
 func (x *Factor) Reset() {
 	*x = Factor{}
-	mi := &file_weir_v1_admin_proto_msgTypes[41]
+	mi := &file_weir_v1_admin_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3501,7 +3584,7 @@ func (x *Factor) String() string {
 func (*Factor) ProtoMessage() {}
 
 func (x *Factor) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[41]
+	mi := &file_weir_v1_admin_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3514,7 +3597,7 @@ func (x *Factor) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Factor.ProtoReflect.Descriptor instead.
 func (*Factor) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{41}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Factor) GetDomain() string {
@@ -3582,7 +3665,7 @@ type ListMembersRequest struct {
 
 func (x *ListMembersRequest) Reset() {
 	*x = ListMembersRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[42]
+	mi := &file_weir_v1_admin_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3594,7 +3677,7 @@ func (x *ListMembersRequest) String() string {
 func (*ListMembersRequest) ProtoMessage() {}
 
 func (x *ListMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[42]
+	mi := &file_weir_v1_admin_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3607,7 +3690,7 @@ func (x *ListMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMembersRequest.ProtoReflect.Descriptor instead.
 func (*ListMembersRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{42}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{44}
 }
 
 // The members as this node sees them.
@@ -3639,7 +3722,7 @@ type ListMembersResponse struct {
 
 func (x *ListMembersResponse) Reset() {
 	*x = ListMembersResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[43]
+	mi := &file_weir_v1_admin_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3651,7 +3734,7 @@ func (x *ListMembersResponse) String() string {
 func (*ListMembersResponse) ProtoMessage() {}
 
 func (x *ListMembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[43]
+	mi := &file_weir_v1_admin_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3664,7 +3747,7 @@ func (x *ListMembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListMembersResponse.ProtoReflect.Descriptor instead.
 func (*ListMembersResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{43}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ListMembersResponse) GetMembers() []*Member {
@@ -3780,7 +3863,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_weir_v1_admin_proto_msgTypes[44]
+	mi := &file_weir_v1_admin_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3792,7 +3875,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[44]
+	mi := &file_weir_v1_admin_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3805,7 +3888,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{44}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Member) GetNodeId() string {
@@ -3943,7 +4026,7 @@ type GetTableRequest struct {
 
 func (x *GetTableRequest) Reset() {
 	*x = GetTableRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[45]
+	mi := &file_weir_v1_admin_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3955,7 +4038,7 @@ func (x *GetTableRequest) String() string {
 func (*GetTableRequest) ProtoMessage() {}
 
 func (x *GetTableRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[45]
+	mi := &file_weir_v1_admin_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3968,7 +4051,7 @@ func (x *GetTableRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTableRequest.ProtoReflect.Descriptor instead.
 func (*GetTableRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{45}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{47}
 }
 
 // The table a node routes by.
@@ -3986,7 +4069,7 @@ type GetTableResponse struct {
 
 func (x *GetTableResponse) Reset() {
 	*x = GetTableResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[46]
+	mi := &file_weir_v1_admin_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3998,7 +4081,7 @@ func (x *GetTableResponse) String() string {
 func (*GetTableResponse) ProtoMessage() {}
 
 func (x *GetTableResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[46]
+	mi := &file_weir_v1_admin_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4011,7 +4094,7 @@ func (x *GetTableResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetTableResponse.ProtoReflect.Descriptor instead.
 func (*GetTableResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{46}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *GetTableResponse) GetEpoch() uint64 {
@@ -4060,7 +4143,7 @@ type Row struct {
 
 func (x *Row) Reset() {
 	*x = Row{}
-	mi := &file_weir_v1_admin_proto_msgTypes[47]
+	mi := &file_weir_v1_admin_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4072,7 +4155,7 @@ func (x *Row) String() string {
 func (*Row) ProtoMessage() {}
 
 func (x *Row) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[47]
+	mi := &file_weir_v1_admin_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4085,7 +4168,7 @@ func (x *Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Row.ProtoReflect.Descriptor instead.
 func (*Row) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{47}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Row) GetOwner() int32 {
@@ -4157,7 +4240,7 @@ type DrainMemberRequest struct {
 
 func (x *DrainMemberRequest) Reset() {
 	*x = DrainMemberRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[48]
+	mi := &file_weir_v1_admin_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4169,7 +4252,7 @@ func (x *DrainMemberRequest) String() string {
 func (*DrainMemberRequest) ProtoMessage() {}
 
 func (x *DrainMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[48]
+	mi := &file_weir_v1_admin_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4182,7 +4265,7 @@ func (x *DrainMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainMemberRequest.ProtoReflect.Descriptor instead.
 func (*DrainMemberRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{48}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *DrainMemberRequest) GetNodeId() string {
@@ -4210,7 +4293,7 @@ type DrainMemberResponse struct {
 
 func (x *DrainMemberResponse) Reset() {
 	*x = DrainMemberResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[49]
+	mi := &file_weir_v1_admin_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4222,7 +4305,7 @@ func (x *DrainMemberResponse) String() string {
 func (*DrainMemberResponse) ProtoMessage() {}
 
 func (x *DrainMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[49]
+	mi := &file_weir_v1_admin_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4235,7 +4318,7 @@ func (x *DrainMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainMemberResponse.ProtoReflect.Descriptor instead.
 func (*DrainMemberResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{49}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *DrainMemberResponse) GetEpoch() uint64 {
@@ -4256,7 +4339,7 @@ type RemoveMemberRequest struct {
 
 func (x *RemoveMemberRequest) Reset() {
 	*x = RemoveMemberRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[50]
+	mi := &file_weir_v1_admin_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4268,7 +4351,7 @@ func (x *RemoveMemberRequest) String() string {
 func (*RemoveMemberRequest) ProtoMessage() {}
 
 func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[50]
+	mi := &file_weir_v1_admin_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4281,7 +4364,7 @@ func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMemberRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{50}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *RemoveMemberRequest) GetNodeId() string {
@@ -4302,7 +4385,7 @@ type RemoveMemberResponse struct {
 
 func (x *RemoveMemberResponse) Reset() {
 	*x = RemoveMemberResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[51]
+	mi := &file_weir_v1_admin_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4314,7 +4397,7 @@ func (x *RemoveMemberResponse) String() string {
 func (*RemoveMemberResponse) ProtoMessage() {}
 
 func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[51]
+	mi := &file_weir_v1_admin_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4327,7 +4410,7 @@ func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMemberResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{51}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *RemoveMemberResponse) GetEpoch() uint64 {
@@ -4346,7 +4429,7 @@ type RotateGossipKeysRequest struct {
 
 func (x *RotateGossipKeysRequest) Reset() {
 	*x = RotateGossipKeysRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[52]
+	mi := &file_weir_v1_admin_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4358,7 +4441,7 @@ func (x *RotateGossipKeysRequest) String() string {
 func (*RotateGossipKeysRequest) ProtoMessage() {}
 
 func (x *RotateGossipKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[52]
+	mi := &file_weir_v1_admin_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4371,7 +4454,7 @@ func (x *RotateGossipKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateGossipKeysRequest.ProtoReflect.Descriptor instead.
 func (*RotateGossipKeysRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{52}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{54}
 }
 
 // The new gossip key is the only one.
@@ -4385,7 +4468,7 @@ type RotateGossipKeysResponse struct {
 
 func (x *RotateGossipKeysResponse) Reset() {
 	*x = RotateGossipKeysResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[53]
+	mi := &file_weir_v1_admin_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4397,7 +4480,7 @@ func (x *RotateGossipKeysResponse) String() string {
 func (*RotateGossipKeysResponse) ProtoMessage() {}
 
 func (x *RotateGossipKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[53]
+	mi := &file_weir_v1_admin_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4410,7 +4493,7 @@ func (x *RotateGossipKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateGossipKeysResponse.ProtoReflect.Descriptor instead.
 func (*RotateGossipKeysResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{53}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *RotateGossipKeysResponse) GetNodeIds() []string {
@@ -4437,7 +4520,7 @@ type AddCountsRequest struct {
 
 func (x *AddCountsRequest) Reset() {
 	*x = AddCountsRequest{}
-	mi := &file_weir_v1_admin_proto_msgTypes[54]
+	mi := &file_weir_v1_admin_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4449,7 +4532,7 @@ func (x *AddCountsRequest) String() string {
 func (*AddCountsRequest) ProtoMessage() {}
 
 func (x *AddCountsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[54]
+	mi := &file_weir_v1_admin_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4462,7 +4545,7 @@ func (x *AddCountsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddCountsRequest.ProtoReflect.Descriptor instead.
 func (*AddCountsRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{54}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *AddCountsRequest) GetClusterId() string {
@@ -4508,7 +4591,7 @@ type AddCountsResponse struct {
 
 func (x *AddCountsResponse) Reset() {
 	*x = AddCountsResponse{}
-	mi := &file_weir_v1_admin_proto_msgTypes[55]
+	mi := &file_weir_v1_admin_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4520,7 +4603,7 @@ func (x *AddCountsResponse) String() string {
 func (*AddCountsResponse) ProtoMessage() {}
 
 func (x *AddCountsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[55]
+	mi := &file_weir_v1_admin_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4533,7 +4616,7 @@ func (x *AddCountsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddCountsResponse.ProtoReflect.Descriptor instead.
 func (*AddCountsResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{55}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *AddCountsResponse) GetBuckets() uint32 {
@@ -4576,7 +4659,7 @@ type ExplainResponse_Client struct {
 
 func (x *ExplainResponse_Client) Reset() {
 	*x = ExplainResponse_Client{}
-	mi := &file_weir_v1_admin_proto_msgTypes[57]
+	mi := &file_weir_v1_admin_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4588,7 +4671,7 @@ func (x *ExplainResponse_Client) String() string {
 func (*ExplainResponse_Client) ProtoMessage() {}
 
 func (x *ExplainResponse_Client) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[57]
+	mi := &file_weir_v1_admin_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4601,7 +4684,7 @@ func (x *ExplainResponse_Client) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResponse_Client.ProtoReflect.Descriptor instead.
 func (*ExplainResponse_Client) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{38, 0}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{40, 0}
 }
 
 func (x *ExplainResponse_Client) GetId() string {
@@ -4654,7 +4737,7 @@ type ExplainResponse_ListValue struct {
 
 func (x *ExplainResponse_ListValue) Reset() {
 	*x = ExplainResponse_ListValue{}
-	mi := &file_weir_v1_admin_proto_msgTypes[58]
+	mi := &file_weir_v1_admin_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4666,7 +4749,7 @@ func (x *ExplainResponse_ListValue) String() string {
 func (*ExplainResponse_ListValue) ProtoMessage() {}
 
 func (x *ExplainResponse_ListValue) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[58]
+	mi := &file_weir_v1_admin_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4679,7 +4762,7 @@ func (x *ExplainResponse_ListValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResponse_ListValue.ProtoReflect.Descriptor instead.
 func (*ExplainResponse_ListValue) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{38, 1}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{40, 1}
 }
 
 func (x *ExplainResponse_ListValue) GetList() string {
@@ -4720,7 +4803,7 @@ type ExplainResponse_Contender struct {
 
 func (x *ExplainResponse_Contender) Reset() {
 	*x = ExplainResponse_Contender{}
-	mi := &file_weir_v1_admin_proto_msgTypes[59]
+	mi := &file_weir_v1_admin_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4732,7 +4815,7 @@ func (x *ExplainResponse_Contender) String() string {
 func (*ExplainResponse_Contender) ProtoMessage() {}
 
 func (x *ExplainResponse_Contender) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[59]
+	mi := &file_weir_v1_admin_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4745,7 +4828,7 @@ func (x *ExplainResponse_Contender) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResponse_Contender.ProtoReflect.Descriptor instead.
 func (*ExplainResponse_Contender) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{38, 2}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{40, 2}
 }
 
 func (x *ExplainResponse_Contender) GetPolicy() string {
@@ -4791,7 +4874,7 @@ type ExplainResponse_Group struct {
 
 func (x *ExplainResponse_Group) Reset() {
 	*x = ExplainResponse_Group{}
-	mi := &file_weir_v1_admin_proto_msgTypes[60]
+	mi := &file_weir_v1_admin_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4803,7 +4886,7 @@ func (x *ExplainResponse_Group) String() string {
 func (*ExplainResponse_Group) ProtoMessage() {}
 
 func (x *ExplainResponse_Group) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[60]
+	mi := &file_weir_v1_admin_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4816,7 +4899,7 @@ func (x *ExplainResponse_Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResponse_Group.ProtoReflect.Descriptor instead.
 func (*ExplainResponse_Group) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{38, 3}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{40, 3}
 }
 
 func (x *ExplainResponse_Group) GetDomain() string {
@@ -4869,7 +4952,7 @@ type ExplainResponse_Charge struct {
 
 func (x *ExplainResponse_Charge) Reset() {
 	*x = ExplainResponse_Charge{}
-	mi := &file_weir_v1_admin_proto_msgTypes[61]
+	mi := &file_weir_v1_admin_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4881,7 +4964,7 @@ func (x *ExplainResponse_Charge) String() string {
 func (*ExplainResponse_Charge) ProtoMessage() {}
 
 func (x *ExplainResponse_Charge) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_admin_proto_msgTypes[61]
+	mi := &file_weir_v1_admin_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4894,7 +4977,7 @@ func (x *ExplainResponse_Charge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResponse_Charge.ProtoReflect.Descriptor instead.
 func (*ExplainResponse_Charge) Descriptor() ([]byte, []int) {
-	return file_weir_v1_admin_proto_rawDescGZIP(), []int{38, 4}
+	return file_weir_v1_admin_proto_rawDescGZIP(), []int{40, 4}
 }
 
 func (x *ExplainResponse_Charge) GetPolicy() string {
@@ -5060,7 +5143,11 @@ const file_weir_v1_admin_proto_rawDesc = "" +
 	"\rchange_reason\x18\x04 \x01(\tR\fchangeReason\"Q\n" +
 	"\fWarmResponse\x12%\n" +
 	"\x0epolicy_version\x18\x01 \x01(\x04R\rpolicyVersion\x12\x1a\n" +
-	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"\x18\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"\x10\n" +
+	"\x0eGetTimeRequest\"0\n" +
+	"\x0fGetTimeResponse\x12\x1d\n" +
+	"\n" +
+	"time_nanos\x18\x01 \x01(\x03R\ttimeNanos\"\x18\n" +
 	"\x16ListEmergenciesRequest\"O\n" +
 	"\x17ListEmergenciesResponse\x124\n" +
 	"\vemergencies\x18\x01 \x03(\v2\x12.weir.v1.EmergencyR\vemergencies\"\xc7\x01\n" +
@@ -5379,7 +5466,7 @@ const file_weir_v1_admin_proto_rawDesc = "" +
 	"\x11CHANGE_KIND_LISTS\x10\x04\x12\x19\n" +
 	"\x15CHANGE_KIND_EMERGENCY\x10\x05\x12\x17\n" +
 	"\x13CHANGE_KIND_ROLLOUT\x10\x06\x12\x14\n" +
-	"\x10CHANGE_KIND_WARM\x10\f2\xa3\x0f\n" +
+	"\x10CHANGE_KIND_WARM\x10\f2\xe1\x0f\n" +
 	"\x05Admin\x12N\n" +
 	"\rApplyPolicies\x12\x1d.weir.v1.ApplyPoliciesRequest\x1a\x1e.weir.v1.ApplyPoliciesResponse\x12W\n" +
 	"\x14ApplyPoliciesInParts\x12\x1d.weir.v1.ApplyPoliciesRequest\x1a\x1e.weir.v1.ApplyPoliciesResponse(\x01\x12H\n" +
@@ -5397,7 +5484,8 @@ const file_weir_v1_admin_proto_rawDesc = "" +
 	"\bGetLists\x12\x1a.weir.v1.GetRecordsRequest\x1a\x1b.weir.v1.GetRecordsResponse\x12Q\n" +
 	"\x0eStartEmergency\x12\x1e.weir.v1.StartEmergencyRequest\x1a\x1f.weir.v1.StartEmergencyResponse\x12K\n" +
 	"\fEndEmergency\x12\x1c.weir.v1.EndEmergencyRequest\x1a\x1d.weir.v1.EndEmergencyResponse\x12T\n" +
-	"\x0fListEmergencies\x12\x1f.weir.v1.ListEmergenciesRequest\x1a .weir.v1.ListEmergenciesResponse\x123\n" +
+	"\x0fListEmergencies\x12\x1f.weir.v1.ListEmergenciesRequest\x1a .weir.v1.ListEmergenciesResponse\x12<\n" +
+	"\aGetTime\x12\x17.weir.v1.GetTimeRequest\x1a\x18.weir.v1.GetTimeResponse\x123\n" +
 	"\x04Warm\x12\x14.weir.v1.WarmRequest\x1a\x15.weir.v1.WarmResponse\x12E\n" +
 	"\n" +
 	"InspectKey\x12\x1a.weir.v1.InspectKeyRequest\x1a\x1b.weir.v1.InspectKeyResponse\x12<\n" +
@@ -5424,7 +5512,7 @@ func file_weir_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_weir_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_weir_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 66)
+var file_weir_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 68)
 var file_weir_v1_admin_proto_goTypes = []any{
 	(ChangeKind)(0),                   // 0: weir.v1.ChangeKind
 	(PlanEntry_Action)(0),             // 1: weir.v1.PlanEntry.Action
@@ -5443,68 +5531,70 @@ var file_weir_v1_admin_proto_goTypes = []any{
 	(*EndEmergencyResponse)(nil),      // 14: weir.v1.EndEmergencyResponse
 	(*WarmRequest)(nil),               // 15: weir.v1.WarmRequest
 	(*WarmResponse)(nil),              // 16: weir.v1.WarmResponse
-	(*ListEmergenciesRequest)(nil),    // 17: weir.v1.ListEmergenciesRequest
-	(*ListEmergenciesResponse)(nil),   // 18: weir.v1.ListEmergenciesResponse
-	(*Emergency)(nil),                 // 19: weir.v1.Emergency
-	(*RecordChange)(nil),              // 20: weir.v1.RecordChange
-	(*RecordName)(nil),                // 21: weir.v1.RecordName
-	(*EntriesChange)(nil),             // 22: weir.v1.EntriesChange
-	(*ChangeRecordsRequest)(nil),      // 23: weir.v1.ChangeRecordsRequest
-	(*ChangeRecordsResponse)(nil),     // 24: weir.v1.ChangeRecordsResponse
-	(*GetRecordsRequest)(nil),         // 25: weir.v1.GetRecordsRequest
-	(*GetRecordsResponse)(nil),        // 26: weir.v1.GetRecordsResponse
-	(*Conflict)(nil),                  // 27: weir.v1.Conflict
-	(*DocumentProblem)(nil),           // 28: weir.v1.DocumentProblem
-	(*GetPoliciesRequest)(nil),        // 29: weir.v1.GetPoliciesRequest
-	(*GetPoliciesResponse)(nil),       // 30: weir.v1.GetPoliciesResponse
-	(*Quarantined)(nil),               // 31: weir.v1.Quarantined
-	(*Revision)(nil),                  // 32: weir.v1.Revision
-	(*GetHistoryRequest)(nil),         // 33: weir.v1.GetHistoryRequest
-	(*GetHistoryResponse)(nil),        // 34: weir.v1.GetHistoryResponse
-	(*DiffPoliciesRequest)(nil),       // 35: weir.v1.DiffPoliciesRequest
-	(*DiffPoliciesResponse)(nil),      // 36: weir.v1.DiffPoliciesResponse
-	(*RollbackRequest)(nil),           // 37: weir.v1.RollbackRequest
-	(*InspectKeyRequest)(nil),         // 38: weir.v1.InspectKeyRequest
-	(*InspectKeyResponse)(nil),        // 39: weir.v1.InspectKeyResponse
-	(*BucketStatus)(nil),              // 40: weir.v1.BucketStatus
-	(*ExplainRequest)(nil),            // 41: weir.v1.ExplainRequest
-	(*ExplainResponse)(nil),           // 42: weir.v1.ExplainResponse
-	(*ListFactorsRequest)(nil),        // 43: weir.v1.ListFactorsRequest
-	(*ListFactorsResponse)(nil),       // 44: weir.v1.ListFactorsResponse
-	(*Factor)(nil),                    // 45: weir.v1.Factor
-	(*ListMembersRequest)(nil),        // 46: weir.v1.ListMembersRequest
-	(*ListMembersResponse)(nil),       // 47: weir.v1.ListMembersResponse
-	(*Member)(nil),                    // 48: weir.v1.Member
-	(*GetTableRequest)(nil),           // 49: weir.v1.GetTableRequest
-	(*GetTableResponse)(nil),          // 50: weir.v1.GetTableResponse
-	(*Row)(nil),                       // 51: weir.v1.Row
-	(*DrainMemberRequest)(nil),        // 52: weir.v1.DrainMemberRequest
-	(*DrainMemberResponse)(nil),       // 53: weir.v1.DrainMemberResponse
-	(*RemoveMemberRequest)(nil),       // 54: weir.v1.RemoveMemberRequest
-	(*RemoveMemberResponse)(nil),      // 55: weir.v1.RemoveMemberResponse
-	(*RotateGossipKeysRequest)(nil),   // 56: weir.v1.RotateGossipKeysRequest
-	(*RotateGossipKeysResponse)(nil),  // 57: weir.v1.RotateGossipKeysResponse
-	(*AddCountsRequest)(nil),          // 58: weir.v1.AddCountsRequest
-	(*AddCountsResponse)(nil),         // 59: weir.v1.AddCountsResponse
-	nil,                               // 60: weir.v1.ChangeRecordsResponse.AvailableEntry
-	(*ExplainResponse_Client)(nil),    // 61: weir.v1.ExplainResponse.Client
-	(*ExplainResponse_ListValue)(nil), // 62: weir.v1.ExplainResponse.ListValue
-	(*ExplainResponse_Contender)(nil), // 63: weir.v1.ExplainResponse.Contender
-	(*ExplainResponse_Group)(nil),     // 64: weir.v1.ExplainResponse.Group
-	(*ExplainResponse_Charge)(nil),    // 65: weir.v1.ExplainResponse.Charge
-	nil,                               // 66: weir.v1.ExplainResponse.DerivedEntry
-	nil,                               // 67: weir.v1.ExplainResponse.Client.LabelsEntry
-	nil,                               // 68: weir.v1.ExplainResponse.Contender.LabelsEntry
-	nil,                               // 69: weir.v1.ExplainResponse.Charge.KeyEntry
-	(*Attribute)(nil),                 // 70: weir.v1.Attribute
-	(*LimitStatus)(nil),               // 71: weir.v1.LimitStatus
-	(*timestamppb.Timestamp)(nil),     // 72: google.protobuf.Timestamp
-	(*CheckResponse)(nil),             // 73: weir.v1.CheckResponse
-	(*structpb.Struct)(nil),           // 74: google.protobuf.Struct
-	(*MoveRolloutRequest)(nil),        // 75: weir.v1.MoveRolloutRequest
-	(*ListRolloutsRequest)(nil),       // 76: weir.v1.ListRolloutsRequest
-	(*MoveRolloutResponse)(nil),       // 77: weir.v1.MoveRolloutResponse
-	(*ListRolloutsResponse)(nil),      // 78: weir.v1.ListRolloutsResponse
+	(*GetTimeRequest)(nil),            // 17: weir.v1.GetTimeRequest
+	(*GetTimeResponse)(nil),           // 18: weir.v1.GetTimeResponse
+	(*ListEmergenciesRequest)(nil),    // 19: weir.v1.ListEmergenciesRequest
+	(*ListEmergenciesResponse)(nil),   // 20: weir.v1.ListEmergenciesResponse
+	(*Emergency)(nil),                 // 21: weir.v1.Emergency
+	(*RecordChange)(nil),              // 22: weir.v1.RecordChange
+	(*RecordName)(nil),                // 23: weir.v1.RecordName
+	(*EntriesChange)(nil),             // 24: weir.v1.EntriesChange
+	(*ChangeRecordsRequest)(nil),      // 25: weir.v1.ChangeRecordsRequest
+	(*ChangeRecordsResponse)(nil),     // 26: weir.v1.ChangeRecordsResponse
+	(*GetRecordsRequest)(nil),         // 27: weir.v1.GetRecordsRequest
+	(*GetRecordsResponse)(nil),        // 28: weir.v1.GetRecordsResponse
+	(*Conflict)(nil),                  // 29: weir.v1.Conflict
+	(*DocumentProblem)(nil),           // 30: weir.v1.DocumentProblem
+	(*GetPoliciesRequest)(nil),        // 31: weir.v1.GetPoliciesRequest
+	(*GetPoliciesResponse)(nil),       // 32: weir.v1.GetPoliciesResponse
+	(*Quarantined)(nil),               // 33: weir.v1.Quarantined
+	(*Revision)(nil),                  // 34: weir.v1.Revision
+	(*GetHistoryRequest)(nil),         // 35: weir.v1.GetHistoryRequest
+	(*GetHistoryResponse)(nil),        // 36: weir.v1.GetHistoryResponse
+	(*DiffPoliciesRequest)(nil),       // 37: weir.v1.DiffPoliciesRequest
+	(*DiffPoliciesResponse)(nil),      // 38: weir.v1.DiffPoliciesResponse
+	(*RollbackRequest)(nil),           // 39: weir.v1.RollbackRequest
+	(*InspectKeyRequest)(nil),         // 40: weir.v1.InspectKeyRequest
+	(*InspectKeyResponse)(nil),        // 41: weir.v1.InspectKeyResponse
+	(*BucketStatus)(nil),              // 42: weir.v1.BucketStatus
+	(*ExplainRequest)(nil),            // 43: weir.v1.ExplainRequest
+	(*ExplainResponse)(nil),           // 44: weir.v1.ExplainResponse
+	(*ListFactorsRequest)(nil),        // 45: weir.v1.ListFactorsRequest
+	(*ListFactorsResponse)(nil),       // 46: weir.v1.ListFactorsResponse
+	(*Factor)(nil),                    // 47: weir.v1.Factor
+	(*ListMembersRequest)(nil),        // 48: weir.v1.ListMembersRequest
+	(*ListMembersResponse)(nil),       // 49: weir.v1.ListMembersResponse
+	(*Member)(nil),                    // 50: weir.v1.Member
+	(*GetTableRequest)(nil),           // 51: weir.v1.GetTableRequest
+	(*GetTableResponse)(nil),          // 52: weir.v1.GetTableResponse
+	(*Row)(nil),                       // 53: weir.v1.Row
+	(*DrainMemberRequest)(nil),        // 54: weir.v1.DrainMemberRequest
+	(*DrainMemberResponse)(nil),       // 55: weir.v1.DrainMemberResponse
+	(*RemoveMemberRequest)(nil),       // 56: weir.v1.RemoveMemberRequest
+	(*RemoveMemberResponse)(nil),      // 57: weir.v1.RemoveMemberResponse
+	(*RotateGossipKeysRequest)(nil),   // 58: weir.v1.RotateGossipKeysRequest
+	(*RotateGossipKeysResponse)(nil),  // 59: weir.v1.RotateGossipKeysResponse
+	(*AddCountsRequest)(nil),          // 60: weir.v1.AddCountsRequest
+	(*AddCountsResponse)(nil),         // 61: weir.v1.AddCountsResponse
+	nil,                               // 62: weir.v1.ChangeRecordsResponse.AvailableEntry
+	(*ExplainResponse_Client)(nil),    // 63: weir.v1.ExplainResponse.Client
+	(*ExplainResponse_ListValue)(nil), // 64: weir.v1.ExplainResponse.ListValue
+	(*ExplainResponse_Contender)(nil), // 65: weir.v1.ExplainResponse.Contender
+	(*ExplainResponse_Group)(nil),     // 66: weir.v1.ExplainResponse.Group
+	(*ExplainResponse_Charge)(nil),    // 67: weir.v1.ExplainResponse.Charge
+	nil,                               // 68: weir.v1.ExplainResponse.DerivedEntry
+	nil,                               // 69: weir.v1.ExplainResponse.Client.LabelsEntry
+	nil,                               // 70: weir.v1.ExplainResponse.Contender.LabelsEntry
+	nil,                               // 71: weir.v1.ExplainResponse.Charge.KeyEntry
+	(*Attribute)(nil),                 // 72: weir.v1.Attribute
+	(*LimitStatus)(nil),               // 73: weir.v1.LimitStatus
+	(*timestamppb.Timestamp)(nil),     // 74: google.protobuf.Timestamp
+	(*CheckResponse)(nil),             // 75: weir.v1.CheckResponse
+	(*structpb.Struct)(nil),           // 76: google.protobuf.Struct
+	(*MoveRolloutRequest)(nil),        // 77: weir.v1.MoveRolloutRequest
+	(*ListRolloutsRequest)(nil),       // 78: weir.v1.ListRolloutsRequest
+	(*MoveRolloutResponse)(nil),       // 79: weir.v1.MoveRolloutResponse
+	(*ListRolloutsResponse)(nil),      // 80: weir.v1.ListRolloutsResponse
 }
 var file_weir_v1_admin_proto_depIdxs = []int32{
 	6,  // 0: weir.v1.ApplyPoliciesRequest.documents:type_name -> weir.v1.Document
@@ -5512,100 +5602,102 @@ var file_weir_v1_admin_proto_depIdxs = []int32{
 	1,  // 2: weir.v1.PlanEntry.action:type_name -> weir.v1.PlanEntry.Action
 	6,  // 3: weir.v1.StartRolloutRequest.documents:type_name -> weir.v1.Document
 	6,  // 4: weir.v1.StartEmergencyRequest.documents:type_name -> weir.v1.Document
-	19, // 5: weir.v1.ListEmergenciesResponse.emergencies:type_name -> weir.v1.Emergency
-	21, // 6: weir.v1.RecordChange.remove_client:type_name -> weir.v1.RecordName
-	21, // 7: weir.v1.RecordChange.remove_list:type_name -> weir.v1.RecordName
-	22, // 8: weir.v1.RecordChange.entries:type_name -> weir.v1.EntriesChange
-	21, // 9: weir.v1.RecordChange.forget_labels:type_name -> weir.v1.RecordName
-	21, // 10: weir.v1.EntriesChange.list:type_name -> weir.v1.RecordName
-	20, // 11: weir.v1.ChangeRecordsRequest.changes:type_name -> weir.v1.RecordChange
-	60, // 12: weir.v1.ChangeRecordsResponse.available:type_name -> weir.v1.ChangeRecordsResponse.AvailableEntry
+	21, // 5: weir.v1.ListEmergenciesResponse.emergencies:type_name -> weir.v1.Emergency
+	23, // 6: weir.v1.RecordChange.remove_client:type_name -> weir.v1.RecordName
+	23, // 7: weir.v1.RecordChange.remove_list:type_name -> weir.v1.RecordName
+	24, // 8: weir.v1.RecordChange.entries:type_name -> weir.v1.EntriesChange
+	23, // 9: weir.v1.RecordChange.forget_labels:type_name -> weir.v1.RecordName
+	23, // 10: weir.v1.EntriesChange.list:type_name -> weir.v1.RecordName
+	22, // 11: weir.v1.ChangeRecordsRequest.changes:type_name -> weir.v1.RecordChange
+	62, // 12: weir.v1.ChangeRecordsResponse.available:type_name -> weir.v1.ChangeRecordsResponse.AvailableEntry
 	9,  // 13: weir.v1.Conflict.theirs:type_name -> weir.v1.PlanEntry
 	9,  // 14: weir.v1.Conflict.yours:type_name -> weir.v1.PlanEntry
 	6,  // 15: weir.v1.GetPoliciesResponse.documents:type_name -> weir.v1.Document
-	31, // 16: weir.v1.GetPoliciesResponse.quarantined:type_name -> weir.v1.Quarantined
+	33, // 16: weir.v1.GetPoliciesResponse.quarantined:type_name -> weir.v1.Quarantined
 	0,  // 17: weir.v1.Revision.kind:type_name -> weir.v1.ChangeKind
-	32, // 18: weir.v1.GetHistoryResponse.changes:type_name -> weir.v1.Revision
+	34, // 18: weir.v1.GetHistoryResponse.changes:type_name -> weir.v1.Revision
 	9,  // 19: weir.v1.DiffPoliciesResponse.plan:type_name -> weir.v1.PlanEntry
-	70, // 20: weir.v1.InspectKeyRequest.attributes:type_name -> weir.v1.Attribute
-	40, // 21: weir.v1.InspectKeyResponse.buckets:type_name -> weir.v1.BucketStatus
-	71, // 22: weir.v1.BucketStatus.status:type_name -> weir.v1.LimitStatus
-	70, // 23: weir.v1.ExplainRequest.attributes:type_name -> weir.v1.Attribute
-	72, // 24: weir.v1.ExplainRequest.at:type_name -> google.protobuf.Timestamp
+	72, // 20: weir.v1.InspectKeyRequest.attributes:type_name -> weir.v1.Attribute
+	42, // 21: weir.v1.InspectKeyResponse.buckets:type_name -> weir.v1.BucketStatus
+	73, // 22: weir.v1.BucketStatus.status:type_name -> weir.v1.LimitStatus
+	72, // 23: weir.v1.ExplainRequest.attributes:type_name -> weir.v1.Attribute
+	74, // 24: weir.v1.ExplainRequest.at:type_name -> google.protobuf.Timestamp
 	6,  // 25: weir.v1.ExplainRequest.documents:type_name -> weir.v1.Document
-	72, // 26: weir.v1.ExplainResponse.at:type_name -> google.protobuf.Timestamp
-	73, // 27: weir.v1.ExplainResponse.verdict:type_name -> weir.v1.CheckResponse
-	66, // 28: weir.v1.ExplainResponse.derived:type_name -> weir.v1.ExplainResponse.DerivedEntry
-	61, // 29: weir.v1.ExplainResponse.client:type_name -> weir.v1.ExplainResponse.Client
-	62, // 30: weir.v1.ExplainResponse.lists:type_name -> weir.v1.ExplainResponse.ListValue
-	64, // 31: weir.v1.ExplainResponse.groups:type_name -> weir.v1.ExplainResponse.Group
-	65, // 32: weir.v1.ExplainResponse.charges:type_name -> weir.v1.ExplainResponse.Charge
-	45, // 33: weir.v1.ListFactorsResponse.factors:type_name -> weir.v1.Factor
-	48, // 34: weir.v1.ListMembersResponse.members:type_name -> weir.v1.Member
-	48, // 35: weir.v1.ListMembersResponse.others:type_name -> weir.v1.Member
+	74, // 26: weir.v1.ExplainResponse.at:type_name -> google.protobuf.Timestamp
+	75, // 27: weir.v1.ExplainResponse.verdict:type_name -> weir.v1.CheckResponse
+	68, // 28: weir.v1.ExplainResponse.derived:type_name -> weir.v1.ExplainResponse.DerivedEntry
+	63, // 29: weir.v1.ExplainResponse.client:type_name -> weir.v1.ExplainResponse.Client
+	64, // 30: weir.v1.ExplainResponse.lists:type_name -> weir.v1.ExplainResponse.ListValue
+	66, // 31: weir.v1.ExplainResponse.groups:type_name -> weir.v1.ExplainResponse.Group
+	67, // 32: weir.v1.ExplainResponse.charges:type_name -> weir.v1.ExplainResponse.Charge
+	47, // 33: weir.v1.ListFactorsResponse.factors:type_name -> weir.v1.Factor
+	50, // 34: weir.v1.ListMembersResponse.members:type_name -> weir.v1.Member
+	50, // 35: weir.v1.ListMembersResponse.others:type_name -> weir.v1.Member
 	2,  // 36: weir.v1.Member.state:type_name -> weir.v1.Member.State
-	48, // 37: weir.v1.GetTableResponse.members:type_name -> weir.v1.Member
-	51, // 38: weir.v1.GetTableResponse.rows:type_name -> weir.v1.Row
+	50, // 37: weir.v1.GetTableResponse.members:type_name -> weir.v1.Member
+	53, // 38: weir.v1.GetTableResponse.rows:type_name -> weir.v1.Row
 	3,  // 39: weir.v1.Row.state:type_name -> weir.v1.Row.State
-	67, // 40: weir.v1.ExplainResponse.Client.labels:type_name -> weir.v1.ExplainResponse.Client.LabelsEntry
-	74, // 41: weir.v1.ExplainResponse.Client.limits:type_name -> google.protobuf.Struct
-	68, // 42: weir.v1.ExplainResponse.Contender.labels:type_name -> weir.v1.ExplainResponse.Contender.LabelsEntry
-	63, // 43: weir.v1.ExplainResponse.Group.policies:type_name -> weir.v1.ExplainResponse.Contender
-	69, // 44: weir.v1.ExplainResponse.Charge.key:type_name -> weir.v1.ExplainResponse.Charge.KeyEntry
+	69, // 40: weir.v1.ExplainResponse.Client.labels:type_name -> weir.v1.ExplainResponse.Client.LabelsEntry
+	76, // 41: weir.v1.ExplainResponse.Client.limits:type_name -> google.protobuf.Struct
+	70, // 42: weir.v1.ExplainResponse.Contender.labels:type_name -> weir.v1.ExplainResponse.Contender.LabelsEntry
+	65, // 43: weir.v1.ExplainResponse.Group.policies:type_name -> weir.v1.ExplainResponse.Contender
+	71, // 44: weir.v1.ExplainResponse.Charge.key:type_name -> weir.v1.ExplainResponse.Charge.KeyEntry
 	7,  // 45: weir.v1.Admin.ApplyPolicies:input_type -> weir.v1.ApplyPoliciesRequest
 	7,  // 46: weir.v1.Admin.ApplyPoliciesInParts:input_type -> weir.v1.ApplyPoliciesRequest
-	29, // 47: weir.v1.Admin.GetPolicies:input_type -> weir.v1.GetPoliciesRequest
-	33, // 48: weir.v1.Admin.GetHistory:input_type -> weir.v1.GetHistoryRequest
-	35, // 49: weir.v1.Admin.DiffPolicies:input_type -> weir.v1.DiffPoliciesRequest
-	37, // 50: weir.v1.Admin.Rollback:input_type -> weir.v1.RollbackRequest
+	31, // 47: weir.v1.Admin.GetPolicies:input_type -> weir.v1.GetPoliciesRequest
+	35, // 48: weir.v1.Admin.GetHistory:input_type -> weir.v1.GetHistoryRequest
+	37, // 49: weir.v1.Admin.DiffPolicies:input_type -> weir.v1.DiffPoliciesRequest
+	39, // 50: weir.v1.Admin.Rollback:input_type -> weir.v1.RollbackRequest
 	10, // 51: weir.v1.Admin.StartRollout:input_type -> weir.v1.StartRolloutRequest
-	75, // 52: weir.v1.Admin.MoveRollout:input_type -> weir.v1.MoveRolloutRequest
-	76, // 53: weir.v1.Admin.ListRollouts:input_type -> weir.v1.ListRolloutsRequest
-	23, // 54: weir.v1.Admin.ChangeRecords:input_type -> weir.v1.ChangeRecordsRequest
-	25, // 55: weir.v1.Admin.GetClients:input_type -> weir.v1.GetRecordsRequest
-	25, // 56: weir.v1.Admin.GetLists:input_type -> weir.v1.GetRecordsRequest
+	77, // 52: weir.v1.Admin.MoveRollout:input_type -> weir.v1.MoveRolloutRequest
+	78, // 53: weir.v1.Admin.ListRollouts:input_type -> weir.v1.ListRolloutsRequest
+	25, // 54: weir.v1.Admin.ChangeRecords:input_type -> weir.v1.ChangeRecordsRequest
+	27, // 55: weir.v1.Admin.GetClients:input_type -> weir.v1.GetRecordsRequest
+	27, // 56: weir.v1.Admin.GetLists:input_type -> weir.v1.GetRecordsRequest
 	11, // 57: weir.v1.Admin.StartEmergency:input_type -> weir.v1.StartEmergencyRequest
 	13, // 58: weir.v1.Admin.EndEmergency:input_type -> weir.v1.EndEmergencyRequest
-	17, // 59: weir.v1.Admin.ListEmergencies:input_type -> weir.v1.ListEmergenciesRequest
-	15, // 60: weir.v1.Admin.Warm:input_type -> weir.v1.WarmRequest
-	38, // 61: weir.v1.Admin.InspectKey:input_type -> weir.v1.InspectKeyRequest
-	41, // 62: weir.v1.Admin.Explain:input_type -> weir.v1.ExplainRequest
-	43, // 63: weir.v1.Admin.ListFactors:input_type -> weir.v1.ListFactorsRequest
-	46, // 64: weir.v1.Admin.ListMembers:input_type -> weir.v1.ListMembersRequest
-	49, // 65: weir.v1.Admin.GetTable:input_type -> weir.v1.GetTableRequest
-	52, // 66: weir.v1.Admin.DrainMember:input_type -> weir.v1.DrainMemberRequest
-	54, // 67: weir.v1.Admin.RemoveMember:input_type -> weir.v1.RemoveMemberRequest
-	56, // 68: weir.v1.Admin.RotateGossipKeys:input_type -> weir.v1.RotateGossipKeysRequest
-	58, // 69: weir.v1.Admin.AddCounts:input_type -> weir.v1.AddCountsRequest
-	4,  // 70: weir.v1.Admin.ExportSnapshot:input_type -> weir.v1.ExportSnapshotRequest
-	8,  // 71: weir.v1.Admin.ApplyPolicies:output_type -> weir.v1.ApplyPoliciesResponse
-	8,  // 72: weir.v1.Admin.ApplyPoliciesInParts:output_type -> weir.v1.ApplyPoliciesResponse
-	30, // 73: weir.v1.Admin.GetPolicies:output_type -> weir.v1.GetPoliciesResponse
-	34, // 74: weir.v1.Admin.GetHistory:output_type -> weir.v1.GetHistoryResponse
-	36, // 75: weir.v1.Admin.DiffPolicies:output_type -> weir.v1.DiffPoliciesResponse
-	8,  // 76: weir.v1.Admin.Rollback:output_type -> weir.v1.ApplyPoliciesResponse
-	8,  // 77: weir.v1.Admin.StartRollout:output_type -> weir.v1.ApplyPoliciesResponse
-	77, // 78: weir.v1.Admin.MoveRollout:output_type -> weir.v1.MoveRolloutResponse
-	78, // 79: weir.v1.Admin.ListRollouts:output_type -> weir.v1.ListRolloutsResponse
-	24, // 80: weir.v1.Admin.ChangeRecords:output_type -> weir.v1.ChangeRecordsResponse
-	26, // 81: weir.v1.Admin.GetClients:output_type -> weir.v1.GetRecordsResponse
-	26, // 82: weir.v1.Admin.GetLists:output_type -> weir.v1.GetRecordsResponse
-	12, // 83: weir.v1.Admin.StartEmergency:output_type -> weir.v1.StartEmergencyResponse
-	14, // 84: weir.v1.Admin.EndEmergency:output_type -> weir.v1.EndEmergencyResponse
-	18, // 85: weir.v1.Admin.ListEmergencies:output_type -> weir.v1.ListEmergenciesResponse
-	16, // 86: weir.v1.Admin.Warm:output_type -> weir.v1.WarmResponse
-	39, // 87: weir.v1.Admin.InspectKey:output_type -> weir.v1.InspectKeyResponse
-	42, // 88: weir.v1.Admin.Explain:output_type -> weir.v1.ExplainResponse
-	44, // 89: weir.v1.Admin.ListFactors:output_type -> weir.v1.ListFactorsResponse
-	47, // 90: weir.v1.Admin.ListMembers:output_type -> weir.v1.ListMembersResponse
-	50, // 91: weir.v1.Admin.GetTable:output_type -> weir.v1.GetTableResponse
-	53, // 92: weir.v1.Admin.DrainMember:output_type -> weir.v1.DrainMemberResponse
-	55, // 93: weir.v1.Admin.RemoveMember:output_type -> weir.v1.RemoveMemberResponse
-	57, // 94: weir.v1.Admin.RotateGossipKeys:output_type -> weir.v1.RotateGossipKeysResponse
-	59, // 95: weir.v1.Admin.AddCounts:output_type -> weir.v1.AddCountsResponse
-	5,  // 96: weir.v1.Admin.ExportSnapshot:output_type -> weir.v1.ExportSnapshotResponse
-	71, // [71:97] is the sub-list for method output_type
-	45, // [45:71] is the sub-list for method input_type
+	19, // 59: weir.v1.Admin.ListEmergencies:input_type -> weir.v1.ListEmergenciesRequest
+	17, // 60: weir.v1.Admin.GetTime:input_type -> weir.v1.GetTimeRequest
+	15, // 61: weir.v1.Admin.Warm:input_type -> weir.v1.WarmRequest
+	40, // 62: weir.v1.Admin.InspectKey:input_type -> weir.v1.InspectKeyRequest
+	43, // 63: weir.v1.Admin.Explain:input_type -> weir.v1.ExplainRequest
+	45, // 64: weir.v1.Admin.ListFactors:input_type -> weir.v1.ListFactorsRequest
+	48, // 65: weir.v1.Admin.ListMembers:input_type -> weir.v1.ListMembersRequest
+	51, // 66: weir.v1.Admin.GetTable:input_type -> weir.v1.GetTableRequest
+	54, // 67: weir.v1.Admin.DrainMember:input_type -> weir.v1.DrainMemberRequest
+	56, // 68: weir.v1.Admin.RemoveMember:input_type -> weir.v1.RemoveMemberRequest
+	58, // 69: weir.v1.Admin.RotateGossipKeys:input_type -> weir.v1.RotateGossipKeysRequest
+	60, // 70: weir.v1.Admin.AddCounts:input_type -> weir.v1.AddCountsRequest
+	4,  // 71: weir.v1.Admin.ExportSnapshot:input_type -> weir.v1.ExportSnapshotRequest
+	8,  // 72: weir.v1.Admin.ApplyPolicies:output_type -> weir.v1.ApplyPoliciesResponse
+	8,  // 73: weir.v1.Admin.ApplyPoliciesInParts:output_type -> weir.v1.ApplyPoliciesResponse
+	32, // 74: weir.v1.Admin.GetPolicies:output_type -> weir.v1.GetPoliciesResponse
+	36, // 75: weir.v1.Admin.GetHistory:output_type -> weir.v1.GetHistoryResponse
+	38, // 76: weir.v1.Admin.DiffPolicies:output_type -> weir.v1.DiffPoliciesResponse
+	8,  // 77: weir.v1.Admin.Rollback:output_type -> weir.v1.ApplyPoliciesResponse
+	8,  // 78: weir.v1.Admin.StartRollout:output_type -> weir.v1.ApplyPoliciesResponse
+	79, // 79: weir.v1.Admin.MoveRollout:output_type -> weir.v1.MoveRolloutResponse
+	80, // 80: weir.v1.Admin.ListRollouts:output_type -> weir.v1.ListRolloutsResponse
+	26, // 81: weir.v1.Admin.ChangeRecords:output_type -> weir.v1.ChangeRecordsResponse
+	28, // 82: weir.v1.Admin.GetClients:output_type -> weir.v1.GetRecordsResponse
+	28, // 83: weir.v1.Admin.GetLists:output_type -> weir.v1.GetRecordsResponse
+	12, // 84: weir.v1.Admin.StartEmergency:output_type -> weir.v1.StartEmergencyResponse
+	14, // 85: weir.v1.Admin.EndEmergency:output_type -> weir.v1.EndEmergencyResponse
+	20, // 86: weir.v1.Admin.ListEmergencies:output_type -> weir.v1.ListEmergenciesResponse
+	18, // 87: weir.v1.Admin.GetTime:output_type -> weir.v1.GetTimeResponse
+	16, // 88: weir.v1.Admin.Warm:output_type -> weir.v1.WarmResponse
+	41, // 89: weir.v1.Admin.InspectKey:output_type -> weir.v1.InspectKeyResponse
+	44, // 90: weir.v1.Admin.Explain:output_type -> weir.v1.ExplainResponse
+	46, // 91: weir.v1.Admin.ListFactors:output_type -> weir.v1.ListFactorsResponse
+	49, // 92: weir.v1.Admin.ListMembers:output_type -> weir.v1.ListMembersResponse
+	52, // 93: weir.v1.Admin.GetTable:output_type -> weir.v1.GetTableResponse
+	55, // 94: weir.v1.Admin.DrainMember:output_type -> weir.v1.DrainMemberResponse
+	57, // 95: weir.v1.Admin.RemoveMember:output_type -> weir.v1.RemoveMemberResponse
+	59, // 96: weir.v1.Admin.RotateGossipKeys:output_type -> weir.v1.RotateGossipKeysResponse
+	61, // 97: weir.v1.Admin.AddCounts:output_type -> weir.v1.AddCountsResponse
+	5,  // 98: weir.v1.Admin.ExportSnapshot:output_type -> weir.v1.ExportSnapshotResponse
+	72, // [72:99] is the sub-list for method output_type
+	45, // [45:72] is the sub-list for method input_type
 	45, // [45:45] is the sub-list for extension type_name
 	45, // [45:45] is the sub-list for extension extendee
 	0,  // [0:45] is the sub-list for field type_name
@@ -5621,7 +5713,7 @@ func file_weir_v1_admin_proto_init() {
 	file_weir_v1_admin_proto_msgTypes[0].OneofWrappers = []any{}
 	file_weir_v1_admin_proto_msgTypes[3].OneofWrappers = []any{}
 	file_weir_v1_admin_proto_msgTypes[6].OneofWrappers = []any{}
-	file_weir_v1_admin_proto_msgTypes[16].OneofWrappers = []any{
+	file_weir_v1_admin_proto_msgTypes[18].OneofWrappers = []any{
 		(*RecordChange_Client)(nil),
 		(*RecordChange_List)(nil),
 		(*RecordChange_RemoveClient)(nil),
@@ -5630,16 +5722,16 @@ func file_weir_v1_admin_proto_init() {
 		(*RecordChange_ClientFields)(nil),
 		(*RecordChange_ForgetLabels)(nil),
 	}
-	file_weir_v1_admin_proto_msgTypes[25].OneofWrappers = []any{}
-	file_weir_v1_admin_proto_msgTypes[33].OneofWrappers = []any{}
-	file_weir_v1_admin_proto_msgTypes[44].OneofWrappers = []any{}
+	file_weir_v1_admin_proto_msgTypes[27].OneofWrappers = []any{}
+	file_weir_v1_admin_proto_msgTypes[35].OneofWrappers = []any{}
+	file_weir_v1_admin_proto_msgTypes[46].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_weir_v1_admin_proto_rawDesc), len(file_weir_v1_admin_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   66,
+			NumMessages:   68,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -34,6 +34,7 @@ const (
 	Admin_StartEmergency_FullMethodName       = "/weir.v1.Admin/StartEmergency"
 	Admin_EndEmergency_FullMethodName         = "/weir.v1.Admin/EndEmergency"
 	Admin_ListEmergencies_FullMethodName      = "/weir.v1.Admin/ListEmergencies"
+	Admin_GetTime_FullMethodName              = "/weir.v1.Admin/GetTime"
 	Admin_Warm_FullMethodName                 = "/weir.v1.Admin/Warm"
 	Admin_InspectKey_FullMethodName           = "/weir.v1.Admin/InspectKey"
 	Admin_Explain_FullMethodName              = "/weir.v1.Admin/Explain"
@@ -89,6 +90,9 @@ type AdminClient interface {
 	EndEmergency(ctx context.Context, in *EndEmergencyRequest, opts ...grpc.CallOption) (*EndEmergencyResponse, error)
 	// ListEmergencies returns those that have not ended.
 	ListEmergencies(ctx context.Context, in *ListEmergenciesRequest, opts ...grpc.CallOption) (*ListEmergenciesResponse, error)
+	// GetTime returns the time by which the node ends blocks, grants and silences. It is ahead of the wall clock for a
+	// while after that was set back.
+	GetTime(ctx context.Context, in *GetTimeRequest, opts ...grpc.CallOption) (*GetTimeResponse, error)
 	// Warm ends the cold state of a domain or of all: keys whose counts were lost keep the hits that
 	// they have had since, and nothing is supposed of them any more.
 	Warm(ctx context.Context, in *WarmRequest, opts ...grpc.CallOption) (*WarmResponse, error)
@@ -277,6 +281,16 @@ func (c *adminClient) ListEmergencies(ctx context.Context, in *ListEmergenciesRe
 	return out, nil
 }
 
+func (c *adminClient) GetTime(ctx context.Context, in *GetTimeRequest, opts ...grpc.CallOption) (*GetTimeResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetTimeResponse)
+	err := c.cc.Invoke(ctx, Admin_GetTime_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *adminClient) Warm(ctx context.Context, in *WarmRequest, opts ...grpc.CallOption) (*WarmResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(WarmResponse)
@@ -438,6 +452,9 @@ type AdminServer interface {
 	EndEmergency(context.Context, *EndEmergencyRequest) (*EndEmergencyResponse, error)
 	// ListEmergencies returns those that have not ended.
 	ListEmergencies(context.Context, *ListEmergenciesRequest) (*ListEmergenciesResponse, error)
+	// GetTime returns the time by which the node ends blocks, grants and silences. It is ahead of the wall clock for a
+	// while after that was set back.
+	GetTime(context.Context, *GetTimeRequest) (*GetTimeResponse, error)
 	// Warm ends the cold state of a domain or of all: keys whose counts were lost keep the hits that
 	// they have had since, and nothing is supposed of them any more.
 	Warm(context.Context, *WarmRequest) (*WarmResponse, error)
@@ -517,6 +534,9 @@ func (UnimplementedAdminServer) EndEmergency(context.Context, *EndEmergencyReque
 }
 func (UnimplementedAdminServer) ListEmergencies(context.Context, *ListEmergenciesRequest) (*ListEmergenciesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListEmergencies not implemented")
+}
+func (UnimplementedAdminServer) GetTime(context.Context, *GetTimeRequest) (*GetTimeResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetTime not implemented")
 }
 func (UnimplementedAdminServer) Warm(context.Context, *WarmRequest) (*WarmResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Warm not implemented")
@@ -831,6 +851,24 @@ func _Admin_ListEmergencies_Handler(srv interface{}, ctx context.Context, dec fu
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Admin_GetTime_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetTimeRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AdminServer).GetTime(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Admin_GetTime_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AdminServer).GetTime(ctx, req.(*GetTimeRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Admin_Warm_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(WarmRequest)
 	if err := dec(in); err != nil {
@@ -1084,6 +1122,10 @@ var Admin_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ListEmergencies",
 			Handler:    _Admin_ListEmergencies_Handler,
+		},
+		{
+			MethodName: "GetTime",
+			Handler:    _Admin_GetTime_Handler,
 		},
 		{
 			MethodName: "Warm",

@@ -94,6 +94,17 @@ func Call[Req, Resp any](ctx context.Context, n *Flags, method func(Service, con
 	return resp, Explained(err)
 }
 
+// Now returns the time of the nodes. Ends of blocks, grants and silences count from it, since it may be hours ahead of the
+// wall clock after that was set back. For a node that cannot tell its time, Now returns this machine's.
+func Now(ctx context.Context, n *Flags) (time.Time, error) {
+	r, err := Call(ctx, n, Service.GetTime, &weirv1.GetTimeRequest{})
+	// A call that the node's release lacks is refused in either way. A caller without the right is refused at its next call.
+	if code := status.Code(err); code == codes.Unimplemented || code == codes.PermissionDenied {
+		return time.Now(), nil
+	}
+	return time.Unix(0, r.GetTimeNanos()), err
+}
+
 // problemsOf returns the problems of documents that a node has sent with an error.
 func problemsOf(err error) (problems document.Problems) {
 	for _, detail := range status.Convert(err).Details() {

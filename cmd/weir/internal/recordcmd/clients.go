@@ -148,7 +148,9 @@ func (c *clientPutCmd) Run(ctx context.Context, s *console.Streams) error {
 		if record.Access == "none" {
 			return console.Usage("--for says how long --access holds: give it allow or block, or let a limit end with weir clients set")
 		}
-		record.AccessUntil = new(time.Now().Add(c.For).UTC().Truncate(time.Second))
+		if record.AccessUntil, err = endAfter(ctx, &c.Flags, c.For); err != nil {
+			return err
+		}
 	}
 	if c.Expires != "" {
 		at, err := filetext.DateOrTime(c.Expires)
@@ -276,7 +278,11 @@ Example:
 func (c *clientListCmd) Run(ctx context.Context, s *console.Streams) error {
 	in := &weirv1.GetRecordsRequest{Domain: cmp.Or(c.InDomain, c.Domain), Tier: c.Tier, Access: c.Access, Prefix: c.Prefix}
 	table := console.Table{Head: []string{"DOMAIN", "ID", "TIER", "ACCESS", "LIMITS", "VERSION", "NAME"}, TextLast: true}
-	err := eachRecord(ctx, &c.Flags, nodes.Service.GetClients, in, func(raw []byte) error {
+	now, err := nodes.Now(ctx, &c.Flags)
+	if err != nil {
+		return err
+	}
+	err = eachRecord(ctx, &c.Flags, nodes.Service.GetClients, in, func(raw []byte) error {
 		if s.JSON {
 			s.PrintText(string(raw) + "\n")
 			return nil
@@ -285,7 +291,7 @@ func (c *clientListCmd) Run(ctx context.Context, s *console.Streams) error {
 		if err != nil {
 			return err
 		}
-		record = record.InForce(time.Now().UnixNano())
+		record = record.InForce(now.UnixNano())
 		tier := cmp.Or(record.Tier, "-")
 		if record.TierUntil != nil {
 			tier += " until " + record.TierUntil.Format(time.RFC3339)

@@ -21,21 +21,32 @@ type ending struct {
 }
 
 // end returns the time that the flags name, or "" if there is none.
-func (e *ending) end() (string, error) {
+func (e *ending) end(ctx context.Context, n *nodes.Flags) (string, error) {
 	if e.For == 0 && e.Until == "" {
 		return "", nil
 	}
 	at, err := filetext.DateOrTime(e.Until)
-	if e.Until == "" {
-		at, err = time.Now().Add(e.For).Truncate(time.Second), nil
-	}
-	switch {
-	case err != nil:
+	if e.Until != "" && err != nil {
 		return "", console.Usage("--until %v", err)
-	case !at.After(time.Now()):
-		return "", console.Usage("%s has passed: give --for or --until a time in the future", at.Format(time.RFC3339))
+	}
+	now, err := nodes.Now(ctx, n)
+	if err != nil {
+		return "", err
+	}
+	if e.Until == "" {
+		at = now.Add(e.For).Truncate(time.Second)
+	}
+	if !at.After(now) {
+		return "", console.Usage("%s has passed: give --for or --until a time in the future, after the nodes' %s",
+			at.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
 	}
 	return at.UTC().Format(time.RFC3339), nil
+}
+
+// endAfter returns the end of a record's access or of a list's entry that lasts for a time from now.
+func endAfter(ctx context.Context, n *nodes.Flags, d time.Duration) (*time.Time, error) {
+	now, err := nodes.Now(ctx, n)
+	return new(now.Add(d).UTC().Truncate(time.Second)), err
 }
 
 // monthFlags say when a client's month begins.
@@ -85,7 +96,7 @@ func (c *clientSetCmd) Run(ctx context.Context, s *console.Streams) error {
 	}
 	until := endOfPeriod
 	if !strings.EqualFold(c.Until, endOfPeriod) {
-		until, err = c.end()
+		until, err = c.end(ctx, &c.Flags)
 	}
 	if err != nil {
 		return err
@@ -231,7 +242,7 @@ Example:
 
 // Run adds the grant.
 func (c *clientGrantCmd) Run(ctx context.Context, s *console.Streams) error {
-	until, err := c.end()
+	until, err := c.end(ctx, &c.Flags)
 	if err != nil {
 		return err
 	}

@@ -215,7 +215,9 @@ func (c *listAddCmd) Run(ctx context.Context, s *console.Streams) error {
 	}
 	entry := records.Entry{Except: c.Except, Note: c.Note}
 	if c.For != 0 {
-		entry.Until = new(time.Now().Add(c.For).UTC().Truncate(time.Second))
+		if entry.Until, err = endAfter(ctx, &c.Flags, c.For); err != nil {
+			return err
+		}
 	}
 	entries, kept := make([]records.Entry, 0, len(values)), map[string]bool{}
 	for _, v := range values {

@@ -39,7 +39,11 @@ func (c *Silence) Run(ctx context.Context, s *console.Streams) error {
 	in := &weirv1.PutSilenceRequest{Alert: c.Alert, Labels: c.Label, Reason: c.Reason, End: c.End}
 	switch {
 	case c.For != 0:
-		in.Until = timestamppb.New(time.Now().Add(c.For))
+		now, err := nodes.Now(ctx, &c.Flags)
+		if err != nil {
+			return err
+		}
+		in.Until = timestamppb.New(now.Add(c.For))
 	case c.Until != "":
 		until, err := filetext.DateOrTime(c.Until)
 		if err != nil {
