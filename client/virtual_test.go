@@ -14,7 +14,7 @@ func TestTheLimitEndsWithTheMinute(t *testing.T) {
 		cluster := nodetest.Start(t, 1)
 		cluster.Apply(cluster.Nodes[0], `
 domain: shop
-policies: [{name: login, key: [user], limits: [{algorithm: fixed_window, rate: 1/m}]}]`)
+policies: [{name: login, key: [user], partition_mode: balanced, limits: [{algorithm: fixed_window, rate: 1/m}]}]`)
 		weir, err := client.Dial(cluster.Nodes[0].Addresses().GRPC)
 		if err != nil {
 			t.Fatal(err)
