@@ -59,7 +59,7 @@ var cells = []struct {
 // unnamed are the calls whose requests name no domain. Their answers must leave foreign ones out.
 var unnamed = regexp.MustCompile(`List(Emergencies|Factors|Alerts)|^GET /v1/(policies|history|rollouts|emergencies|factors|alerts)$|Reflection|Diagnose|` +
 	`Security/(Apply|Undo|Dismiss)|/v1/incidents/\{id\}|/GetRateLimits|` +
-	`^RESP (PING|ECHO|INFO|CLIENT|SELECT|COMMAND|MULTI|EXEC|DISCARD)`)
+	`GetTime|^RESP (PING|ECHO|INFO|CLIENT|SELECT|COMMAND|MULTI|EXEC|DISCARD)`)
 
 // watching are the paths that take their domain from the query.
 var watching = regexp.MustCompile(`^/v1/(stats|keys/top|usage|ledger|billing|violations|cost|incidents$|incidents/stream)`)
