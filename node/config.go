@@ -189,7 +189,7 @@ type Config struct {
 	// WatchAttributes are the attributes that usage is counted by. Default: client_ip, user, client, path,
 	// method, user_agent, geo.country and geo.asn.
 	WatchAttributes []string `yaml:"watch_attributes" nodes:"equal"`
-	// WatchSecrets are parts of the names of attributes whose values are kept as a hash. Default: api_key,
+	// WatchSecrets are parts of the names of attributes whose values are kept as a hash, in addition to api_key,
 	// token, session, password, authorization, cookie and secret.
 	WatchSecrets []string `yaml:"watch_secrets" nodes:"equal"`
 	// KeyNames keeps the text of keys and attributes. Without it, all values are kept as hashes.

@@ -29,7 +29,6 @@ import (
 	"github.com/weir-io/weir/internal/rollout"
 	"github.com/weir-io/weir/internal/security/certs"
 	"github.com/weir-io/weir/internal/storage/snapshot"
-	"github.com/weir-io/weir/internal/watch/label"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -150,7 +149,7 @@ func (n *instance) mountFrontEnds(grpc *grpcapi.Server, http *httpapi.Server, ga
 	c, m := &n.cfg, n.member
 	http.HandleBodiless(decide.Path, decide.New(decide.Config{
 		Limiter: n.limiter, Gate: gate, Proxies: c.TrustedProxies, Policies: m.Store.Policies, Logger: n.log,
-		Tokens: n.security.Tokens, IsSecret: label.New(c.labels().WithDefaultSecrets()).Hidden,
+		Tokens: n.security.Tokens,
 	}).Methods())
 	rls := envoy.New(envoy.Config{
 		Limiter: n.limiter, Gate: gate, Policies: m.Store.Policies, Headers: c.EnvoyHeaders,

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/alecthomas/kong"
@@ -25,6 +26,7 @@ import (
 	"github.com/weir-io/weir/internal/base/inprocess"
 	"github.com/weir-io/weir/internal/base/listen"
 	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/base/printable"
 	"github.com/weir-io/weir/internal/base/socket"
 	"github.com/weir-io/weir/internal/proxy"
 )
@@ -161,7 +163,12 @@ func (c *proxyCmd) config(logger *slog.Logger) (cfg proxy.Config, err error) {
 	cfg = proxy.Config{Domain: c.Domain, Proxies: c.TrustedProxies, Logger: logger, AccessLog: c.AccessLog}
 	if cfg.Upstream, err = url.Parse(c.Upstream); err != nil || cfg.Upstream.Host == "" ||
 		!slices.Contains([]string{"http", "https", "h2c"}, cfg.Upstream.Scheme) {
-		return cfg, console.Usage("--upstream: %q is not a URL: write one as http://127.0.0.1:8080", c.Upstream)
+		return cfg, console.Usage("--upstream: %q is not a URL: write one as http://127.0.0.1:8080", printable.URL(c.Upstream))
+	}
+	for _, addr := range c.Addr {
+		if strings.Contains(addr, "@") && !strings.HasPrefix(addr, "unix") { // each failed call would log it
+			return cfg, console.Usage("--addr: %q has a user or a password: give HOST:PORT, and a key in WEIR_KEY", printable.URL(addr))
+		}
 	}
 	if !bounds.IsName(c.Domain) {
 		return cfg, console.Usage("--domain: %q is not a name: use %s", c.Domain, bounds.NameRule)
@@ -242,7 +249,7 @@ func (c *proxyCmd) serve(ctx context.Context, cfg proxy.Config, status *proxySta
 	if err != nil {
 		return fmt.Errorf("--listen: %w", err)
 	}
-	started := []any{"listen", listen.Addr(listener), "service", c.Upstream, "domain", c.Domain, "nodes", c.Addr}
+	started := []any{"listen", listen.Addr(listener), "service", printable.URL(c.Upstream), "domain", c.Domain, "nodes", c.Addr}
 	if c.Edge.PublicCert != "" {
 		started = append(started, "certificate", c.Edge.PublicCert)
 	}

@@ -140,7 +140,7 @@ func TestProxyUsage(t *testing.T) {
 		{[]string{"--api", "llm", "--attribute", "output=header:X-Output"}, []string{"--api", "output has two sources"}},
 		{[]string{"--api", "llm", "--cost-field", "output=X-Output"}, []string{"--api", "X-Output"}},
 		{[]string{"--max-body", "1,5MiB"}, []string{"--max-body", "is not a size"}},
-		{[]string{"--max-body", "2GiB", "--attribute", "client=bearer:Authorization"}, []string{"--max-body", "credential in clear"}},
+		{[]string{"--max-body", "2GiB"}, []string{"--max-body"}},
 		{[]string{"--grace=-1s", "--upstream", "h2c://127.0.0.1:1"}, []string{"--grace", "only the last --upstream"}},
 		{[]string{"--reuse-port", "--listen", "unix:s"}, []string{"no port to share"}},
 		{[]string{"--no-answer", "perhaps"}, []string{"--no-answer"}},

@@ -8,10 +8,8 @@ import (
 	"strings"
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
-	"github.com/weir-io/weir/internal/attribute/httpsource"
 	"github.com/weir-io/weir/internal/base/bounds"
 	"github.com/weir-io/weir/internal/proxy"
-	"github.com/weir-io/weir/internal/watch/label"
 )
 
 // unknownSources are words that stand for a part of a request. As a constant, such a value would put all clients into
@@ -60,10 +58,6 @@ func proxyAttributes(args []string, log *slog.Logger) ([]proxy.Attribute, error)
 		}
 		if !bounds.IsName(name) || a == (proxy.Attribute{Name: name}) {
 			return nil, console.Usage("--attribute: %q is not NAME=VALUE: write plan=gold, or api_key=header:X-Api-Key", arg)
-		}
-		if httpsource.Source(a).IsCredential() && !label.New(label.Config{}.WithDefaultSecrets()).Hidden(name) {
-			log.Warn("nodes will show a credential in clear: call its attribute api_key, or add the name to watch_secrets",
-				"attribute", name)
 		}
 		all = append(all, a)
 	}

@@ -11,7 +11,7 @@ type watchSettings struct {
 	WatchRate       int           `group:"watching" env:"WEIR_WATCH_RATE" default:"50000" placeholder:"N" help:"Checks recorded per second; above this rate they are sampled (default ${default}, ${env})."`
 	WatchMemory     settings.Size `group:"watching" env:"WEIR_WATCH_MEMORY" default:"64MiB" placeholder:"SIZE" help:"Memory limit for usage and violations (default ${default}, ${env})."`
 	WatchAttributes []string      `group:"watching" env:"WEIR_WATCH_ATTRIBUTES" placeholder:"NAME" help:"Attributes that usage is counted by; default: client_ip, user, client, path, method, user_agent, geo.country, geo.asn (${env})."`
-	WatchSecrets    []string      `group:"watching" env:"WEIR_WATCH_SECRETS" placeholder:"NAME" help:"Attributes that are shown as a hash; default: api_key, token, session, password, authorization, cookie, secret (${env})."`
+	WatchSecrets    []string      `group:"watching" env:"WEIR_WATCH_SECRETS" placeholder:"NAME" help:"Attributes that are shown as a hash, in addition to api_key, token, session, password, authorization, cookie, secret (${env})."`
 	KeyNames        bool          `group:"watching" env:"WEIR_KEY_NAMES" default:"true" help:"Keep the text of keys and attributes; =false keeps only hashes (${env})."`
 
 	DecisionLog        string  `group:"logs" env:"WEIR_DECISION_LOG" placeholder:"FILE" help:"Where denials are written as JSON lines; - for standard output; default: nowhere (${env})."`

@@ -53,7 +53,7 @@ func findCustomer(ctx context.Context, keys *keyCollector, text string) customer
 	c.findViolations(ctx, keys, text)
 	keys.addTop(ctx, watch.Day, mostRanks, func(key map[string]string) bool {
 		for name, shown := range key {
-			if slices.ContainsFunc(values, func(v string) bool { return q.labelOf(name, v) == shown }) {
+			if slices.ContainsFunc(values, func(v string) bool { return q.standsFor(name, v, shown) }) {
 				return true
 			}
 		}
@@ -113,15 +113,20 @@ type keyValue struct{ domain, attribute, label string }
 // meteredValues returns those that may stand for the text or for the customer's clients in the ledger.
 func (c *customer) meteredValues(keys *keyCollector, text string) map[keyValue]bool {
 	values := map[keyValue]bool{}
+	add := func(domain, attribute, value string) {
+		for _, shown := range keys.q.formsOf(attribute, value) {
+			values[keyValue{domain, attribute, shown}] = true
+		}
+	}
 	for _, p := range keys.policies {
 		if !metered(p) {
 			continue
 		}
 		for _, part := range p.Spec().Key {
-			values[keyValue{p.Domain, part.Attribute, keys.q.labelOf(part.Attribute, cmp.Or(part.Spell(text), text))}] = true
+			add(p.Domain, part.Attribute, cmp.Or(part.Spell(text), text))
 			for _, a := range c.Accounts {
 				if value := string(a.values.AppendPart(nil, &part)); a.Domain == p.Domain && value != "" && part.Attribute != reserved.Tier {
-					values[keyValue{p.Domain, part.Attribute, keys.q.labelOf(part.Attribute, value)}] = true
+					add(p.Domain, part.Attribute, value)
 				}
 			}
 		}
@@ -222,7 +227,7 @@ func (c *customer) addClients(keys *keyCollector, limits []*customerLimit) {
 	text, recorded := c.Name, c.Accounts != nil
 	for _, l := range limits {
 		for name, shown := range l.Key {
-			if recorded || keys.q.labelOf(name, text) != shown {
+			if recorded || !keys.q.standsFor(name, text, shown) {
 				continue
 			}
 			c.Name = shown

@@ -65,7 +65,7 @@ func (r *revealer) value(domain, attribute, shown string) string {
 	switch {
 	case !label.Hashed(shown):
 		return shown
-	case r.searched != "" && cfg.Watch.Label(attribute, r.searched) == shown:
+	case r.searched != "" && r.q.standsFor(attribute, r.searched, shown):
 		return r.searched
 	case attribute != cfg.Policies().ClientAttribute(domain):
 		return shown
@@ -82,6 +82,19 @@ func (q *request) labelOf(attribute, value string) string {
 		return value
 	}
 	return q.cfg.Watch.Label(attribute, value)
+}
+
+// formsOf returns all labels that checks may have given a value.
+func (q *request) formsOf(attribute, value string) []string {
+	if label.Hashed(value) {
+		return []string{value}
+	}
+	return q.cfg.Watch.Forms(attribute, value)
+}
+
+// standsFor reports whether a label is one of a value.
+func (q *request) standsFor(attribute, value, shown string) bool {
+	return slices.Contains(q.formsOf(attribute, value), shown)
 }
 
 // keyHash returns where the buckets of a key are, if a violation or the ledger tells that.

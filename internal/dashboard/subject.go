@@ -241,12 +241,16 @@ func (s *subject) findViolations(ctx context.Context, q *request) {
 	list, err := q.cfg.Watch.ListViolations(ctx, in)
 	q.optional(err)
 	q.missing(list.GetMissing())
-	labels := map[string]string{}
-	for name, value := range s.Key {
-		labels[name] = q.labelOf(name, value)
+	isOther := func(key map[string]string) bool {
+		for name, value := range s.Key {
+			if !q.standsFor(name, value, key[name]) {
+				return true
+			}
+		}
+		return len(key) != len(s.Key)
 	}
 	for _, v := range list.GetViolations() {
-		if len(s.Violations) < keyViolations && maps.Equal(v.GetKey(), labels) {
+		if len(s.Violations) < keyViolations && !isOther(v.GetKey()) {
 			s.Violations = append(s.Violations, v)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/attribute/credential"
 	"github.com/weir-io/weir/internal/attribute/httpattr"
 	"github.com/weir-io/weir/internal/attribute/urlpath"
 	"github.com/weir-io/weir/internal/policy/document"
@@ -220,6 +221,7 @@ func (e *Explanation) attributes(s *Snapshot, sc *choiceScratch) {
 	if read[httpattr.NamePath] {
 		read[urlpath.RawAttribute] = true
 	}
+	read[credential.Attribute] = true
 	if sc.agent.read {
 		read[httpattr.NameUserAgent] = true
 	}

@@ -1,10 +1,13 @@
 package proxy
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/weir-io/weir/internal/attribute/credential"
 	"github.com/weir-io/weir/internal/attribute/httpattr"
 	"github.com/weir-io/weir/internal/file/jsonlog"
 	"github.com/weir-io/weir/internal/proxy/modelapi"
@@ -54,7 +57,7 @@ func (p *Proxy) logVisit(v *visit, took time.Duration) {
 	w.Text("by", v.verdict.By)
 	w.Text("degraded", v.verdict.DegradedReason)
 	if p.cfg.LogUsage {
-		w.Text("client", v.attribute("client"))
+		w.Text("client", v.loggedClient())
 		w.Text("model", v.attribute("model"))
 		w.Number(modelapi.CostInput, v.used.Input)
 		w.Number(modelapi.CostCached, v.used.Cached)
@@ -65,6 +68,18 @@ func (p *Proxy) logVisit(v *visit, took time.Duration) {
 		w.Truth("aborted", true)
 	}
 	p.accessLog.Put(w.End(), false)
+}
+
+// loggedClient returns the attribute client, or the beginning of its SHA-256 if it is a credential. A proxy does not have
+// the key of the cluster's hashes.
+func (v *visit) loggedClient() string {
+	const name, shownBytes = "client", 8
+	client := v.attribute(name)
+	if !credential.Named(v.attribute(credential.Attribute), name) {
+		return client
+	}
+	sum := sha256.Sum256([]byte(client))
+	return fmt.Sprintf("sha256:%x", sum[:shownBytes])
 }
 
 func droppedLine(n int64) []byte {

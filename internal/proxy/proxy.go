@@ -24,6 +24,7 @@ import (
 	"github.com/weir-io/weir/internal/attribute/urlpath"
 	"github.com/weir-io/weir/internal/base/collapse"
 	"github.com/weir-io/weir/internal/base/cors"
+	"github.com/weir-io/weir/internal/base/printable"
 	"github.com/weir-io/weir/internal/file/jsonlog"
 )
 
@@ -123,7 +124,7 @@ type Proxy struct {
 // New returns a Proxy. It serves nothing yet: call [Proxy.Serve].
 func New(cfg Config) (*Proxy, error) {
 	if cfg.Upstream == nil || cfg.Upstream.Host == "" || !slices.Contains([]string{"http", "https", "h2c"}, cfg.Upstream.Scheme) {
-		return nil, fmt.Errorf("the service is at %v: give a URL, as http://127.0.0.1:8080", cfg.Upstream)
+		return nil, fmt.Errorf("the service is at %s: give a URL, as http://127.0.0.1:8080", printable.URL(fmt.Sprint(cfg.Upstream)))
 	}
 	p := &Proxy{cfg: cfg, log: slog.New(slog.DiscardHandler)}
 	if cfg.Logger != nil { // while a node or the service is away, every request would make a line

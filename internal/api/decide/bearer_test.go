@@ -1,8 +1,6 @@
 package decide_test
 
 import (
-	"log/slog"
-	"strings"
 	"testing"
 
 	"github.com/weir-io/weir/internal/api/apitest"
@@ -10,11 +8,7 @@ import (
 )
 
 func TestBearerKeys(t *testing.T) {
-	var log strings.Builder
-	h := decide.New(decide.Config{
-		Limiter: apitest.New(t, policies).Limiter, Logger: slog.New(slog.NewTextHandler(&log, nil)),
-		IsSecret: func(name string) bool { return name == "api_key" },
-	})
+	h := decide.New(decide.Config{Limiter: apitest.New(t, policies).Limiter})
 	const both = "bearer.api_key=Authorization,X-Api-Key"
 	for _, row := range []struct {
 		query   string
@@ -31,8 +25,8 @@ func TestBearerKeys(t *testing.T) {
 		{"bearer.client=Authorization", nil, 200},
 	} {
 		w := ask(h, "domain=site&"+row.query, append(row.headers, "X-Forwarded-Uri", "/key")...)
-		if warned := strings.Contains(log.String(), "in clear"); w.Code != row.want || warned != strings.Contains(row.query, "client") {
-			t.Errorf("%s with %q: got %d, want %d; the log has %s", row.query, row.headers, w.Code, row.want, &log)
+		if w.Code != row.want {
+			t.Errorf("%s with %q: got %d, want %d", row.query, row.headers, w.Code, row.want)
 		}
 	}
 }

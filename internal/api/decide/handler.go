@@ -43,8 +43,6 @@ type Config struct {
 	Policies func() *policy.Snapshot
 	// Tokens verifies the tokens of clients; nil = queries that need one are refused.
 	Tokens *usertoken.Verifier
-	// IsSecret reports whether an attribute is kept only as a hash, for the warning that a credential is not; nil = no such warning.
-	IsSecret func(attribute string) bool
 }
 
 // A Handler answers the questions of proxies.

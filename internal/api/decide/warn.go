@@ -25,10 +25,6 @@ var byAgent = []string{reserved.AgentClass, reserved.AgentBot, reserved.AgentVer
 func (h *Handler) warn(r *http.Request, q *question, attributes []policy.Attribute) {
 	clientField := httpsource.ClientField(q.sources)
 	for _, s := range q.sources {
-		if s.IsCredential() && h.cfg.IsSecret != nil && !h.cfg.IsSecret(s.Name) {
-			h.log.Warn("a credential from /v1/decide is shown in clear: call its attribute api_key, or add the name to watch_secrets",
-				"attribute", s.Name, condition.Repeats)
-		}
 		if s.Ignored() {
 			h.log.Warn("a request to /v1/decide sets an attribute that nodes derive themselves: it is ignored", "name", s.Name,
 				condition.Repeats)

@@ -152,7 +152,7 @@ func (s *Service) answerForget(_ context.Context, q forgetting) (uint32, error) 
 	}
 	var failed error
 	erased := 0
-	for _, label := range slices.Compact([]string{q.Value, s.cfg.Namer.Value(s.cfg.Policies(), q.Attribute, q.Value)}) {
+	for _, label := range slices.Compact(append([]string{q.Value}, s.Forms(q.Attribute, q.Value)...)) {
 		names, err := s.cfg.Ledger.Forget(q.Domains, q.Attribute, label)
 		erased, failed = erased+names, cmp.Or(failed, err)
 		if s.cfg.Usage == nil {

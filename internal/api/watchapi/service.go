@@ -94,6 +94,11 @@ func (s *Service) Label(attribute, value string) string {
 	return s.cfg.Namer.Value(s.cfg.Policies(), attribute, value)
 }
 
+// Forms returns all labels that checks may have given a value of an attribute.
+func (s *Service) Forms(attribute, value string) []string {
+	return s.cfg.Namer.Forms(s.cfg.Policies(), attribute, value)
+}
+
 // Clients returns the records of a domain as they are now.
 func (s *Service) Clients(domain string) *directory.Clients { return s.cfg.Clients(domain) }
 

@@ -26,6 +26,3 @@ func bearerKeys(values []string) (keys []string, ok bool) {
 
 // isOddInKey reports whether some servers trim a character from a key, or split a list at it.
 func isOddInKey(r rune) bool { return r > '~' || (r < ' ' && r != '\t') || r == ',' || r == '"' }
-
-// IsCredential reports whether the values of s are keys or tokens, so that its attribute should be a secret one.
-func (s Source) IsCredential() bool { return s.Bearer || strings.EqualFold(s.Header, "Authorization") }

@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/net/http/httpguts"
 
+	"github.com/weir-io/weir/internal/attribute/credential"
 	"github.com/weir-io/weir/internal/attribute/httpattr"
 	"github.com/weir-io/weir/internal/base/bounds"
 )
@@ -86,8 +87,11 @@ func Check(sources []Source) (at int, err error) {
 		if !slices.Contains(names, s.Name) {
 			names = append(names, s.Name)
 		}
+		if s.needsNaming() && !slices.Contains(names, credential.Attribute) {
+			names = append(names, credential.Attribute)
+		}
 		if len(names) > bounds.MaxAttributes {
-			return i, fmt.Errorf("too many attributes: name at most %d beside %s",
+			return i, fmt.Errorf("too many attributes: name at most %d beside %s, or one fewer if some are credentials",
 				bounds.MaxAttributes-len(usual), strings.Join(usual, ", "))
 		}
 	}

@@ -102,7 +102,7 @@ func (p Parsed) readSources(r *http.Request, sources []Source, d description) (d
 			}
 		}
 	}
-	return d, ""
+	return d.nameCredentials(sources), ""
 }
 
 // readSource returns the value that one of the sources has in r.

@@ -43,11 +43,11 @@ func (c *customer) inKey(policy, attribute, label string) bool {
 	at := [2]string{policy, attribute}
 	if c.shown[at] == nil {
 		value := c.value(attribute)
-		c.shown[at] = []string{value, c.clients.Show(attribute, value)}
+		c.shown[at] = append(c.clients.Forms(attribute, value), value)
 		if p := c.policies.of(&name{Head: rowname.Head{Policy: policy}}); p != nil {
 			for _, part := range p.Spec().Key {
 				if part.Attribute == attribute {
-					c.shown[at] = append(c.shown[at], c.clients.Show(attribute, part.Spell(value)))
+					c.shown[at] = append(c.shown[at], c.clients.Forms(attribute, part.Spell(value))...)
 				}
 			}
 		}
@@ -95,7 +95,9 @@ func (c *customer) findLabelled(withHistory bool) {
 	for record := range c.clients.All {
 		has := hasValue(terms.Entry{Tier: record.Tier, Labels: record.Labels}) || hasValue(terms.Entry{Tier: record.NextTier})
 		if has || (withHistory && slices.ContainsFunc(record.Past(), hasValue)) {
-			c.labelled[c.clients.ShowID(record.ID)] = true
+			for _, id := range c.clients.IDForms(record.ID) {
+				c.labelled[id] = true
+			}
 		}
 	}
 }

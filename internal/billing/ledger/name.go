@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/attribute/credential"
 	"github.com/weir-io/weir/internal/billing/rowname"
 	"github.com/weir-io/weir/internal/limiter"
 	"github.com/weir-io/weir/internal/policy"
@@ -61,8 +62,9 @@ func (l *Ledger) Name(snapshot *policy.Snapshot, request *policy.Reader, s *limi
 		n.id = spec.ID
 	}
 	b, room := n.appendHead(make([]byte, 0, 128)), bucket.MaxName-len(n.appendID(nil))
+	credentials := request.Value(credential.Attribute)
 	add := func(tag, attribute, value string) {
-		label := l.cfg.Namer.Value(snapshot, attribute, value)
+		label := string(l.cfg.Namer.Finish(snapshot, credentials, attribute, []byte(value), 0))
 		if longer := rowname.AppendText(rowname.AppendText(b, tag+attribute), label); len(longer) <= room {
 			b = longer
 		}

@@ -91,7 +91,7 @@ func (c *Clients) All(yield func(*records.Client) bool) {
 	}
 }
 
-// byLabel returns the ids of the clients whose labels are hashes. The caller must not change the map.
+// byLabel returns the ids of the clients by those of their labels that are hashes. The caller must not change the map.
 func (c *Clients) byLabel() map[string]string {
 	d, at := c.directory, [2]string{c.Domain, c.Attribute}
 	d.mu.Lock()
@@ -102,8 +102,10 @@ func (c *Clients) byLabel() map[string]string {
 	if d.ids[at] == nil && (c.Table.HasClients(c.Domain) || c.Table.HasHistory()) {
 		d.ids[at] = map[string]string{}
 		for record := range c.All {
-			if shown := c.ShowID(record.ID); shown != record.ID {
-				d.ids[at][shown] = record.ID
+			for _, shown := range c.IDForms(record.ID) {
+				if shown != record.ID {
+					d.ids[at][shown] = record.ID
+				}
 			}
 		}
 	}
@@ -124,6 +126,19 @@ func (c *Clients) ShowID(id string) string {
 		return id
 	}
 	return c.Show(c.Attribute, id)
+}
+
+// Forms returns all labels that checks may have given an attribute's value.
+func (c *Clients) Forms(attribute, value string) []string {
+	return c.directory.names.Forms(c.policies, attribute, value)
+}
+
+// IDForms is Forms for a client's id.
+func (c *Clients) IDForms(id string) []string {
+	if records.IsHash(id) {
+		return []string{id}
+	}
+	return c.Forms(c.Attribute, id)
 }
 
 // Link returns a keyed hash of a client's id that is shown nowhere.

@@ -5,20 +5,30 @@
 package label
 
 import (
-	"bytes"
 	"iter"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
+	"github.com/weir-io/weir/internal/attribute/credential"
 	"github.com/weir-io/weir/internal/policy"
+	"github.com/weir-io/weir/internal/policy/pattern"
 )
 
 // MaxValue is the most bytes of a value's label. A longer value is cut, and ends in its hash.
 const MaxValue = 200
 
-// hashBytes is how much of a hash is shown.
-const hashBytes = 6
+// InlineKey is the name that the key of a limit which a request brought along has among labels.
+const InlineKey = "key"
+
+const (
+	// hashLength is the number of bytes in which a hash is shown: a # and twelve digits.
+	hashLength = 13
+	// longKey is the number of bytes from which an inline key is shortened, and the most that it has then.
+	longKey = 24
+	// maxEmailUser is the most bytes before the @ of an inline key that counts as an email address.
+	maxEmailUser = 30
+)
 
 // Config says what a Namer keeps.
 type Config struct {
@@ -31,30 +41,28 @@ type Config struct {
 	NoText bool
 }
 
-// WithDefaultSecrets returns c with the default of watch_secrets, unless it has Secrets.
+// WithDefaultSecrets returns c with the words that always mark a secret among its Secrets.
 func (c Config) WithDefaultSecrets() Config {
-	if len(c.Secrets) == 0 {
-		c.Secrets = []string{"api_key", "token", "session", "password", "authorization", "cookie", "secret"}
+	all := credential.DefaultWords()
+	for _, word := range c.Secrets {
+		if !slices.Contains(all, word) {
+			all = append(all, word)
+		}
 	}
+	c.Secrets = all
 	return c
 }
 
 // A Namer makes labels. It is immutable.
 type Namer struct {
 	attributes []string
-	secrets    [][]byte
+	secrets    credential.Words
 	noText     bool
 }
 
 // New returns a Namer.
 func New(cfg Config) *Namer {
-	n := &Namer{attributes: slices.Clone(cfg.Attributes), noText: cfg.NoText}
-	for _, s := range cfg.Secrets {
-		if letters := appendLetters(nil, s); len(letters) > 0 {
-			n.secrets = append(n.secrets, letters)
-		}
-	}
-	return n
+	return &Namer{attributes: slices.Clone(cfg.Attributes), secrets: credential.NewWords(cfg.Secrets), noText: cfg.NoText}
 }
 
 // Attributes returns the watched attributes. The caller must not change them.
@@ -63,56 +71,64 @@ func (n *Namer) Attributes() []string { return n.attributes }
 // NoText reports whether all values are hashed.
 func (n *Namer) NoText() bool { return n.noText }
 
-// Hidden reports whether the values of an attribute are hashed.
-func (n *Namer) Hidden(attribute string) bool {
-	if n.noText {
-		return true
-	}
-	var room [64]byte
-	letters := appendLetters(room[:0], attribute)
-	for _, s := range n.secrets {
-		if bytes.Contains(letters, s) {
-			return true
-		}
-	}
-	return false
-}
+// Hidden reports whether the values of an attribute are hashed in every check.
+func (n *Namer) Hidden(attribute string) bool { return n.noText || n.secrets.Match(attribute) }
 
-// appendLetters appends a name in lower case and without separators.
-func appendLetters(b []byte, name string) []byte {
-	for i := range len(name) {
-		switch c := name[i]; {
-		case c >= 'A' && c <= 'Z':
-			b = append(b, c+'a'-'A')
-		case c != '_' && c != '-' && c != '.' && c != ':':
-			b = append(b, c)
-		}
-	}
-	return b
-}
-
-// Value returns the label of an attribute's value, to look for it among those that were kept.
+// Value returns the label of an attribute's value, unless a check names that attribute as a credential.
 func (n *Namer) Value(s *policy.Snapshot, attribute, value string) string {
-	return string(n.Finish(s, attribute, []byte(value), 0))
+	return string(n.Finish(s, "", attribute, []byte(value), 0))
 }
 
-// Finish replaces the value b[from:] of an attribute by its label, which is valid UTF-8.
-func (n *Namer) Finish(s *policy.Snapshot, attribute string, b []byte, from int) []byte {
+// Forms returns all labels that checks may have given a value, to look for it among those that were kept. The first is
+// that of [Namer.Value].
+func (n *Namer) Forms(s *policy.Snapshot, attribute, value string) []string {
+	forms := []string{n.Value(s, attribute, value), string(s.AppendValueHash([]byte(value), 0, 0))}
+	if attribute == InlineKey && isLongKey(value) {
+		forms = append(forms, string(n.AppendInlineKey(s, nil, value)))
+	}
+	return slices.Compact(forms)
+}
+
+// Finish replaces the value b[from:] of an attribute by its label, which is valid UTF-8. credentials is the value of
+// [credential.Attribute] in the check.
+func (n *Namer) Finish(s *policy.Snapshot, credentials, attribute string, b []byte, from int) []byte {
 	value, keep := b[from:], 0
-	if !n.Hidden(attribute) {
+	if !n.Hidden(attribute) && !credential.Named(credentials, attribute) {
 		if len(value) <= MaxValue && utf8.Valid(value) {
 			return b
 		}
-		keep = validPrefix(value, MaxValue-1-2*hashBytes)
+		keep = validPrefix(value, MaxValue-hashLength)
 	}
 	return s.AppendValueHash(b, from, keep)
 }
 
+// AppendInlineKey appends the label of the key of a limit that a request brought along. A long key may be a credential, so
+// it is shortened to its beginning and its hash.
+func (n *Namer) AppendInlineKey(s *policy.Snapshot, b []byte, key string) []byte {
+	from := len(b)
+	b = append(b, key...)
+	if n.Hidden(InlineKey) || !isLongKey(key) {
+		return n.Finish(s, "", InlineKey, b, from)
+	}
+	return s.AppendValueHash(b, from, validPrefix(b[from:], longKey-hashLength))
+}
+
+// isLongKey reports whether an inline key is long, and neither an IP address nor an email address.
+func isLongKey(key string) bool {
+	if len(key) < longKey {
+		return false
+	}
+	_, isIP := pattern.ParseAddr(key)
+	user, host, _ := strings.Cut(key, "@")
+	isEmail := len(user) <= maxEmailUser && strings.Contains(host, ".") && !strings.ContainsAny(key, ":/| ")
+	return !isIP && !isEmail
+}
+
 // Hashed reports whether a label has the form of a hash, or of a value that was cut. The value is not known then.
 func Hashed(label string) bool {
-	at := len(label) - 1 - 2*hashBytes
-	cut := len(label) > MaxValue-utf8.UTFMax && len(label) <= MaxValue
-	return (at == 0 || cut) && label[at] == '#' && strings.Trim(label[at+1:], "0123456789abcdef") == ""
+	at := len(label) - hashLength
+	cutTo := func(most int) bool { return len(label) > most-utf8.UTFMax && len(label) <= most }
+	return (at == 0 || cutTo(MaxValue) || cutTo(longKey)) && label[at] == '#' && strings.Trim(label[at+1:], "0123456789abcdef") == ""
 }
 
 // validPrefix returns how many bytes at the start of b are valid UTF-8, up to most.
@@ -130,15 +146,14 @@ func validPrefix(b []byte, most int) (n int) {
 // A Set is names with the labels of their values, packed: each text follows its length in one byte.
 type Set []byte
 
-// Begin appends a name. The value is appended to the result, which [Namer.End] then closes.
+// Begin appends a name. The value is appended to the result, which [Set.End] then closes.
 func (t Set) Begin(name string) (open Set, from int) {
 	t = append(append(append(t, byte(len(name))), name...), 0)
 	return t, len(t)
 }
 
-// End closes the pair that [Set.Begin] has opened.
-func (n *Namer) End(s *policy.Snapshot, name string, open Set, from int) Set {
-	t := n.Finish(s, name, open, from)
+// End closes the pair that [Set.Begin] has opened, once its value is a label.
+func (t Set) End(from int) Set {
 	t[from-1] = byte(len(t) - from)
 	return t
 }

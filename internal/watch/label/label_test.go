@@ -67,7 +67,7 @@ func FuzzSet(f *testing.F) {
 		want := map[string]string{}
 		for _, pair := range [][2]string{{"user", user}, {"token", token}} {
 			open, from := set.Begin(pair[0])
-			set = n.End(s, pair[0], append(open, pair[1]...), from)
+			set = label.Set(n.Finish(s, "", pair[0], append(open, pair[1]...), from)).End(from)
 			text := n.Value(s, pair[0], pair[1])
 			if want[pair[0]] = text; len(text) > label.MaxValue || !utf8.ValidString(text) || !set.Has(pair[0], text) {
 				t.Errorf("the label of %q is %q, in the set %q", pair, text, set)

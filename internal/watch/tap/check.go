@@ -1,17 +1,15 @@
 package tap
 
 import (
+	"github.com/weir-io/weir/internal/attribute/credential"
 	"github.com/weir-io/weir/internal/attribute/httpattr"
 	"github.com/weir-io/weir/internal/limiter"
 	"github.com/weir-io/weir/internal/policy"
 	"github.com/weir-io/weir/internal/watch/label"
 )
 
-// The names in the key of a limit that a request brought along.
-const (
-	inlineName = "name"
-	inlineKey  = "key"
-)
+// inlineName is the name that the name of a limit which a request brought along has in its key.
+const inlineName = "name"
 
 // A Check is one request and its verdict. The labels that it returns are valid until the next call of one of
 // its methods. If the verdict is an error, the request may be invalid, and has no labels.
@@ -43,7 +41,7 @@ func (c *Check) Value(attribute string) []byte {
 	if raw == "" {
 		return nil
 	}
-	c.text = c.names.Finish(c.view.Policies, attribute, append(c.text[:0], raw...), 0)
+	c.text = c.finish(attribute, append(c.text[:0], raw...), 0)
 	return c.text
 }
 
@@ -63,7 +61,8 @@ func (c *Check) Key(s *limiter.LimitStatus) label.Set {
 	c.text = c.text[:0]
 	spec := s.Policy.Spec()
 	if spec == nil {
-		c.add(inlineKey, c.Request.Inline.Key)
+		open, from := c.text.Begin(label.InlineKey)
+		c.text = label.Set(c.names.AppendInlineKey(c.view.Policies, open, c.Request.Inline.Key)).End(from)
 		c.add(inlineName, c.Request.Inline.Name)
 		return c.text
 	}
@@ -73,14 +72,19 @@ func (c *Check) Key(s *limiter.LimitStatus) label.Set {
 			c.read().SelectReading(s.Policy, s.Hash)
 		}
 		open, from := c.text.Begin(part.Attribute)
-		c.text = c.names.End(c.view.Policies, part.Attribute, c.read().AppendPart(open, part), from)
+		c.text = c.finish(part.Attribute, c.read().AppendPart(open, part), from).End(from)
 	}
 	return c.text
 }
 
 func (c *Check) add(name, raw string) {
 	open, from := c.text.Begin(name)
-	c.text = c.names.End(c.view.Policies, name, append(open, raw...), from)
+	c.text = c.finish(name, append(open, raw...), from).End(from)
+}
+
+// finish replaces the value b[from:] of one of the request's attributes by its label.
+func (c *Check) finish(attribute string, b []byte, from int) label.Set {
+	return c.names.Finish(c.view.Policies, c.Raw(credential.Attribute), attribute, b, from)
 }
 
 func (c *Check) read() *policy.Reader {

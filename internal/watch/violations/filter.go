@@ -76,7 +76,9 @@ func (t *Tracker) filter(ctx context.Context, domain, policy, attribute, custome
 	}
 	for _, r := range found {
 		in := clients.In(r.Domain)
-		f.Labels = append(f.Labels, pair{in.Attribute, in.ShowID(r.ID), r.Domain})
+		for _, id := range in.IDForms(r.ID) {
+			f.Labels = append(f.Labels, pair{in.Attribute, id, r.Domain})
+		}
 	}
 	return f, nil
 }
@@ -92,7 +94,9 @@ func (t *Tracker) keeps(name string) bool {
 // appendLabels appends the labels that a value may stand for: its own, itself, and that of an address as weir spells it.
 func (t *Tracker) appendLabels(labels []pair, name, value string) []pair {
 	policies := t.cfg.Policies()
-	labels = append(labels, pair{Name: name, Label: t.cfg.Namer.Value(policies, name, value)})
+	for _, form := range t.cfg.Namer.Forms(policies, name, value) {
+		labels = append(labels, pair{Name: name, Label: form})
+	}
 	if strings.HasPrefix(value, "#") && len(value) <= label.MaxValue {
 		labels = append(labels, pair{Name: name, Label: value})
 	}
