@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/hex"
@@ -112,6 +113,7 @@ func (s *leakSearch) request(method, url, body string, fields ...string) (status
 	for field := range slices.Chunk(fields, 2) {
 		r.Header.Set(field[0], field[1])
 	}
+	r.Host = cmp.Or(r.Header.Get("Host"), r.Host)
 	resp, err := (&http.Transport{DisableKeepAlives: true, DialContext: netstack.Dialer()}).RoundTrip(r)
 	if err != nil {
 		s.t.Fatal(err)
@@ -201,7 +203,8 @@ func (s *leakSearch) readPages() {
 // collect reads all that is served, stops the proxy and the node, and reads all that they have written.
 func (s *leakSearch) collect() {
 	for _, path := range strings.Fields(`/v1/keys/top?limit=100 /v1/violations /v1/usage?by=client /v1/ledger?domain=shop /v1/ledger?domain=paid
-		/v1/billing?domain=shop&period=current /v1/stats /v1/history /v1/audit /v1/alerts /v1/incidents /v1/cost /metrics`) {
+		/v1/billing?domain=shop&period=current /v1/clients/paid /v1/lists/paid /v1/lists/paid/banned
+		/v1/stats /v1/history /v1/audit /v1/alerts /v1/incidents /v1/cost /metrics`) {
 		status, text := s.request("GET", s.node.http+path, "")
 		if s.found[path] = text; status != http.StatusOK {
 			s.t.Errorf("GET %s: %d %s", path, status, text)
@@ -209,7 +212,10 @@ func (s *leakSearch) collect() {
 	}
 	_, s.found["the proxy's metrics"] = s.request("GET", leakStatus+"/metrics", "")
 	s.readPages()
-	for _, command := range []string{"keys top --limit 100", "violations", "usage --domain shop --period all", "billing --domain shop --period current"} {
+	for _, command := range []string{
+		"keys top --limit 100", "violations", "usage --domain shop --period all", "billing --domain shop --period current",
+		"clients list", "clients list -o json", "lists list -o json", "lists get paid banned",
+	} {
 		s.found["weir "+command] = s.run(strings.Fields(command)...)
 	}
 	s.run("snapshot", "save", "--to", "file:"+s.path("backup"))
@@ -247,7 +253,7 @@ func leakOf(text, mark string) string {
 func TestNothingHoldsACredential(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		s := startLeakSearch(t)
-		s.run("policy", "apply", "-f", file(t, "paid.yaml", paidByKey))
+		s.run("policy", "apply", "-f", file(t, "paid.yaml", paidByKey), "--yes")
 		s.found["the changes of records"] = s.run("clients", "set", "paid", "sk_client_"+recordMark, "--label", "name=Globex") +
 			s.run("lists", "put", "paid", "banned", "sk_blocked_"+recordMark, "--of", "api_key", "--action", "block")
 		s.run("clients", "set", "shop", "sk-of-acme", "--label", "account=Acme")
@@ -266,6 +272,9 @@ func TestNothingHoldsACredential(t *testing.T) {
 			if got := s.run(strings.Fields(command)...); !regexp.MustCompile(`#[0-9a-f]{12}`).MatchString(got) {
 				t.Errorf("weir %s finds no hash:\n%s", command, got)
 			}
+		}
+		if bill := s.run("billing", "--domain", "shop", "--period", "current", "--labels", "account"); !strings.Contains(bill, "Acme") {
+			t.Errorf("the bill lacks the label of a client whose id is a credential:\n%s", bill)
 		}
 		s.run("keys", "forget", "client="+marked("decide"))
 		if got := s.run("violations", "--attribute", "client:"+marked("decide")); strings.Contains(got, "#") {
@@ -295,9 +304,6 @@ func TestNothingHoldsACredential(t *testing.T) {
 			if !strings.Contains(violations, readable) {
 				t.Errorf("no violation shows %s", readable)
 			}
-		}
-		if bill := s.found["weir billing --domain shop --period current"]; !strings.Contains(bill, "Acme") {
-			t.Errorf("the bill lacks the label of a client whose id is a credential:\n%s", bill)
 		}
 	})
 }

@@ -18,7 +18,6 @@ import (
 	"github.com/weir-io/weir/internal/policy/patch"
 	"github.com/weir-io/weir/internal/policy/pattern"
 	"github.com/weir-io/weir/internal/policy/records"
-	"github.com/weir-io/weir/internal/security/access"
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/internal/watch/directory"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -56,37 +55,14 @@ func (a *Admin) secretIDNotes(before *records.Table, changed []records.Position)
 	return notes
 }
 
-// shownID returns the id of a client as the caller may see it. Only one that may change the record sees a secret.
-func (a *Admin) shownID(ctx context.Context, c *records.Client) string {
-	if all := a.customers(nil, c.Domain); all.Secret(all.Attribute) && !mayChange(ctx, c.Domain) {
-		return all.ShowID(c.ID)
-	}
-	return c.ID
-}
-
-// shownList is shownID for the values of a list, which it replaces. l may be nil.
-func (a *Admin) shownList(ctx context.Context, l *records.List) *records.List {
-	if l == nil || mayChange(ctx, l.Domain) {
-		return l
-	}
-	if all := a.customers(nil, l.Domain); all.Secret(l.Attribute) {
-		for i := range l.Entries {
-			l.Entries[i].Value = all.Show(l.Attribute, l.Entries[i].Value)
-		}
-		slices.SortFunc(l.Entries, func(a, b records.Entry) int { return strings.Compare(a.Value, b.Value) })
-	}
-	return l
-}
-
-func mayChange(ctx context.Context, domain string) bool {
-	caller := auth.CallerOf(ctx)
-	return caller == nil || access.PermitsIn(caller, weirv1.Admin_ChangeRecords_FullMethodName, domain)
-}
-
 // nameClient makes a change of a client name the record that the client has, whether that is stored under its id or under
 // the hash of that. It returns the name, which is empty for a change of a list. The change is normalized.
-func (a *Admin) nameClient(known *records.Table, change *weirv1.RecordChange) (at records.Position) {
+func (a *Admin) nameClient(known *records.Table, change *weirv1.RecordChange) (at records.Position, err error) {
 	stored := func(domain, id string) string {
+		if err == nil {
+			err = checkListedClient(a.customers(known, domain), id, change.GetRemoveClient() != nil)
+		}
+		id = records.Short(id)
 		if c := a.customers(known, domain).Known(id); c != nil {
 			id = c.ID
 		}
@@ -115,7 +91,7 @@ func (a *Admin) nameClient(known *records.Table, change *weirv1.RecordChange) (a
 			name.Name = stored(name.GetDomain(), name.GetName())
 		}
 	}
-	return at
+	return at, err
 }
 
 // followUp describes what a change has done to some clients since a table of records, and shows their buckets the new terms.

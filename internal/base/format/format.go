@@ -74,6 +74,9 @@ const WindowLogs = 13
 // StandardYAML is the first peer protocol whose nodes read wrapped values, tabs and tagged merge keys as YAML defines them.
 const StandardYAML = 13
 
+// ListedHashes is the first peer protocol whose nodes find the secret behind a hash that a listing of records has shown.
+const ListedHashes = 13
+
 // A NewerError is returned for data that a newer release wrote. The data must be left as it is.
 type NewerError struct {
 	Found, Known uint64 // the version of the data, and the newest that this release reads

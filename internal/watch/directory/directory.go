@@ -72,6 +72,8 @@ func (c *Clients) lookUp(id string, get func(domain, id string) *records.Client)
 	switch {
 	case record != nil || id == "":
 		return record
+	case records.IsListed(id) && c.Listed(records.Short(id)) == id:
+		return c.lookUp(records.Short(id), get)
 	case label.Hashed(id):
 		return get(c.Domain, c.byLabel()[id])
 	case c.Table.HasHashedClients():
@@ -114,6 +116,15 @@ func (c *Clients) byLabel() map[string]string {
 
 // Secret reports whether the values of an attribute are shown as hashes.
 func (c *Clients) Secret(attribute string) bool { return c.directory.names.Hidden(attribute) }
+
+// Credential reports whether the name of an attribute says that its values are credentials.
+func (c *Clients) Credential(attribute string) bool { return c.directory.names.Credential(attribute) }
+
+// Listed returns a hash as listings of records show it. See [records.CutListed].
+func (c *Clients) Listed(hash string) string {
+	keyName := c.policies.AppendValueHash([]byte("key name\x00"), 0, 0)[len("#"):]
+	return hash + "-" + string(keyName[:records.KeyNameLength])
+}
 
 // Show returns the label of an attribute's value.
 func (c *Clients) Show(attribute, value string) string {

@@ -74,6 +74,9 @@ func (n *Namer) NoText() bool { return n.noText }
 // Hidden reports whether the values of an attribute are hashed in every check.
 func (n *Namer) Hidden(attribute string) bool { return n.noText || n.secrets.Match(attribute) }
 
+// Credential reports whether the name of an attribute says that its values are credentials.
+func (n *Namer) Credential(attribute string) bool { return n.secrets.Match(attribute) }
+
 // Value returns the label of an attribute's value, unless a check names that attribute as a credential.
 func (n *Namer) Value(s *policy.Snapshot, attribute, value string) string {
 	return string(n.Finish(s, "", attribute, []byte(value), 0))

@@ -33,7 +33,8 @@ func (r *Records) Table(s *console.Streams) (*records.Table, error) {
 			}
 		}
 	}
-	return edit.Table(), nil
+	table := edit.Table()
+	return table, table.CheckUnlisted()
 }
 
 // WarnOfUnused warns if the files of clients or of lists have no record that the domain sees.

@@ -278,6 +278,7 @@ func (c *listRemoveCmd) Run(ctx context.Context, s *console.Streams) error {
 type listGetCmd struct {
 	nodes.Flags
 	recordName
+	secretFlags
 }
 
 // Help is shown by --help.
@@ -293,17 +294,23 @@ func (c *listGetCmd) Run(ctx context.Context, s *console.Streams) error {
 	if err != nil {
 		return err
 	}
-	list, err := getList(ctx, &c.Flags, domain, name)
-	if err != nil {
-		return err
-	}
-	return s.PrintJSON(list)
+	in := &weirv1.GetRecordsRequest{Domain: domain, Name: name, HideSecrets: !c.WithSecrets}
+	return eachList(ctx, &c.Flags, in, func(list *records.List) error {
+		noteHashes(s, hasListed(list))
+		return s.PrintJSON(list)
+	})
+}
+
+// hasListed reports whether a list has hashes in place of its values.
+func hasListed(list *records.List) bool {
+	return len(list.Entries) > 0 && records.IsListed(list.Entries[0].Value)
 }
 
 type listListCmd struct {
 	nodes.Flags
 	Domain   string `arg:"" optional:"" help:"Only this domain; default: all domains."`
 	InDomain string `name:"domain" placeholder:"NAME" help:"The domain, as an alternative to the argument."`
+	secretFlags
 }
 
 // Help is shown by --help.
@@ -318,9 +325,11 @@ Example:
 // Run lists the lists.
 func (c *listListCmd) Run(ctx context.Context, s *console.Streams) error {
 	table := console.Table{Head: []string{"DOMAIN", "NAME", "ATTRIBUTE", "ACTION", "ENTRIES", "VERSION"}}
-	in := &weirv1.GetRecordsRequest{Domain: cmp.Or(c.InDomain, c.Domain)}
+	in := &weirv1.GetRecordsRequest{Domain: cmp.Or(c.InDomain, c.Domain), HideSecrets: s.JSON && !c.WithSecrets}
+	hashed := false
 	err := eachList(ctx, &c.Flags, in, func(list *records.List) error {
 		if s.JSON {
+			hashed = hashed || hasListed(list)
 			raw, err := json.Marshal(list)
 			if err == nil {
 				s.PrintText(string(raw) + "\n")
@@ -333,5 +342,6 @@ func (c *listListCmd) Run(ctx context.Context, s *console.Streams) error {
 	if err == nil && !s.JSON {
 		table.Print(s.Out, "")
 	}
+	noteHashes(s, hashed)
 	return err
 }

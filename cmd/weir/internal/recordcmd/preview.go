@@ -59,16 +59,20 @@ func (c *clientApplyCmd) presentRecords(ctx context.Context, given map[records.P
 	for at := range given {
 		domains[at.Domain] = true
 	}
+	forms := slices.Compact([]bool{false, namesListed(given)})
 	for domain := range domains {
-		err := eachRecord(ctx, &c.Flags, nodes.Service.GetClients, &weirv1.GetRecordsRequest{Domain: domain}, func(raw []byte) error {
-			record, err := records.ParseClient(raw)
-			if err == nil && given[records.Position{Domain: domain, Name: record.ID}] {
-				present[records.Position{Domain: domain, Name: record.ID}] = record
+		for _, hidden := range forms {
+			in := &weirv1.GetRecordsRequest{Domain: domain, HideSecrets: hidden}
+			err := eachRecord(ctx, &c.Flags, nodes.Service.GetClients, in, func(raw []byte) error {
+				record, err := records.ParseClient(raw)
+				if err == nil && given[records.Position{Domain: domain, Name: record.ID}] {
+					present[records.Position{Domain: domain, Name: record.ID}] = record
+				}
+				return err
+			})
+			if err != nil {
+				return nil, fmt.Errorf("read the present records: %w", err)
 			}
-			return err
-		})
-		if err != nil {
-			return nil, fmt.Errorf("read the present records: %w", err)
 		}
 	}
 	return present, nil
