@@ -26,6 +26,13 @@ func (n *Node) Protocol() uint32 {
 	return n.greetedProtocolLocked(spoken.Newest)
 }
 
+// GreetedProtocol is [Node.Protocol] without the members whose release is unknown. No call has reached those from this node.
+func (n *Node) GreetedProtocol() uint32 {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.greetedProtocolLocked(n.cfg.Identity.Speaks().Newest)
+}
+
 // greetedProtocolLocked returns the newest version, up to common, that all peers speak which have greeted this node.
 func (n *Node) greetedProtocolLocked(common uint32) uint32 {
 	for _, p := range n.peers {

@@ -1,6 +1,8 @@
 package ledger
 
 import (
+	"cmp"
+
 	"github.com/weir-io/weir/bucket/internal/record"
 	"github.com/weir-io/weir/bucket/internal/rules"
 	"github.com/weir-io/weir/internal/billing/rowname"
@@ -78,6 +80,8 @@ func (b *Books) Name(now int64, k *Booking, text string) {
 		return
 	}
 	name := record.NameOf(b.table, a)
+	first := record.NameOf(b.table, record.Account{Bucket: a.Bucket})
+	text = rowname.KeepForms(cmp.Or(name.Text(), first.Text()), text, record.MaxName)
 	if room := name.Write(text, k.Rule, k.Day, now); !room {
 		return
 	}

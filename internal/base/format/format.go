@@ -74,6 +74,9 @@ const WindowLogs = 13
 // StandardYAML is the first peer protocol whose nodes read wrapped values, tabs and tagged merge keys as YAML defines them.
 const StandardYAML = 13
 
+// KeptForms is the first peer protocol whose nodes keep a key in the ledger readable or hashed, as it was first named.
+const KeptForms = 13
+
 // ListedHashes is the first peer protocol whose nodes find the secret behind a hash that a listing of records has shown.
 const ListedHashes = 13
 

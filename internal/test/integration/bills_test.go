@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/weir-io/weir/internal/api/apitest"
 	"github.com/weir-io/weir/internal/test/bubble"
@@ -564,4 +565,31 @@ func testAnOldRowKeepsEveryKeyOfItsAccount(t *testing.T) {
 		s.skipTo(day)
 		s.exports("account=stripe", "cus_1,plan,budget,2031-01-01,2031-01-31,20,hits,0,0,,#,2031-02-01T00:05:00Z,0,")
 	}
+}
+
+// A bucket is named again on each day, by a check that may or may not say that its key is a credential.
+func TestClosedRowsKeepTheirIDsWhenChecksNameCredentials(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		s := newSeller(t, "2027-01-20")
+		s.cluster.Apply(s.cluster.Nodes[0], "domain: shop\npolicies: [{name: p, key: [client], meter: true, limits: [{rate: 9/month}]}]")
+		check := func(attributes ...string) {
+			if _, err := s.cluster.Nodes[0].Limiter.Check(t.Context(), apitest.Request("shop", attributes...)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		january := func() string { return s.visit("/v1/billing?domain=shop&format=csv&period=closed", "", http.StatusOK) }
+		check("client", "sk-earlier")
+		check("client", "sk-later", "weir.secret", "client")
+		s.skipTo("2027-02-02")
+		time.Sleep(10 * time.Minute)
+		want := january()
+		if len(regexp.MustCompile(`,[0-9a-f]{24},`).FindAllString(want, -1)) != 2 || strings.Contains(want, "sk-later") {
+			t.Fatalf("got %s, want two closed rows, and a hash for sk-later", want)
+		}
+		check("client", "sk-earlier", "weir.secret", "client")
+		check("client", "sk-later")
+		if got := january(); got != want {
+			t.Errorf("the next checks have changed the bill from\n%s\nto\n%s", want, got)
+		}
+	})
 }

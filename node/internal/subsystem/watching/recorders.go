@@ -68,6 +68,14 @@ func withDefaults(names label.Config) label.Config {
 	return names.WithDefaultSecrets()
 }
 
+// earlierNamer returns the namer of release v0.10.0, in which watch_secrets replaces the default words.
+func earlierNamer(names label.Config) *label.Namer {
+	if len(names.Secrets) == 0 {
+		names = names.WithDefaultSecrets()
+	}
+	return label.New(names)
+}
+
 // partConfig returns the configuration of a part that has a share of the memory.
 func (w *Watching) partConfig(share int64) watch.Config {
 	return watch.Config{
