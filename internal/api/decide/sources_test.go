@@ -75,7 +75,7 @@ func TestBadQueriesFailWhateverTheRequest(t *testing.T) {
 	_, h := server(t, nil)
 	var many strings.Builder
 	for i := range 29 {
-		fmt.Fprintf(&many, "&header.a%02d=X-Api-Key", i)
+		fmt.Fprintf(&many, "&header.a%02d=X-User", i)
 	}
 	for query, field := range map[string]string{
 		"domain=a/b":                              "domain",

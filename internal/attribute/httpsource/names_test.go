@@ -27,7 +27,7 @@ func TestAliasesOfAField(t *testing.T) {
 		{[]string{"X-Api-Key", "1", "X_Api_Key", "1", "X_Api_Key", "2"}, "the field x-api-key" + hint},
 		{[]string{"Team-Id", "1"}, "the field team_id" + hint},
 		{[]string{"X-User", "1", "X_User", "2"}, "the field X_User differs from another source of user"},
-		{[]string{"X-Api-Key", "1", "X_Api_Key", "1"}, " key=1"},
+		{[]string{"X-Api-Key", "1", "X_Api_Key", "1"}, " key=1 weir.secret=key"},
 		{[]string{"TEAM_ID", "1"}, " team=1"},
 		{[]string{"X_User", "1"}, " user=1"}, // both names are sources
 		{[]string{"XApiKey", "1", "X1Api1Key", "1", "X_Api_Keys", "1", "X_Api_Kex", "1", "X_Path", "/a"}, ""},
@@ -87,7 +87,7 @@ func TestAParameterOrCookieWithItsOwnSourceIsNoAlias(t *testing.T) {
 	for _, c := range []struct{ query, cookie, want string }{
 		{query: "user.id=1&user_id=2", want: "a=1 b=2"},
 		{query: "user_id=2", want: "b=2"},
-		{cookie: "s.id=1; s_id=2", want: "c=1 d=2"},
+		{cookie: "s.id=1; s_id=2", want: "c=1 d=2 weir.secret=c,d"},
 		{query: "s.id=1", want: "e=1"}, // only a cookie of that name is a source
 	} {
 		r := httptest.NewRequest(http.MethodGet, "/?"+c.query, nil)
