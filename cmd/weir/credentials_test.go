@@ -202,7 +202,7 @@ func (s *leakSearch) readPages() {
 
 // collect reads all that is served, stops the proxy and the node, and reads all that they have written.
 func (s *leakSearch) collect() {
-	for _, path := range strings.Fields(`/v1/keys/top?limit=100 /v1/violations /v1/usage?by=client /v1/ledger?domain=shop /v1/ledger?domain=paid
+	for path := range strings.FieldsSeq(`/v1/keys/top?limit=100 /v1/violations /v1/usage?by=client /v1/ledger?domain=shop /v1/ledger?domain=paid
 		/v1/billing?domain=shop&period=current /v1/clients/paid /v1/lists/paid /v1/lists/paid/banned
 		/v1/stats /v1/history /v1/audit /v1/alerts /v1/incidents /v1/cost /metrics`) {
 		status, text := s.request("GET", s.node.http+path, "")
