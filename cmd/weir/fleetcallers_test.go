@@ -177,7 +177,7 @@ func (c *plannedCaller) check(ctx context.Context, node weirv1.LimiterClient, at
 
 // releasePermit gives a permit back. Like weir's clients, it asks a second node if the first one does not respond.
 func releasePermit(ctx context.Context, permit []byte, pick func() weirv1.LimiterClient) {
-	for attempt := 0; attempt < 2; attempt++ {
+	for range 2 {
 		node := pick()
 		if node == nil {
 			return
