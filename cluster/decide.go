@@ -31,10 +31,14 @@ func (n *Node) Decide(ctx context.Context, b *charge.Batch) {
 		defer n.voidDenials(b.Charges)
 	}
 	b.Scratch = slices.Grow(b.Scratch[:0], len(b.Items))
-	rest := n.stores.TakeOwn(&v.View, tenure != 0, n.clock.Now(), b, b.Scratch)
+	now := n.clock.Now()
+	rest := n.stores.TakeOwn(&v.View, tenure != 0, now, b, b.Scratch)
 	withheld := 0
 	if len(rest) < len(b.Items) {
 		rest, withheld = route.ConfirmOwn(tenure, n.control.Tenure(), b, rest)
+		if len(v.Table.Members) > 1 {
+			n.exhausted.recordOwn(now, b, rest)
+		}
 	}
 	if len(rest) == 0 {
 		return

@@ -27,7 +27,8 @@ type exhausted struct {
 type exhaustedSet [exhaustedWays]exhaustedSlot
 
 type exhaustedSlot struct {
-	tag   atomic.Uint64 // is half of the bucket's name, so that a search for another bucket reads only the set
+	// tag is half of the bucket's name, so that a search for another bucket reads only the set.
+	tag   atomic.Uint64
 	entry atomic.Pointer[exhaustion]
 }
 
@@ -154,15 +155,31 @@ func denyRestricted(now int64, o *overlay.Overlay, b *charge.Batch, restricted [
 // that they have ended.
 func (e *exhausted) record(now int64, b *charge.Batch, places []int32) {
 	for _, i := range places {
-		it := &b.Items[i]
-		for j := it.First; j < it.End && it.Err == nil; j++ {
-			c, s := &b.Charges[j], &b.Statuses[j]
-			if s.Degraded != 0 || !mayBeExhausted(c) {
-				continue
-			}
-			if s.Allowed || s.Remaining > 0 {
-				e.forget(b.Charges[j : j+1])
-			} else if _, known := e.find(c.Bucket()); deniesAllForLong(c, s) && !known.denies(now, c) {
+		e.recordItem(now, b, &b.Items[i])
+	}
+}
+
+// recordOwn is record for the items that this node has denied as their owner, which it may not stay. others are the places
+// of the items that it has not decided, in rising order.
+func (e *exhausted) recordOwn(now int64, b *charge.Batch, others []int32) {
+	for i := range b.Items {
+		if len(others) > 0 && int(others[0]) == i {
+			others = others[1:]
+		} else if !b.Items[i].Allowed {
+			e.recordItem(now, b, &b.Items[i])
+		}
+	}
+}
+
+func (e *exhausted) recordItem(now int64, b *charge.Batch, it *charge.Item) {
+	for j := it.First; j < it.End && it.Err == nil; j++ {
+		c, s := &b.Charges[j], &b.Statuses[j]
+		switch {
+		case s.Degraded != 0 || !mayBeExhausted(c):
+		case s.Allowed || s.Remaining > 0:
+			e.forgetBucket(c.Bucket())
+		case deniesAllForLong(c, s):
+			if _, known := e.find(c.Bucket()); !known.denies(now, c) {
 				e.add(&exhaustion{bucket: c.Bucket(), limit: c.Rule.Limit, version: c.Rule.Version, until: now + int64(s.RetryAfter)})
 			}
 		}

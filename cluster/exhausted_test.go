@@ -85,3 +85,13 @@ func testAResetAtAnotherNodeEndsExhaustion(t *testing.T) {
 			b.Items[0].Allowed, b.Items[1].Allowed)
 	}
 }
+
+func TestAnOwnerRemembersItsOwnLongDenials(t *testing.T) {
+	var e exhausted
+	rule, denied := openQuota(10), bucket.Status{RetryAfter: time.Hour}
+	e.recordOwn(0, batchOfKey(1, rule, denied), nil)
+	e.recordOwn(0, batchOfKey(2, rule, denied), []int32{0}) // its status is that of an earlier batch
+	if own, other := isRestricted(&e, 0, 1, rule), isRestricted(&e, 0, 2, rule); !own || other {
+		t.Errorf("restricted: the decided key %v, the other %v; want true and false", own, other)
+	}
+}

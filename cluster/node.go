@@ -98,7 +98,8 @@ type Node struct {
 	estimates estimates
 	exhausted exhausted
 	releases  pendingReleases
-	resets    chan bucket.Hash // has the buckets that announceResets is to tell the members of
+	// resets has the buckets of which announceResets is to tell the members.
+	resets chan bucket.Hash
 
 	// sendsMerge is set once this node has begun to tell the members that they have lost a merge.
 	sendsMerge atomic.Bool

@@ -217,8 +217,10 @@ func summary(all []runResult) string {
 		least, sum.Worst, sum.WorstStrict = min(least, v.Worst), max(sum.Worst, v.Worst), max(sum.WorstStrict, v.WorstStrict)
 		sum.WorstOpen = max(sum.WorstOpen, v.WorstOpen)
 	}
-	return fmt.Sprintf("%d runs, %d checks, %.2f %% degraded; %d keys used up, %.2f %% over; the worst key of a run got %d to %d %% of its limit, a strict one at most %d %%, an open one %d %%",
-		len(all), sum.Answered, 100*float64(sum.Degraded)/float64(max(sum.Answered, 1)), sum.Full, 100*float64(sum.Over)/float64(max(sum.Full, 1)*tightLimit), least, sum.Worst, sum.WorstStrict, sum.WorstOpen)
+	return fmt.Sprintf("%d runs, %d checks, %.2f %% degraded; %d keys used up, %.2f %% over; "+
+		"the worst key of a run got %d to %d %% of its limit, a strict one at most %d %%, an open one %d %%",
+		len(all), sum.Answered, 100*float64(sum.Degraded)/float64(max(sum.Answered, 1)), sum.Full, 100*float64(sum.Over)/float64(max(sum.Full, 1)*tightLimit),
+		least, sum.Worst, sum.WorstStrict, sum.WorstOpen)
 }
 
 // enough is how many seeds of each kind come to every point.

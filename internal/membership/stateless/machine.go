@@ -230,14 +230,14 @@ func (m *Machine) stepMember(elapsed time.Duration, v View) Effects {
 	if v.HasLeader || v.HearsLeader {
 		m.leaderless, m.seesFresh = 0, false
 	}
-	patience := leaderlessTime
+	timeout := leaderlessTime
 	if !m.served || m.seesFresh {
-		patience = stalledTime
+		timeout = stalledTime
 	}
-	if m.leaderless <= patience-searchTime { // later, the survivor with the lowest id may have left
+	if m.leaderless <= timeout-searchTime { // later, the survivor with the lowest id may have left
 		m.isFounder = v.HasLowestID
 	}
-	if m.leaderless >= patience {
+	if m.leaderless >= timeout {
 		founds := m.served && m.isFounder && !m.seesLeader
 		return Effects{Restart: &Restart{Reason: NoLeader, Cluster: m.status.Cluster, Founds: founds}}
 	}

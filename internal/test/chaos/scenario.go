@@ -140,7 +140,10 @@ var scenarios = []Scenario{
 		Steps: []Step{
 			{Do: Kill, To: Voters}, {Wait: 5 * second, Do: NoWrite}, {Wait: 295 * second, Short: 25 * second, Do: Begin, To: Voters}, {Do: Write}, {Do: Settle},
 		},
-		Bounds: Bounds{BalancedFirst: 1, BalancedDuring: 0.6, OpenDuring: 1, StrictFirst: 1, StrictLater: 1, OnRights: 1, Uncounted: 0, WriteFailed: 2, Written: 30},
+		Bounds: Bounds{
+			BalancedFirst: 1, BalancedDuring: 0.6, OpenDuring: 1, StrictFirst: 1, StrictLater: 1, OnRights: 1, Uncounted: 0,
+			WriteFailed: 2, Written: 30,
+		},
 	},
 	{
 		Number: 19, Title: "raft.db is damaged, on a node without a vote and on a voter", Clients: []Role{Leader, Voter2, Other2},

@@ -35,7 +35,7 @@ var (
 		Name: "busy", Weight: 3, Keys: 20,
 		Limit: oracle.Limit{Algorithm: oracle.FixedWindow, Count: 50, Period: time.Hour},
 	}
-	// These three are judged by the ceilings of their partition modes. Each of five members has a right of 2.
+	// These three must keep the ceilings of their partition modes. Each of five members has a right of 2.
 	ceilingLimit   = oracle.Limit{Algorithm: oracle.FixedWindow, Count: 10, Period: 5 * time.Second}
 	balancedStream = load.Stream{Name: "balanced", Weight: 20, Keys: 10, Limit: ceilingLimit}
 	strictStream   = load.Stream{Name: "strict", Weight: 20, Keys: 10, Limit: ceilingLimit}
