@@ -130,6 +130,7 @@ type LimitStatus struct {
 
 	tooLate  int64   // hits that the burst has room for, and that would wait longer than max_wait
 	borrowed bool    // it had no room, and was not charged
+	unpriced bool    // it is billed without its cost, so its row needs a mark
 	day      int32   // of its charge
 	issuer   *issuer // signs its permit; nil = the permit is unsigned
 }

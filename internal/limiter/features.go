@@ -7,7 +7,7 @@ import (
 )
 
 // features are the optional steps that the requests of a batch need. A batch of plain checks has none.
-type features uint8
+type features uint16
 
 const (
 	rollouts         features = 1 << iota // a request met a rollout
@@ -18,6 +18,7 @@ const (
 	namedCalls                            // a report or refund has an idempotency key, or a reservation is cancelled by its id
 	unnamedBuckets                        // the ledger may want the name of a bucket
 	decidedElsewhere                      // a request tells of others that its client has decided
+	unpricedHits                          // a request is billed without its cost
 )
 
 func (f features) has(some features) bool { return f&some != 0 }
@@ -45,6 +46,9 @@ func (b *Batch) composeWithFeatures(ctx, bounded context.Context, l *Limiter, sn
 	forwarded = b.compose()
 	if b.features.has(unnamedBuckets) && l.namer != nil {
 		b.sendNames(ctx, bounded, l, snapshot)
+	}
+	if b.features.has(unpricedHits) {
+		b.markUnpriced(ctx, l)
 	}
 	if b.features.has(permits) {
 		b.signPermits(snapshot)

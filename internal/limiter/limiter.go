@@ -2,7 +2,6 @@ package limiter
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"slices"
 	"sync/atomic"
@@ -331,10 +330,10 @@ func (b *Batch) charge(r *Request, extra *bucket.Extra, check checkID, peek, joi
 				b.features |= permits
 			}
 			b.features.add(queues, traits&bucket.TraitPaced != 0)
-			hits := asked
+			hits, unpriced := asked, false
 			if l := &w.Limits[j]; l.Cost != (document.Cost{}) {
 				var err error
-				if hits, err = r.cost(l); err != nil && !mayLackCost(err, peek, w.Shadow) {
+				if hits, unpriced, err = r.price(l, peek, w.Shadow); err != nil {
 					b.limits, b.decision.Charges = b.limits[:first], b.decision.Charges[:first]
 					return &Error{Code: InvalidArgument, Field: "attributes", Message: err.Error(), BadCost: true}
 				}
@@ -343,10 +342,11 @@ func (b *Batch) charge(r *Request, extra *bucket.Extra, check checkID, peek, joi
 			s, c := &b.limits[len(b.limits)-1], &b.decision.Charges[len(b.decision.Charges)-1]
 			s.Policy, s.Limit, s.Hash, s.Hits, s.Shadow = w.Policy, &w.Limits[j], w.Hash, hits, w.Shadow
 			c.Hash, c.Rule, c.Hits, c.Shadow, c.Intent = w.Hash, s.Limit.Rule, hits, w.Shadow, r.Intent
-			s.day, s.borrowed, s.tooLate = 0, false, 0
+			s.day, s.borrowed, s.tooLate, s.unpriced = 0, false, 0, unpriced
 			if traits&bucket.TraitMetered != 0 {
 				s.day = b.dayOf(r, s.Limit.Zone)
 				b.features.add(unnamedBuckets, r.Reserve)
+				b.features.add(unpricedHits, unpriced)
 			}
 			c.Day, c.Extra, c.Leave = s.day, extra, w.Leave
 			c.CheckID, c.CheckAge, c.CheckDigest = check.id, check.age, check.digest
@@ -370,11 +370,6 @@ func (b *Batch) charge(r *Request, extra *bucket.Extra, check checkID, peek, joi
 	*item = charge.Item{}
 	item.First, item.End, item.Peek, item.MayEstimate = int32(first), int32(len(b.limits)), peek, mayEstimate
 	return nil
-}
-
-// mayLackCost reports whether an error is only that of a required cost, in a charge that enforces nothing.
-func mayLackCost(err error, peek, shadow bool) bool {
-	return (peek || shadow) && errors.Is(err, policy.ErrNoCost)
 }
 
 // extended returns s with one element more, which holds whatever was there before.

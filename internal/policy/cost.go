@@ -20,6 +20,37 @@ func (l *CompiledLimit) lacks(attribute string) error {
 	return fmt.Errorf("%s: %w, and limit %q requires it: send it, with 0 if it costs nothing", attribute, ErrNoCost, l.Name)
 }
 
+// Unpriced reports whether the limit bills by attributes of which a request has none, and its policy does not allow that.
+func (l *CompiledLimit) Unpriced(attributes []Attribute) bool {
+	if l.Zone == nil || l.Cost.Attribute == "" || l.Cost.Optional {
+		return false
+	}
+	for i := range attributes {
+		if l.counts(attributes[i].Key) {
+			return false
+		}
+	}
+	return true
+}
+
+// counts reports whether an attribute is a part of the limit's cost.
+func (l *CompiledLimit) counts(attribute string) bool {
+	if l.Cost.Weights == nil {
+		return attribute == l.Cost.Attribute
+	}
+	return slices.ContainsFunc(*l.Cost.Weights, func(w document.Weight) bool { return w.Attribute == attribute })
+}
+
+// UnpricedError returns the error for a check of which [CompiledLimit.Unpriced] is true. It wraps [ErrNoCost].
+func (l *CompiledLimit) UnpricedError() error {
+	attribute := l.Cost.Attribute
+	if l.Cost.Weights != nil {
+		attribute = (*l.Cost.Weights)[0].Attribute
+	}
+	return fmt.Errorf("%s: %w, and limit %q bills by it: send it, with 0 if it costs nothing, or give the cost required: false",
+		attribute, ErrNoCost, l.Name)
+}
+
 // Amounts returns the values of the attributes of a cost with weights, and whether the request has one of them.
 func (l *CompiledLimit) Amounts(attributes []Attribute) (amounts [document.MaxWeights]document.Decimal, sent bool, err error) {
 	for i, w := range *l.Cost.Weights {

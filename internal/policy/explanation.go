@@ -180,6 +180,9 @@ func (e *Explanation) charge(w *Winner, sc *choiceScratch, hits int64) {
 	for i := range w.Limits {
 		l := &w.Limits[i]
 		cost, err := l.Hits(max(hits, 1), sc.attributes)
+		if err == nil && hits <= 1 && !w.Shadow && l.Unpriced(sc.attributes) {
+			err = l.UnpricedError()
+		}
 		if err != nil {
 			e.Problem = err.Error()
 		}

@@ -90,7 +90,7 @@ func whyNotBorrow(p *Policy, limit int, from *Policy) string {
 	switch shared := &from.Limits[at]; {
 	case own.Numbers.Block > 0 || shared.Numbers.Block > 0:
 		return "a block would start with the first request that has to borrow, or would stop all keys: remove block"
-	case own.Cost.String() != shared.Cost.String():
+	case own.Cost.normalised().String() != shared.Cost.normalised().String():
 		return "the limit and its cap count different things: give both the same cost"
 	case shared.Numbers.Burst < 2:
 		return "the cap lends only the upper half of its burst: give it a burst of 2 or more"

@@ -104,6 +104,7 @@ func (p *Policy) meaning() []string {
 	plain := *p
 	plain.Labels, plain.When, plain.Limits = nil, nil, slices.Clone(p.Limits)
 	for i := range plain.Limits {
+		plain.Limits[i].Cost = plain.Limits[i].Cost.normalised()
 		n := &plain.Limits[i].Numbers
 		plain.Limits[i].Rate = fmt.Sprintf("%d/%d/%d", n.Count, n.Period, n.Calendar)
 	}

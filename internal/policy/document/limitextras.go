@@ -20,19 +20,29 @@ type Cost struct {
 	Attribute string   // the value of this attribute, if the request has it; with Weights, the name of the unit
 	Weights   *Weights // the sum of several attributes; nil = none
 	Required  bool     // a request without one of the attributes is an error
+	Optional  bool     // a request without any of them costs its hits, even if the limit is metered
+}
+
+// normalised returns the cost without what only says whether a metered request may lack it. Its String is then the same
+// as in release v0.10.0, where weights always named required.
+func (c Cost) normalised() Cost {
+	c.Optional = c.Weights != nil && !c.Required
+	return c
 }
 
 // String returns a cost as documents write it; empty for the request's hits.
 func (c Cost) String() string {
+	required := ""
+	if c.Required || c.Optional {
+		required = fmt.Sprintf(", required: %t", c.Required)
+	}
 	switch {
 	case c.Fixed:
 		return strconv.FormatInt(c.Hits, 10)
 	case c.Weights != nil:
-		return fmt.Sprintf("{weights: %s, unit: %s, required: %t}", c.Weights, c.Attribute, c.Required)
-	case c.Required:
-		return "{attribute: " + c.Attribute + ", required: true}"
+		return fmt.Sprintf("{weights: %s, unit: %s%s}", c.Weights, c.Attribute, required)
 	case c.Attribute != "":
-		return "{attribute: " + c.Attribute + "}"
+		return "{attribute: " + c.Attribute + required + "}"
 	}
 	return ""
 }
@@ -53,12 +63,13 @@ func (r *reader) cost(f *strictyaml.Field) Cost {
 	}
 	fields := r.Known(f.Value, f.Path, "want an attribute", []string{"attribute", "weights", "unit", "required"}, nil)
 	required := r.boolean(fields["required"])
+	optional := !required && fields["required"] != nil && !strictyaml.Blank(fields["required"].Value)
 	if fields["weights"] != nil || fields["unit"] != nil {
 		if fields["weights"] == nil || fields["unit"] == nil || fields["attribute"] != nil {
 			r.Report(f.Key, f.Path, "weights and unit go together, and replace attribute: write {weights: {input: 2.5, output: 10}, unit: microusd}")
 			return Cost{}
 		}
-		return Cost{Attribute: r.NameOf(fields["unit"], ""), Weights: r.weights(fields["weights"]), Required: required}
+		return Cost{Attribute: r.NameOf(fields["unit"], ""), Weights: r.weights(fields["weights"]), Required: required, Optional: optional}
 	}
 	if fields["attribute"] == nil {
 		r.Report(f.Value, f.Path+".attribute", "missing: name the attribute whose value is the cost")
@@ -66,13 +77,13 @@ func (r *reader) cost(f *strictyaml.Field) Cost {
 	}
 	name := r.NameOf(fields["attribute"], "")
 	if reserved.OfAgent(name) { // a cost is always the request's own value
-		return Cost{Attribute: name, Required: required}
+		return Cost{Attribute: name, Required: required, Optional: optional}
 	}
 	if reserved.Name(name) {
 		r.Report(fields["attribute"].Value, fields["attribute"].Path, "a request cannot send %s: take an attribute that says what it costs", strictyaml.Clip(name))
 	}
 	r.adviseName(fields["attribute"].Value, fields["attribute"].Path, name)
-	return Cost{Attribute: name, Required: required}
+	return Cost{Attribute: name, Required: required, Optional: optional}
 }
 
 // block reads how long a refusal refuses the key.
