@@ -31,7 +31,7 @@ policies:
     match: {path: /budget}
     key: [user]
     meter: true
-    limits: [{algorithm: fixed_window, rate: 100/24h, anchor: first_hit, cost: {attribute: tokens}}]
+    limits: [{algorithm: fixed_window, rate: 100/24h, anchor: first_hit, cost: {attribute: tokens, required: false}}]
   - name: wallet
     match: {path: /wallet}
     key: [user]
