@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"slices"
 )
 
 const (
@@ -70,8 +71,10 @@ type Meter struct {
 	reported usage
 	// textEvents and textBytes measure the generated text since the last report of output.
 	textEvents, textBytes int64
-	// itemBytes measures the text of finished items, which most servers have sent before in deltas.
-	itemBytes int64
+	// wholeBytes measures the finished texts at each level. Most servers have sent them before in deltas.
+	wholeBytes [levels]int64
+	// outputBytes measures the output of the last whole response, whatever its members are.
+	outputBytes int64
 	// dataBytes measures the data of all events but those with a whole message or response, which may repeat the request.
 	dataBytes     int64
 	ended, failed bool
@@ -190,18 +193,23 @@ func (m *Meter) endEvent() {
 	if isRelayed && v.textBytes > 0 {
 		m.textEvents, m.textBytes = m.textEvents+1, m.textBytes+int64(v.textBytes)
 	}
-	if isRelayed && v.endsItem {
-		m.itemBytes += int64(v.itemBytes)
+	whole := v.finishedText()
+	if isRelayed {
+		for level := range responseLevel {
+			m.wholeBytes[level] += whole[level]
+		}
+		m.wholeBytes[responseLevel] = max(m.wholeBytes[responseLevel], whole[responseLevel]) // it repeats the earlier ones
+		m.outputBytes = max(m.outputBytes, int64(v.outputBytes))
 	}
 	if !v.hasWrapper {
 		m.dataBytes += v.size
 	}
-	m.hasText = m.hasText || v.textBytes > 0 || (v.endsItem && v.itemBytes > 0)
+	m.hasText = m.hasText || v.textBytes > 0 || whole != [levels]int64{}
 	m.textEnded = v.endsText || (m.textEnded && v.textBytes == 0)
 	if v.usage != nil {
 		_ = json.Unmarshal(v.usage, &m.reported) // a count that cannot be read stays as it was
 		if m.reported.tokens().Output > 0 {
-			m.textEvents, m.textBytes, m.itemBytes = 0, 0, 0
+			m.textEvents, m.textBytes, m.wholeBytes = 0, 0, [levels]int64{}
 		}
 	}
 	m.ended, m.failed = m.ended || v.isDone, m.failed || v.hasError
@@ -234,7 +242,7 @@ func (m *Meter) Used() (t Tokens, known bool) {
 	t = m.Reported()
 	hasUsage, most := t != (Tokens{}), cmp.Or(m.call.maxOutput, maxTokens)
 	switch {
-	case !hasUsage && m.failed && m.textEvents+m.itemBytes == 0:
+	case !hasUsage && m.failed && m.textEvents == 0 && m.wholeBytes == [levels]int64{}:
 		return Tokens{}, true
 	case !hasUsage && m.bodyBytes > 0:
 		t = m.call.Estimate
@@ -245,12 +253,12 @@ func (m *Meter) Used() (t Tokens, known bool) {
 	case t.Input+t.Cached == 0 && (!hasUsage || !m.Ended()):
 		t.Input = m.call.Estimate.Input
 	}
-	textBytes := max(m.textBytes, m.itemBytes)
+	textBytes := max(m.textBytes, slices.Max(m.wholeBytes[:responseLevel]))
 	if !hasUsage && !m.hasText && m.Ended() {
-		textBytes = m.dataBytes
+		textBytes = max(m.dataBytes, m.outputBytes)
 	}
 	// Some servers ignore the maximum, so it bounds only the guess from bytes. Each event has a token at least.
-	byBytes := min(t.Output+textBytes/bytesPerToken, most)
+	byBytes := min(max(t.Output+textBytes/bytesPerToken, m.wholeBytes[responseLevel]/bytesPerToken), most)
 	t.Output = min(max(t.Output+m.textEvents, byBytes), maxTokens)
 	goesOn := m.isStream && m.call.background && m.began && !m.ended && !m.failed
 	if goesOn && t.Output <= m.call.Estimate.Output {

@@ -87,6 +87,13 @@ func TestUsed(t *testing.T) {
 	images := func(size int) string {
 		return `{"choices":[{"delta":{"images":["` + strings.Repeat("a", size) + `"]}}]}`
 	}
+	long := strings.Repeat("a", 320)
+	response := func(kind, item string) string {
+		return `{"type":"response.` + kind + `","response":{"text":{"format":{"type":"text"}},"output":[` + item + `],"user":"` + long + `"}}`
+	}
+	message := `{"type":"message","content":[{"type":"output_text","text":"` + long + `"}]}`
+	completed, textDone := response("completed", message), `{"type":"response.output_text.done","text":"`+long+`"}`
+	partDone := `{"type":"response.content_part.done","part":{"text":"` + long + `"}}`
 	audio := `{"choices":[{"delta":{"audio":{"data":"` + strings.Repeat("A", 4000) + `"}}}]}`
 	for name, row := range map[string]struct {
 		events []string
@@ -120,6 +127,15 @@ func TestUsed(t *testing.T) {
 		"audio":                  {[]string{audio, audio}, true, Tokens{50, 0, 2}},
 		"a transcript":           {[]string{`{"choices":[{"delta":{"audio":{"transcript":"12345678"}}}]}`}, true, Tokens{50, 0, 2}},
 		"only whole items":       {[]string{item("added"), item("done"), item("done")}, true, Tokens{50, 0, 20}},
+		"only the last event":    {[]string{response("created", ""), completed}, true, Tokens{50, 0, 80}},
+		"a word, and then all":   {[]string{word, completed}, true, Tokens{50, 0, 80}},
+		"a last tool call":       {[]string{response("incomplete", `{"arguments":"`+long+`"}`)}, true, Tokens{50, 0, 80}},
+		"a last unknown member":  {[]string{response("completed", `{"code":"`+long+`"}`)}, true, Tokens{50, 0, 81}},
+		"only a whole text":      {[]string{word, textDone}, false, Tokens{50, 0, 80}},
+		"only a whole part":      {[]string{word, partDone}, false, Tokens{50, 0, 80}},
+		"text at every level":    {[]string{text(320), textDone, partDone, response("in_progress", message), completed}, true, Tokens{50, 0, 80}},
+		"a whole message":        {[]string{`{"type":"message_start","message":` + message + `}`, `{"type":"message_stop"}`}, true, Tokens{50, 0, 80}},
+		"a whole block":          {[]string{`{"type":"content_block_start","content_block":{"text":"` + long + `"}}`, text(40)}, false, Tokens{50, 0, 90}},
 		"an item after its text": {[]string{text(40), item("done")}, true, Tokens{50, 0, 10}},
 		"usage after an item":    {[]string{item("done"), output("6"), "[DONE]"}, true, Tokens{0, 0, 6}},
 		"an error after an item": {[]string{item("done"), failure}, true, Tokens{50, 0, 10}},

@@ -17,6 +17,9 @@ const (
 	textMember
 	audioMember
 	itemMember
+	partMember
+	blockMember
+	outputMember
 	errorMember
 	typeMember
 	finishMember
@@ -39,6 +42,12 @@ func memberOf(name []byte) member {
 		return audioMember
 	case "item":
 		return itemMember
+	case "part":
+		return partMember
+	case "content_block":
+		return blockMember
+	case "output":
+		return outputMember
 	case "error":
 		return errorMember
 	case "type":
@@ -63,6 +72,15 @@ func endsText(eventType []byte) bool {
 	return string(eventType) == "content_block_stop" || bytes.HasSuffix(eventType, []byte(".done"))
 }
 
+// A stream of responses may have its text in deltas, and again in one piece at each of these levels.
+const (
+	textLevel     = iota // in the event that ends a text
+	partLevel            // in /part
+	itemLevel            // in /item
+	responseLevel        // in /response/output
+	levels
+)
+
 // A scanner reads one JSON value of any size that arrives in pieces: a whole response, or the data of an event. It follows
 // the nesting, so that nothing that a model or a client has written can pass for usage. The zero scanner is ready.
 type scanner struct {
@@ -70,9 +88,11 @@ type scanner struct {
 	usage []byte
 	// textBytes is the length of the generated text in an event.
 	textBytes int
-	// itemBytes is the length of the text in /item. endsItem is set if that item is complete.
-	itemBytes int
-	endsItem  bool
+	// wholeBytes is the length of the text that an event has in one piece. endsItem is set if its /item is complete.
+	wholeBytes [levels]int
+	endsItem   bool
+	// outputBytes is the length of all strings in /response/output, and of their names.
+	outputBytes int
 	// hasChoice is set by an object in /choices, and hasError by one at /error or by the type error. isDone is set by a
 	// final event, such as [DONE].
 	hasChoice, hasError, isDone bool
@@ -86,8 +106,9 @@ type scanner struct {
 	depth int
 	// usageDepth is the depth inside the usage while that is being read, and otherwise 0.
 	usageDepth int
-	// top is the present member of the outermost object. next is the member whose value follows, at any depth.
-	top, next         member
+	// top is the present member of the outermost object, and second is that of the object in it. next is the member whose
+	// value follows, at any depth.
+	top, second, next member
 	inString, escaped bool
 	// start has the first bytes of the last string. length counts its bytes until start is full.
 	start  [48]byte
@@ -108,7 +129,10 @@ func (s *scanner) feed(p []byte) {
 		case ':':
 			s.next = memberOf(s.start[:min(s.length, len(s.start))])
 			if s.depth == 1 {
-				s.top, s.hasWrapper = s.next, s.hasWrapper || s.next == wrapperMember
+				s.top, s.second, s.hasWrapper = s.next, otherMember, s.hasWrapper || s.next == wrapperMember
+			}
+			if s.depth == 2 {
+				s.second = s.next
 			}
 		case ',':
 			s.next = otherMember
@@ -162,15 +186,38 @@ func (s *scanner) readString(p []byte) (end int) {
 		s.isDone, s.hasError = endsStream(eventType), s.hasError || string(eventType) == "error"
 		s.endsItem, s.endsText = string(eventType) == "response.output_item.done", endsText(eventType)
 	}
-	switch inDelta := s.top == choicesMember || s.top == deltaMember; {
+	inOutput := s.top == wrapperMember && s.second == outputMember && s.depth > 2
+	if inOutput {
+		s.outputBytes += end
+	}
+	startsMessage := s.top == blockMember || (s.top == wrapperMember && s.second == textMember && s.depth > 2)
+	switch inDelta := s.top == choicesMember || s.top == deltaMember || startsMessage; {
 	case inDelta && (s.next == textMember || s.next == deltaMember):
 		s.textBytes += end
 	case inDelta && s.next == audioMember && !s.inString: // its length says little of its tokens
 		s.textBytes++
 	case s.top == choicesMember && s.next == finishMember && s.length > 0:
 		s.endsText = true
-	case s.top == itemMember && s.next == textMember:
-		s.itemBytes += end
+	case s.next != textMember:
+	case s.depth == 1:
+		s.wholeBytes[textLevel] += end
+	case s.top == partMember:
+		s.wholeBytes[partLevel] += end
+	case s.top == itemMember:
+		s.wholeBytes[itemLevel] += end
+	case inOutput:
+		s.wholeBytes[responseLevel] += end
 	}
 	return end
+}
+
+// finishedText returns the length of the complete text that the event has at each level.
+func (s *scanner) finishedText() (length [levels]int64) {
+	finished := [levels]bool{textLevel: s.endsText, partLevel: s.endsText, itemLevel: s.endsItem, responseLevel: true}
+	for level, n := range s.wholeBytes {
+		if finished[level] {
+			length[level] = int64(n)
+		}
+	}
+	return length
 }
