@@ -30,10 +30,8 @@ func (b *Batch) factsOf(r *Request) policy.Facts {
 		f.Served, f.Ignores = f.Now, policy.Block
 	case r.operation() == opCancel: // it has no effect where nothing was reserved
 		f.Served, f.Ignores = f.Now, policy.Allow
-	case r.Intent == bucket.Return || r.Age != 0:
+	case r.Intent == bucket.Return || r.Intent == bucket.Report || r.Age != 0:
 		f.Served, f.Ignores = max(f.Now-int64(r.age()), 1), policy.Block
-	case r.Intent == bucket.Report:
-		f.Served = f.Now
 	}
 	return f
 }

@@ -246,14 +246,14 @@ func (s *Service) report(ctx context.Context, c *call) {
 	if !c.refused {
 		return
 	}
-	if s.noteReports(c); len(c.of) > 0 {
+	if s.noteReports(ctx, c); len(c.of) > 0 {
 		s.cfg.Limiter.Check(ctx, &c.reports)
 	}
 }
 
 // reportUndecided is report for a call with too many limits. It counts a few descriptors at a time.
 func (s *Service) reportUndecided(ctx context.Context, c *call) {
-	s.noteReports(c)
+	s.noteReports(ctx, c)
 	b, all := &c.reports, c.reports.Requests
 	b.Partial, b.MaxLimits, b.Memory = true, reportedAtOnce, &c.hold
 	for ; len(b.Requests) > 0; b.Requests = b.Requests[len(b.Verdicts):] {
@@ -266,7 +266,7 @@ func (s *Service) reportUndecided(ctx context.Context, c *call) {
 const reportedAtOnce = 8192
 
 // noteReports makes a request of each descriptor whose hits have happened and were not taken.
-func (s *Service) noteReports(c *call) {
+func (s *Service) noteReports(ctx context.Context, c *call) {
 	for i := range c.descriptors {
 		d := &c.descriptors[i]
 		taken := s.cfg.CountRefused && !c.ambiguous && c.asked(i).Allowed
@@ -274,12 +274,24 @@ func (s *Service) noteReports(c *call) {
 			continue
 		}
 		r := c.batch.Requests[d.request]
-		if c.asked(i).Reason == limiter.Blocked || !haveHappened(d, r.Hits, c.asked(i)) {
+		v := c.asked(i)
+		if mayBeCost := d.hits > 0 || r.Hits > 1; mayBeCost && v.Reason == limiter.Blocked {
+			v = s.withoutBlock(ctx, r)
+		}
+		if !haveHappened(d, r.Hits, v) {
 			continue
 		}
 		r.Intent, r.Peek, r.CheckID = reported, false, 0
 		c.reports.Requests, c.of = append(c.reports.Requests, r), append(c.of, i)
 	}
+}
+
+// withoutBlock returns a verdict with the limits that a blocked request would meet. It takes no hits.
+func (s *Service) withoutBlock(ctx context.Context, r limiter.Request) *limiter.Verdict {
+	r.Peek, r.Reserve, r.CheckID, r.CheckAge = true, true, 0, 0
+	b := limiter.Batch{Requests: []limiter.Request{r}}
+	s.cfg.Limiter.Check(ctx, &b)
+	return &b.Verdicts[0]
 }
 
 // The labels by which a policy says when Envoy sends hits.
@@ -317,7 +329,7 @@ func hasLabel(v *limiter.Verdict, name, value string) bool {
 // were reported.
 func (c *call) verdict(i int) *limiter.Verdict {
 	for k, of := range c.of {
-		if of == i && c.reports.Verdicts[k].Err == nil { // a concurrency limit counts no reports
+		if of == i && c.reports.Verdicts[k].Err == nil && c.asked(i).Reason != limiter.Blocked { // a concurrency limit counts no reports
 			return &c.reports.Verdicts[k]
 		}
 	}
