@@ -36,6 +36,9 @@ diff -r -x __pycache__ "$work"/from-{wheel,git}/weir_client
 tests=${RELEASE_TREE:-$root}
 cp -R "$tests/sdk/test" "$work/test"
 cd "$work/test"
+if [[ -n ${RELEASE_TREE:-} ]]; then # the step of docs/upgrading.md for checks that send no cost to a metered limit
+	sed -i '/anchor: first_hit/s/{attribute: tokens}/{attribute: tokens, required: false}/' policies.yaml
+fi
 echo '{}' >package.json
 npm install --silent --offline --no-audit --no-update-notifier "$work"/packages/*.tgz
 
