@@ -159,7 +159,7 @@ func (x *Extra) claim() ledger.Claim {
 func (p *partition) cancel(now int64, k *ledger.Booking, id uint64) {
 	e := p.books.Cancel(now, k, id)
 	if sl, _ := p.Get(k.Bucket); Generation(e.Generation) == generation(&sl) {
-		hits := p.oweLacked(now, k, e.Hits, e.At)
+		hits := p.oweLackedEstimate(now, k, e.Hits, e.At)
 		p.recordChange(now, k.Cancelling(id), hits, func() { p.giveBackOrCredit(now, k.Bucket, k.Rule, hits, e.At) })
 	}
 }

@@ -42,7 +42,7 @@ func resetSince(e *record.Estimate, in *slots.Table) bool {
 func (p *partition) refundOrOwe(now int64, c *Charge, by *Limit, receipt Receipt) (back bool) {
 	if c.mayOwe() && p.tookEstimate(now, c, receipt) { // a refund may have taken those hits out again
 		c = new(*c)
-		c.Hits = p.oweLacked(now, new(c.booking()), c.Hits, c.Extra.Issued)
+		c.Hits = p.oweLackedEstimate(now, new(c.booking()), c.Hits, c.Extra.Issued)
 	}
 	before := p.heldHits(c.Bucket(), now)
 	back = p.refund(now, c.Bucket(), c, by, receipt)

@@ -6,6 +6,7 @@ package bucket
 import (
 	"github.com/weir-io/weir/bucket/internal/ledger"
 	"github.com/weir-io/weir/bucket/internal/record"
+	"github.com/weir-io/weir/bucket/internal/slots"
 	"github.com/weir-io/weir/bucket/limit"
 )
 
@@ -17,23 +18,39 @@ func (c *Charge) usedAt(now int64) int64 {
 	return limit.Clamp(now - int64(c.Extra.Age))
 }
 
-// withoutLackedHits returns a refund with the hits that oweLacked leaves, and any other charge as it is.
+// withoutLackedHits returns a refund with the hits that its bucket can give back now, and any other charge as it is.
 func (p *partition) withoutLackedHits(now int64, c *Charge) *Charge {
 	if c.Intent != Return || !p.AwaitsCopy() {
 		return c
 	}
+	k := c.booking()
+	if !lasts(&k) && !p.Cold().Affects(c.Rule, now) { // the copy's hits no longer count
+		return c
+	}
 	part := *c
-	part.Hits = p.oweLacked(now, new(c.booking()), c.Hits, c.usedAt(now))
+	part.Hits = p.oweLacked(now, &k, c.Hits, c.usedAt(now))
 	return &part
 }
 
-// oweLacked returns how many hits, which were used at a time, a bucket can give back now. If a metered quota or a balance
-// lacks some until its copy comes, it records those.
+// lasts reports whether a booking is that of a metered quota or a balance.
+func lasts(k *ledger.Booking) bool {
+	return k.Rule.Limit.IsBalance() || (k.Rule.Limit.Algorithm == FixedWindow && k.Day != 0)
+}
+
+// oweLackedEstimate is oweLacked for the hits of a reservation. Only a metered quota or a balance records those that it lacks.
+func (p *partition) oweLackedEstimate(now int64, k *ledger.Booking, hits, used int64) (held int64) {
+	if !lasts(k) {
+		return hits
+	}
+	return p.oweLacked(now, k, hits, used)
+}
+
+// oweLacked returns how many hits, which were used at a time, a bucket can give back now. If it lacks some until its copy
+// comes, it records those.
 func (p *partition) oweLacked(now int64, k *ledger.Booking, hits, used int64) (held int64) {
 	l, live := &k.Rule.Limit, p.version(k.Bucket)
-	lasting := l.IsBalance() || (l.Algorithm == FixedWindow && k.Day != 0)
 	switch lacks := p.AwaitsCopy() && (live.missing() || p.LacksCopy(&live.Slot)); {
-	case !lasting, !lacks, used < l.Span.From, stillCounted(l, hits, used, now) == 0:
+	case !lacks, used < l.Span.From, stillCounted(l, hits, used, now) == 0:
 		return hits
 	case l.IsBalance() && live.missing():
 		held = p.LostSpending(k.Bucket, k.Rule)
@@ -42,7 +59,7 @@ func (p *partition) oweLacked(now int64, k *ledger.Booking, hits, used int64) (h
 	default:
 		held = live.hits(now)
 	}
-	if held < hits {
+	if held < hits && (lasts(k) || p.books.HasSpareRests()) {
 		p.books.OweBucket(now, k, hits-held)
 	}
 	return min(held, hits)
@@ -52,8 +69,21 @@ func (p *partition) oweLacked(now int64, k *ledger.Booking, hits, used int64) (h
 func (p *partition) refundRests(now int64, merged *partition) {
 	p.books.BookRests(now, &merged.Table, func(e *record.Effect, at int64) {
 		live, copied := p.version(e.Account.Bucket), merged.version(e.Account.Bucket)
-		if !live.missing() && live.Resets() <= copied.Resets() {
-			p.giveBackHeld(now, live.Name(), stillCounted(&live.rule.Limit, min(e.Counted, copied.hits(now)), at, now), at)
+		if live.missing() || live.Resets() > copied.Resets() {
+			return
 		}
+		hits := stillCounted(&live.rule.Limit, min(e.Counted, copied.hits(now)), at, now)
+		if live.rule.Limit.Drains() { // the copy has drained already
+			hits = min(e.Counted, copied.hits(now))
+		}
+		p.changeHits(live.Name(), now, func(sl *slots.Slot, l *Limit, last int64) bool {
+			n := min(hits, p.Hits(sl, last))
+			if l.Algorithm == FixedWindow {
+				l.GiveBack(&sl.State, &limit.Place{Heap: p.Heap()}, last, n)
+			} else { // later hits stay in a log
+				l.GiveBackFrom(&sl.State, &limit.Place{Heap: p.Heap()}, last, at, n)
+			}
+			return n > 0
+		})
 	})
 }

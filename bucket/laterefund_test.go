@@ -71,3 +71,34 @@ func TestARefundReachesTheUseOfALateCopy(t *testing.T) {
 		}
 	}
 }
+
+// The copy has 20 hits of a limit without a meter. The next owner gets a refund, and then admits 5.
+func TestARefundReachesTheLateCopyOfEveryAlgorithm(t *testing.T) {
+	for _, algorithm := range []Algorithm{FixedWindow, SlidingWindow, SlidingLog, TokenBucket, LeakyBucket} {
+		for _, coldStart := range []ColdStart{ColdFresh, ColdHalf} {
+			for refund, want := range map[int64]int64{3: 22, 1000: 5} {
+				former := newBooks(t)
+				former.rule.Limit = Limit{Algorithm: algorithm, Count: 100, Period: MaxPeriod}
+				if former.rule.Limit.Drains() {
+					former.rule.Limit.Burst, former.rule.Limit.MaxWait = 100, MaxPeriod
+				}
+				former.rule.ColdStart = coldStart
+				take := func(b *testBooks, intent Intent, hits int64) (status [1]Status) {
+					c := Charge{Hash: b.chargeOf(intent, hits, nil).Hash, Rule: former.rule, Intent: intent, Hits: hits}
+					b.Take(b.now, []Charge{c}, status[:])
+					return status
+				}
+				take(former, Ask, 20)
+				b := former.coldForHours()
+				take(b, Return, refund)
+				take(b, Ask, 5)
+				for _, m := range []Merge{{From: former.Store}, {From: former.Store, Base: former.Store}} {
+					b.merge(m)
+					if got := 100 - take(b, Ask, 0)[0].Remaining; got != want {
+						t.Errorf("%v, cold start %v, refund of %d: %d hits count, want %d", algorithm, coldStart, refund, got, want)
+					}
+				}
+			}
+		}
+	}
+}

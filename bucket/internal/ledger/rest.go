@@ -34,6 +34,12 @@ func (b *Books) editRest(now int64, k *Booking, edit func(*record.Effect)) (room
 	return true
 }
 
+// HasSpareRests reports whether the rests of refunds use less than half of their memory. The other half is kept for bills.
+func (b *Books) HasSpareRests() bool {
+	bytes, memory := b.table.Share(restsOfRefunds)
+	return bytes < memory/128
+}
+
 // OweBucket records hits of a refund that the bucket lacks.
 func (b *Books) OweBucket(now int64, k *Booking, hits int64) {
 	b.editRest(now, k, func(e *record.Effect) { e.Counted += hits })

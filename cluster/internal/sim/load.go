@@ -164,9 +164,6 @@ func (n *node) adjust(k *key) {
 	n.decide(b, new(caller), func(unsure int) {
 		if k.mayReturn += 1 + unsure - tries; unsure == 0 && b.Items[0].Allowed && b.Statuses[0].Degraded == 0 {
 			k.returned++ // an overlay gives back only hits that it has
-			if status := &b.Statuses[0]; k.lost > 0 && status.Remaining == status.Limit {
-				k.unsure++ // the bucket may have been empty, and a replay may bring the lost hit back
-			}
 		}
 	})
 }
