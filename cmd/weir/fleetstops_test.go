@@ -224,3 +224,31 @@ func TestFleetMarksRowsUntilTheNodesThatLeftReturn(t *testing.T) {
 		})
 	}
 }
+
+// One of five nodes leaves, and the others crash. It admits metered hits alone, and stops again before they return.
+func TestFleetMarksRowsAfterItHadNoLeader(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		f := &stoppedFleet{fleet: newCloud(t, 1).newFleet("-----")}
+		f.run("policy", "apply", "--yes", f.file(stopsDocument))
+		time.Sleep(5 * time.Second)
+		f.bill(f.running[0])
+		left := f.running[4]
+		f.stop(left)
+		time.Sleep(time.Minute)
+		others := slices.Clone(f.running)
+		for _, m := range others {
+			f.vanish(m)
+		}
+		f.resume(left)
+		f.bill(left)
+		f.stop(left)
+		for _, m := range others {
+			f.startAgain(m)
+		}
+		f.settle()
+		f.wantRows("pending rows", func(_ int64, marks []string) bool { return slices.Contains(marks, "pending") })
+		f.startAgain(left)
+		f.settle()
+		f.wantRows("complete rows", func(used int64, marks []string) bool { return used == f.billed && !slices.Contains(marks, "pending") })
+	})
+}

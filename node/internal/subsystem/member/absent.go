@@ -24,8 +24,10 @@ type absences struct {
 	since map[string]int64
 	// inherited is when the node's earlier process last heard all members, or 0.
 	inherited int64
-	// left has the nodes that had left the table when this node last stopped, if it was the only voter then. They may have
-	// run without it since, and admitted hits.
+	// led is when this process last knew a leader, or 0.
+	led int64
+	// left has the nodes that had left the table when the cluster lost its leader, if this node is the next one. They may
+	// have run without it since, and admitted hits.
 	left []roster.Absence
 }
 
@@ -72,6 +74,7 @@ func (m *Member) tendLedger(ctx context.Context, metered bool) {
 func (m *Member) watchAbsences(now int64) (lostSince int64) {
 	a, table, replaced := &m.absent, m.Cluster.Table(), m.replacer.withSuccessor()
 	servers, raftDown := m.Store.Servers()
+	leader, _ := m.Store.Leader()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	heard := now
@@ -79,6 +82,7 @@ func (m *Member) watchAbsences(now int64) (lostSince int64) {
 		a.since, heard = map[string]int64{}, cmp.Or(a.inherited, now)
 		a.left = nodesThatLeft(servers, m.Self.ID, heard)
 	}
+	a.watchLeader(now, leader, m.Self.ID, table, servers)
 	a.left = slices.DeleteFunc(a.left, func(node roster.Absence) bool {
 		_, answers := m.Cluster.Answers(node.ID)
 		isServer := raftDown != nil || slices.ContainsFunc(servers, func(s ring.Server) bool { return s.ID == node.ID })

@@ -1,10 +1,12 @@
 package member
 
-// This file covers the nodes that had left when the only voter stopped. They may have run without it since, and admitted hits.
-// Only that voter knows of them, so it tells the other members.
+// This file covers the nodes that had left when the cluster lost its leader. They may have run without it since, and admitted
+// hits. Only the next leader knows of them, so it tells the other members.
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/types/known/emptypb"
@@ -17,6 +19,10 @@ import (
 
 // announceLossTime is how long a member may take to record a loss.
 const announceLossTime = 2 * time.Second
+
+// aloneAfter is how long the cluster must lack a leader before a node that has left may limit by itself. That node waits
+// for 5 s, and may have lost the leader earlier than this one.
+const aloneAfter = 4 * time.Second
 
 // lossTopic tells the members from when on hits may be missing, in nanoseconds since the Unix epoch.
 var lossTopic = fanout.NewTopic[*wrapperspb.Int64Value, *emptypb.Empty]("ledger.loss")
@@ -35,6 +41,25 @@ func nodesThatLeft(servers []ring.Server, self string, since int64) (left []rost
 	return left
 }
 
+// watchLeader adds the nodes that have left to those that are awaited, if this node has just ended a time without a leader.
+// The caller holds a.mu.
+func (a *absences) watchLeader(now int64, leader, self string, table *ring.Table, servers []ring.Server) {
+	if leader == "" || len(table.Members) == 0 {
+		return
+	}
+	since, ended := cmp.Or(a.led, a.inherited, now), a.led == 0 || now-a.led >= int64(aloneAfter)
+	a.led = now
+	if leader != self || !ended {
+		return
+	}
+	for _, s := range servers {
+		awaited := slices.ContainsFunc(a.left, func(node roster.Absence) bool { return node.ID == s.ID })
+		if !s.Voter && table.Find(s.ID) < 0 && !awaited {
+			a.left = append(a.left, roster.Absence{ID: s.ID, Since: since})
+		}
+	}
+}
+
 // leftSince returns from when on nodes that have left may have hits, or 0 if none is awaited.
 func (m *Member) leftSince() int64 {
 	m.absent.mu.Lock()
@@ -42,7 +67,7 @@ func (m *Member) leftSince() int64 {
 	if len(m.absent.left) == 0 {
 		return 0
 	}
-	return m.absent.left[0].Since - int64(silenceLag) // all have the same time
+	return m.absent.left[0].Since - int64(silenceLag) // the first is the earliest
 }
 
 // UnsentSince returns from when on this node, or one that only it awaits, may have hits that their owners lack. It is 0 if none has.
