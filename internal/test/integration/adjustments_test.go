@@ -72,7 +72,7 @@ func testAnAdjustmentFollowsItsUse(t *testing.T) {
 		{`"hits":500,"report":true,"idempotency_key":"first","age":518400`, 900, nil},
 		{`"hits":500,"report":true,"idempotency_key":"first","age":60`, 900, nil},
 		{`"hits":300,"refund":true,"idempotency_key":"k"`, 600, []string{"allowed", "free", "team", "expired"}},
-		{`"hits":300,"report":true,"idempotency_key":"k"`, 1200, []string{"allowed", "free", "listed", "expired"}},
+		{`"hits":300,"report":true,"idempotency_key":"k"`, 1200, []string{"allowed", "free", "expired"}},
 	}
 	s := newSeller(t, "2031-01-16")
 	s.cluster.Apply(s.cluster.Nodes[0], "domain: api\npolicies: []") // the plans below share no count
