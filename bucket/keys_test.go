@@ -114,3 +114,20 @@ func TestKeysLeaveCountsTheirMemory(t *testing.T) {
 		t.Errorf("after the repeat of a new key: billed %d, want 87", got)
 	}
 }
+
+func TestACallWithoutAnAgeIsMarkedWhileKeysEndEarly(t *testing.T) {
+	for _, row := range []struct {
+		pause  time.Duration
+		marked bool
+	}{{time.Second + 1, true}, {3*time.Second + 1, false}} { // keys last 9 and 28 hours
+		b := newBooks(t)
+		b.Store = NewStore(Config{Memory: 8 << 20})
+		b.do(Ask, 1, nil) // a key without hits has had no earlier attempt
+		b.otherKeys(40_000, row.pause)
+		lasted := b.EvictKeys(b.now)
+		b.do(Report, 40, &Extra{Once: 1})
+		if _, marked := b.billed(); lasted == 0 || marked != row.marked {
+			t.Errorf("%+v: keys last %v, and marked is %t", row, lasted, marked)
+		}
+	}
+}

@@ -102,3 +102,19 @@ func TestARefundReachesTheLateCopyOfEveryAlgorithm(t *testing.T) {
 		}
 	}
 }
+
+// The key has used 41 hits, one of them for its name.
+func TestARefundThatCannotReachItsUseMarksTheRow(t *testing.T) {
+	for _, row := range []struct {
+		days, billed int64
+		marked       bool
+	}{{1, 0, false}, {70, 41, true}} {
+		b := newBooks(t).named()
+		b.do(Ask, 40, nil)
+		b.now += row.days * dayLength
+		b.do(Return, 50, nil)
+		if billed, marked := b.billed(); billed != row.billed || marked != row.marked {
+			t.Errorf("%+v: billed %d, marked %t", row, billed, marked)
+		}
+	}
+}

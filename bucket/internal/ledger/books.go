@@ -113,15 +113,30 @@ func (b *Books) LacksName(now int64, k *Booking) bool {
 }
 
 // Returned books hits that were given back without a receipt, up to what this month and the last one have used. The
-// hits of a global limit may be in another region's ledger, so all of them are booked, and the sum is right. It reports
-// whether they want the bucket's name.
+// hits of a global limit may be in another region's ledger, so all of them are booked, and the sum is right. If earlier
+// months have use that the rest may be meant for, it marks the row. It reports whether the bucket's name is wanted.
 func (b *Books) Returned(now int64, k *Booking, hits int64) (unnamed bool) {
 	if !k.Rule.Global || !b.others.Joined() {
 		known := min(hits, b.refundable(now, k))
 		defer b.oweAccount(now, k, hits-known) // the booking may free counters that this needs
+		if known < hits && b.hasEarlierUse(now, k) {
+			unnamed = b.book(now, k, record.Doubts, 1)
+		}
 		hits = known
 	}
-	return hits != 0 && b.book(now, k, record.Used, -hits)
+	return (hits != 0 && b.book(now, k, record.Used, -hits)) || unnamed
+}
+
+// hasEarlierUse reports whether the account of a booking has use in a month that is too early for refunds.
+func (b *Books) hasEarlierUse(now int64, k *Booking) bool {
+	a, month := b.accountOf(now, k), record.MonthOf(k.Day)
+	for back := int32(2); back <= min(int32(k.Rule.Meter.Months), month.Number); back++ {
+		p := record.Period{Monthly: true, Number: month.Number - back}
+		if used := record.CounterOf(b.table, a, record.Used, p); used.Count(p) > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // Keyed records that the row of a booking has a call with an idempotency key, if there are other regions.

@@ -42,10 +42,13 @@ func (b *Books) applyKey(now int64, k *Booking, c Claim) bool {
 // EvictedKeys records that the store has evicted the keys of calls up to a time.
 func (r *Recent) EvictedKeys(until int64) { r.evicted.Store(max(until, r.evicted.Load())) }
 
-// mayBeEvicted reports whether the hits of a late call are so old that the key of an earlier attempt may have been evicted.
+// mayBeEvicted reports whether the key of an earlier attempt of a call may have been evicted before its time.
 func (b *Books) mayBeEvicted(now int64, c Claim) bool {
-	until := b.recent.evicted.Load()
-	return c.Age > 0 && until != 0 && now-min(int64(c.Age), KeyTime) <= until+lossMargin
+	until, lasts := b.recent.evicted.Load(), longestApplied
+	if c.Age > 0 { // no attempt is older than the hits
+		lasts = min(int64(c.Age), KeyTime)
+	}
+	return (c.Age > 0 || c.keyed()) && until != 0 && now-lasts <= until+lossMargin
 }
 
 // usedAgain reports whether two records with one number are of different calls. The second owner has had some effect.
