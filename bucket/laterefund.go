@@ -20,16 +20,31 @@ func (c *Charge) usedAt(now int64) int64 {
 
 // withoutLackedHits returns a refund with the hits that its bucket can give back now, and any other charge as it is.
 func (p *partition) withoutLackedHits(now int64, c *Charge) *Charge {
-	if c.Intent != Return || !p.AwaitsCopy() {
+	if c.Intent != Return {
 		return c
 	}
 	k := c.booking()
+	if !p.AwaitsCopy() {
+		p.oweMissed(now, &k, c.Hits, c.usedAt(now))
+		return c
+	}
 	if !lasts(&k) && !p.Cold().Affects(c.Rule, now) { // the copy's hits no longer count
 		return c
 	}
 	part := *c
 	part.Hits = p.oweLacked(now, &k, c.Hits, c.usedAt(now))
 	return &part
+}
+
+// oweMissed records the hits of a refund that a replica lacks after a failover. The former owner's copy may bring them.
+func (p *partition) oweMissed(now int64, k *ledger.Booking, hits, used int64) {
+	l := &k.Rule.Limit
+	if !p.books.TookOverLately(now) || used < l.Span.From || stillCounted(l, hits, used, now) == 0 {
+		return
+	}
+	if held := p.heldHits(k.Bucket, now); held < hits && (lasts(k) || p.books.HasSpareRests()) {
+		p.books.OweBucket(now, k, hits-held)
+	}
 }
 
 // lasts reports whether a booking is that of a metered quota or a balance.
@@ -65,16 +80,22 @@ func (p *partition) oweLacked(now int64, k *ledger.Booking, hits, used int64) (h
 	return min(held, hits)
 }
 
-// refundRests gives back the recorded rests of refunds, after the merge of a copy.
-func (p *partition) refundRests(now int64, merged *partition) {
+// refundRests gives back the recorded rests of refunds, after the merge of a copy. If base is not nil, the partition has
+// gained only the hits that the copy has beyond that one.
+func (p *partition) refundRests(now int64, merged, base *partition) {
 	p.books.BookRests(now, &merged.Table, func(e *record.Effect, at int64) {
 		live, copied := p.version(e.Account.Bucket), merged.version(e.Account.Bucket)
 		if live.missing() || live.Resets() > copied.Resets() {
 			return
 		}
-		hits := stillCounted(&live.rule.Limit, min(e.Counted, copied.hits(now)), at, now)
-		if live.rule.Limit.Drains() { // the copy has drained already
-			hits = min(e.Counted, copied.hits(now))
+		gained := copied.hits(now)
+		if base != nil {
+			older := base.version(e.Account.Bucket)
+			gained = max(gained-older.hits(now), 0)
+		}
+		hits := min(e.Counted, gained)
+		if !live.rule.Limit.Drains() { // otherwise the copy has drained already
+			hits = stillCounted(&live.rule.Limit, hits, at, now)
 		}
 		p.changeHits(live.Name(), now, func(sl *slots.Slot, l *Limit, last int64) bool {
 			n := min(hits, p.Hits(sl, last))

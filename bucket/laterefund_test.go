@@ -103,6 +103,30 @@ func TestARefundReachesTheLateCopyOfEveryAlgorithm(t *testing.T) {
 	}
 }
 
+// The replica has 2 of 20 hits when it takes over. It gets a refund, and then admits 5.
+func TestARefundReachesTheHitsThatAReplicaMissed(t *testing.T) {
+	for _, algorithm := range []Algorithm{FixedWindow, SlidingWindow, SlidingLog, TokenBucket} {
+		for refund, want := range map[int64]int64{1: 24, 3: 22, 1000: 5} {
+			former := newBooks(t)
+			former.rule.Limit = Limit{Algorithm: algorithm, Count: 100, Period: MaxPeriod}
+			if algorithm == TokenBucket {
+				former.rule.Limit.Burst = 100
+			}
+			former.do(Ask, 2, nil)
+			base, b := former.successor(), former.successor()
+			former.do(Ask, 18, nil)
+			b.rule = former.rule
+			b.TakeOverLedger(0, b.now)
+			b.do(Return, refund, nil)
+			b.do(Ask, 5, nil)
+			b.merge(Merge{From: former.Store, Base: base.Store})
+			if got := 100 - b.do(Ask, 0, nil).Remaining; got != want {
+				t.Errorf("%v, refund of %d: %d hits count, want %d", algorithm, refund, got, want)
+			}
+		}
+	}
+}
+
 // The key has used 41 hits, one of them for its name.
 func TestARefundThatCannotReachItsUseMarksTheRow(t *testing.T) {
 	for _, row := range []struct {

@@ -112,7 +112,7 @@ func (s *Store) rebase(now int64, partition int, m Merge) (cold bool, err error)
 			p.repeatCancels(at, &from.Table)
 		}
 		p.refundOwed(at, &from.Table)
-		p.refundRests(at, from)
+		p.refundRests(at, from, base)
 	}
 	return cold, err
 }

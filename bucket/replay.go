@@ -194,7 +194,7 @@ func (s *Store) endReplay(now int64, p, source *partition, gap int64, still []co
 	if !end.provisional {
 		p.repeatCancels(at, &source.Table)
 		p.refundOwed(at, &source.Table)
-		p.refundRests(at, source)
+		p.refundRests(at, source, nil)
 	}
 	return nil
 }

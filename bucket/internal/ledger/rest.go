@@ -4,7 +4,9 @@ package ledger
 // is recorded, and given back after the merge.
 
 import (
+	"cmp"
 	"iter"
+	"time"
 
 	"github.com/weir-io/weir/bucket/internal/record"
 	"github.com/weir-io/weir/bucket/internal/slots"
@@ -32,6 +34,12 @@ func (b *Books) editRest(now int64, k *Booking, edit func(*record.Effect)) (room
 	edit(&e)
 	a.SetEffect(e)
 	return true
+}
+
+// TookOverLately reports whether this owner was the replica of one that has failed, and would still take that one's copy.
+func (b *Books) TookOverLately(now int64) bool {
+	began := cmp.Or(b.tenure, int64(b.copiedUntil)*int64(time.Second)) // without a meter there is no tenure
+	return b.tookOver && now-began < int64(time.Hour)
 }
 
 // HasSpareRests reports whether the rests of refunds use less than half of their memory. The other half is kept for bills.
