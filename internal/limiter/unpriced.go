@@ -50,7 +50,7 @@ func (b *Batch) markUnpriced(ctx context.Context, l *Limiter) {
 		v := &b.Verdicts[i]
 		for j := range v.Limits {
 			if s := &v.Limits[j]; s.unpriced && v.Allowed {
-				once := 1<<63 | uint64(b.At/int64(time.Minute))<<32 | uint64(uint32(s.day)^uint32(s.Limit.Rule.Series))
+				once := 1<<63 | uint64(b.At/int64(time.Minute))<<32 | uint64(uint32(s.day)^s.Limit.Rule.Series)
 				mark := &bucket.Extra{Once: once, Issued: longAgo}
 				charges = append(charges, bucket.Charge{Hash: s.Hash, Rule: s.Limit.Rule, Intent: bucket.Report, Day: s.day, Extra: mark})
 			}
