@@ -46,6 +46,8 @@ func TestReleasedTestsOfTheSDKs(t *testing.T) {
 		sdk := t.TempDir()
 		source := filepath.Join(sdk, "java/src/main")
 		must(t, os.CopyFS(sdk, os.DirFS(filepath.Join(tree, "sdk"))))
+		// This is the step of docs/upgrading.md for checks that send no cost to a metered limit, as in run.sh.
+		run(t, sdk, "sed", "-i", "/anchor: first_hit/s/{attribute: tokens}/{attribute: tokens, required: false}/", "test/policies.yaml")
 		must(t, os.RemoveAll(source))
 		must(t, os.CopyFS(source, os.DirFS(filepath.Join(here, "sdk/java/src/main"))))
 		cmd := exec.CommandContext(t.Context(), "bash", filepath.Join(here, "sdk/java/maven.sh"), "test")
