@@ -29,6 +29,9 @@ type absences struct {
 	// left has the nodes that had left the table when the cluster lost its leader, if this node is the next one. They may
 	// have run without it since, and admitted hits.
 	left []roster.Absence
+	// soleVoter is set if this node was the only voter at its start. Those nodes are then expected back, and their removal is a
+	// loss. Otherwise they have usually been scaled down, so rows are only pending while they are servers of raft.
+	soleVoter bool
 }
 
 // HeardAllAt tells a member that has not started when its earlier process last heard all members. Those that it misses
@@ -81,6 +84,7 @@ func (m *Member) watchAbsences(now int64) (lostSince int64) {
 	if a.since == nil && len(table.Members) > 0 {
 		a.since, heard = map[string]int64{}, cmp.Or(a.inherited, now)
 		a.left = nodesThatLeft(servers, m.Self.ID, heard)
+		a.soleVoter = len(a.left) > 0
 	}
 	a.watchLeader(now, leader, m.Self.ID, table, servers)
 	a.left = slices.DeleteFunc(a.left, func(node roster.Absence) bool {
@@ -88,7 +92,9 @@ func (m *Member) watchAbsences(now int64) (lostSince int64) {
 		isServer := raftDown != nil || slices.ContainsFunc(servers, func(s ring.Server) bool { return s.ID == node.ID })
 		return !isServer || (answers && table.Find(node.ID) >= 0)
 	})
-	replaced = append(replaced, a.left...)
+	if a.soleVoter {
+		replaced = append(replaced, a.left...)
+	}
 	maps.DeleteFunc(a.since, func(id string, since int64) bool {
 		_, answers := m.Cluster.Answers(id)
 		emptied, _ := m.Cluster.Abstains(id)
