@@ -297,7 +297,7 @@ func TestOneOfTwoDies(t *testing.T) { bubble.Run(t, testOneOfTwoDies) }
 
 func testOneOfTwoDies(t *testing.T) {
 	c := nodetest.Start(t, 2)
-	c.Apply(c.Nodes[0], "domain: shop\npolicies:\n  - {name: p, key: [client], limits: [{algorithm: sliding_log, rate: 10/day}]}\n")
+	c.Apply(c.Nodes[0], "domain: shop\npolicies:\n  - {name: p, key: [client], partition_mode: balanced, limits: [{algorithm: sliding_log, rate: 10/day}]}\n")
 	left := c.Nodes[1]
 	c.Kill(c.Nodes[0])
 	for client := range 20 {
@@ -335,7 +335,7 @@ func TestBackWithoutAQuorum(t *testing.T) { bubble.Run(t, testBackWithoutAQuorum
 
 func testBackWithoutAQuorum(t *testing.T) {
 	c := nodetest.Start(t, 3)
-	c.Apply(c.Nodes[0], threeADay)
+	c.Apply(c.Nodes[0], threeADay+"    partition_mode: balanced\n")
 	for _, n := range c.Nodes {
 		c.Kill(n)
 	}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -232,9 +233,10 @@ func TestStartOverKeepsActivePoliciesAndDenials(t *testing.T) {
 // Before it starts over, a node counts the keys of lost owners from zero. What it allows then must not end their denials.
 func TestDenialsOutlastVerdictsOnTheNodesShare(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
-		startCopy(t, 1, perDay(3))
-		startCopy(t, 2, perDay(3))
-		last := startCopy(t, 3, perDay(3))
+		balanced := strings.Replace(perDay(3), "key: [user],", "key: [user], partition_mode: balanced,", 1)
+		startCopy(t, 1, balanced)
+		startCopy(t, 2, balanced)
+		last := startCopy(t, 3, balanced)
 		time.Sleep(10 * time.Second) // all vote
 		users := make([]client.Request, 20)
 		for i := range users {
