@@ -110,7 +110,8 @@ func (n *instance) memberConfig(self ring.Member, bound *listeners, system *cloc
 		Store: policystore.Config{
 			Dir: n.storage.Dir, Snapshots: n.storage.KeepsCounts(),
 			Audit: n.security.Audit, TerseAudit: c.DataKey != "", ClientLabel: n.watching.ClientLabel,
-			OnEvent: n.watching.RecordEvent, Followed: n.sources.Followed, Stateless: c.Stateless,
+			Credential: n.watching.Credential,
+			OnEvent:    n.watching.RecordEvent, Followed: n.sources.Followed, Stateless: c.Stateless,
 			AcceptsMissingLists: c.InProcess != nil,
 		},
 		Cluster: cluster.Config{

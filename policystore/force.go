@@ -26,7 +26,7 @@ func (s *Store) startInForce() error {
 	s.compiler = active.NewCompiler(active.Config{
 		AcceptsMissingLists: s.cfg.AcceptsMissingLists || s.cfg.Stateless,
 		NodeID:              s.cfg.NodeID, Snapshots: s.cfg.Snapshots, Admit: s.admit, Compiled: s.compiled, Protocol: s.cfg.Protocol,
-		ClientLabel: s.clientLabel, BeforeCompile: s.cfg.beforeCompile, Log: s.log, Stateless: s.cfg.Stateless,
+		ClientLabel: s.clientLabel, Hasher: s.hasher, BeforeCompile: s.cfg.beforeCompile, Log: s.log, Stateless: s.cfg.Stateless,
 	})
 	if s.cfg.Dir == nil {
 		return nil

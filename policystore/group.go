@@ -161,22 +161,33 @@ func (g *group) openStores(cfg *Config) (logs raft.LogStore, stable raft.StableS
 	if err := migrate.NameLogFormat(g.bolt); err != nil {
 		return nil, nil, nil, fmt.Errorf("record the format of raft's log %s: %w", path, err)
 	}
-	last, err := g.bolt.LastIndex()
-	if err == nil {
-		g.mark, err = raftdisk.OpenMark(path, last)
-	}
+	store, err := g.markLog(cfg)
 	if err != nil {
-		return nil, nil, nil, fmt.Errorf("mark raft's log: %w", err)
-	}
-	store := raftdisk.Store(raftdisk.Bolt{BoltStore: g.bolt, Dir: cfg.Dir, Mark: g.mark})
-	if cfg.wrapDisk != nil {
-		store = cfg.wrapDisk(store)
+		return nil, nil, nil, err
 	}
 	g.disk = raftdisk.NewSealed(store, cfg.Dir.Keys())
 	if logs, err = raft.NewLogCache(cachedEntries, g.disk); err != nil {
 		return nil, nil, nil, fmt.Errorf("cache raft's log: %w", err)
 	}
 	return snapshotLog{logs, snapshots}, g.disk, snapshots, nil
+}
+
+// markLog marks the open file of the log, and returns it as a store.
+func (g *group) markLog(cfg *Config) (raftdisk.Store, error) {
+	last, err := g.bolt.LastIndex()
+	if err != nil {
+		return nil, fmt.Errorf("mark raft's log: %w", err)
+	}
+	mark, err := raftdisk.OpenMark(cfg.Dir.RaftLog(), last)
+	if err != nil {
+		return nil, fmt.Errorf("mark raft's log: %w", err)
+	}
+	g.mark = mark
+	store := raftdisk.Store(raftdisk.Bolt{BoltStore: g.bolt, Dir: cfg.Dir, Mark: mark})
+	if cfg.wrapDisk != nil {
+		store = cfg.wrapDisk(store)
+	}
+	return store, nil
 }
 
 func openSnapshots(dir *datadir.Dir, log *slog.Logger) (raftdisk.Snapshots, error) {

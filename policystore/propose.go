@@ -99,11 +99,11 @@ func (s *Store) proposeLocal(ctx context.Context, asked *Change) (Result, error)
 			return Result{}, err
 		}
 	}
-	s.labelClients(&change)
+	label := s.labelClients(&change)
 	entry, err := change.Entry()
 	if err == nil {
 		entry, err = s.worded(entry, func(st *state.State) *weirv1.AuditWords {
-			return changeWords(st, &change, summary{terse: s.cfg.TerseAudit, label: s.clientLabel})
+			return changeWords(st, &change, summary{terse: s.cfg.TerseAudit, label: label})
 		})
 	}
 	if err != nil {

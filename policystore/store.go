@@ -114,6 +114,8 @@ type Config struct {
 	// TerseAudit keeps the content of documents and records out of the audit records that this node words as the
 	// leader: the log is encrypted, and the audit files are not.
 	TerseAudit bool
+	// Credential reports whether the values of an attribute are stored as digests; nil = none are.
+	Credential func(attribute string) bool
 	// ClientLabel returns what the history and the audit log say in place of a client's id, which may be an API key.
 	// nil = the id.
 	ClientLabel func(s *policy.Snapshot, domain, id string) string
@@ -192,7 +194,9 @@ type Store struct {
 	disk        atomic.Pointer[error]       // why the disk takes no write; nil = it does
 	led         atomic.Uint64               // newest term this node led with all before it applied
 	refounded   atomic.Bool                 // see Refounded
-	news        broadcast.Broadcast         // any of the above or raft's leader changed
+	// mayStoreSecrets is set if a change of records was tried while credentials could not be hashed.
+	mayStoreSecrets atomic.Bool
+	news            broadcast.Broadcast // any of the above or raft's leader changed
 
 	regions atomic.Pointer[weirv1.StoredRegions] // stored by the state machine only, once it runs
 
@@ -302,7 +306,9 @@ func (s *Store) Start() error {
 		s.followLead()
 	})
 	s.work.Go(s.watchUpgrade)
+	s.work.Go(s.watchSecrets)
 	if group.disk != nil {
+		s.work.Go(s.watchHashed)
 		s.work.Go(s.watchDisk)
 	}
 	return nil

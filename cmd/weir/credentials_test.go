@@ -30,7 +30,7 @@ import (
 	"github.com/weir-io/weir/internal/test/poll"
 )
 
-// Every secret of these tests ends in secretMark. The ids of records end in recordMark instead, because nodes store them.
+// Every secret of these tests ends in secretMark. The ids of records and the values of lists end in recordMark instead.
 const (
 	secretMark = "M4rk3dS3cr3t"
 	recordMark = "M4rk3dR3c0rd"
@@ -286,7 +286,7 @@ func TestNothingHoldsACredential(t *testing.T) {
 			if leak := leakOf(text, secretMark); leak != "" {
 				t.Errorf("%s has a secret: %q", place, leak)
 			}
-			if leak := leakOf(text, recordMark); leak != "" && !holdsRecords(place) {
+			if leak := leakOf(text, recordMark); leak != "" {
 				t.Errorf("%s has the id of a record: %q", place, leak)
 			}
 		}
@@ -306,12 +306,6 @@ func TestNothingHoldsACredential(t *testing.T) {
 			}
 		}
 	})
-}
-
-// holdsRecords reports whether a place is one of the three that have the ids of records and the values of lists as they were given.
-func holdsRecords(place string) bool {
-	isBackup := strings.HasPrefix(place, "file backup/") && strings.HasSuffix(place, "/cluster/state")
-	return isBackup || place == "file data/raft/raft.db" || place == "file data/last-good"
 }
 
 func TestRefusedAddressesShowNoPassword(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/weir-io/weir/internal/attribute/credential"
 	"github.com/weir-io/weir/internal/api/problem"
 	"github.com/weir-io/weir/internal/base/bounds"
 	"github.com/weir-io/weir/internal/limiter"
@@ -155,8 +156,9 @@ func blocksIn(list *records.List, attribute, value string, now int64) (blocks []
 	}
 	normal, _ := records.NormalValue(attribute, value) // an invalid value is in no list
 	ip, _ := netip.ParseAddr(value)                    // no network contains the zero address
+	digest := credential.Digest(value)
 	for _, e := range list.At(now).Entries {
-		if network, _ := netip.ParsePrefix(e.Value); e.Value == normal || network.Contains(ip) {
+		if network, _ := netip.ParsePrefix(e.Value); e.Value == normal || e.Value == digest || network.Contains(ip) {
 			if e.Except {
 				return nil
 			}
@@ -184,13 +186,14 @@ func whyUnblockable(s *subject, attribute string, table *records.Table, now int6
 	case !bounds.IsName(name):
 		return "The name " + attribute + " is too long for a list name. Use weir lists put."
 	}
+	stored := table.StoredValue(s.In, name, normal)
 	switch list := table.GetList(s.In, name); {
 	case list == nil && table.HasList(s.In, name):
 		return "A new list " + name + " would hide the list of the same name in domain *. Use weir lists put with another name."
 	case list == nil:
 	case list.Attribute != attribute || list.Action != "block":
 		return "The list " + name + " exists, and does not block by " + attribute + ". Use weir lists put with another name."
-	case slices.ContainsFunc(list.At(now).Entries, func(e records.Entry) bool { return e.Value == normal }):
+	case slices.ContainsFunc(list.At(now).Entries, func(e records.Entry) bool { return e.Value == stored }):
 		return "The list " + name + " has this value as an exception. Change it with weir lists add."
 	}
 	return ""

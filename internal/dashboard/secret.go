@@ -1,11 +1,13 @@
 package dashboard
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"maps"
 	"slices"
 
+	"github.com/weir-io/weir/internal/attribute/credential"
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/billing/ledger"
 	"github.com/weir-io/weir/internal/policy"
@@ -81,13 +83,39 @@ func (q *request) labelOf(attribute, value string) string {
 	if label.Hashed(value) {
 		return value
 	}
-	return q.cfg.Watch.Label(attribute, value)
+	return cmp.Or(q.labelOfDigest(value), q.cfg.Watch.Label(attribute, value))
+}
+
+// labelOfDigest returns the label of the id that a record of any domain stores as a digest. It returns "" for other values.
+func (q *request) labelOfDigest(value string) string {
+	if !credential.IsDigest(value) {
+		return ""
+	}
+	for domain := range q.cfg.Records().Domains {
+		if shown := q.cfg.Records().Aliases(domain, value).Label(); shown != "" {
+			return shown
+		}
+	}
+	return ""
+}
+
+// lacksAlias reports whether a value is a digest that does not lead to the buckets of the subject's policy.
+func (s *subject) lacksAlias(q *request, attribute, value string) bool {
+	if !credential.IsDigest(value) || s.spec == nil || len(s.spec.Limits) == 0 {
+		return false
+	}
+	var choice policy.Choice
+	err := q.cfg.Policies().ByName(q.cfg.Limiter.Facts(), s.In, s.Policy, []policy.Attribute{{Key: attribute, Value: value}}, &choice)
+	return err != nil || choice.LacksAlias()
 }
 
 // formsOf returns all labels that checks may have given a value.
 func (q *request) formsOf(attribute, value string) []string {
 	if label.Hashed(value) {
 		return []string{value}
+	}
+	if shown := q.labelOfDigest(value); shown != "" {
+		return []string{shown}
 	}
 	return q.cfg.Watch.Forms(attribute, value)
 }

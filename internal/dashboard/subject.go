@@ -109,6 +109,9 @@ func (s *subject) reveal(r *revealer, given map[string]string) map[string]string
 			if given[name], s.whole[name] = value, value; value == r.searched {
 				s.search = r.q.Query.Get(searchParameter)
 			}
+			if s.lacksAlias(r.q, name, value) {
+				given[name] = shown
+			}
 		}
 	}
 	return given

@@ -184,6 +184,8 @@ type Batch struct {
 	// may be more than MaxTogether requests, and an invalid one leaves the others to be decided,
 	// unless its cost is not a number.
 	Lenient bool
+	// ByOperator lets the digest of a client's id stand for that id. It is for the peeks of the admin API.
+	ByOperator bool
 	// MaxLimits, if above 0, bounds the limits that apply to the requests, counted over all of them. Beyond
 	// it Check takes no hits, gives every verdict an error and sets TooLarge.
 	MaxLimits int

@@ -26,7 +26,7 @@ func (l *Limiter) InspectClients(ctx context.Context, domain string, keys []Clie
 	var asked []int
 	for first := 0; first < len(keys); first += inspectedAtOnce {
 		b.begin(snapshot.Version, l.clock.Now())
-		b.facts, asked = l.facts(b.At), asked[:0]
+		b.facts, asked = l.operatorFacts(b.At), asked[:0]
 		for i := first; i < min(first+inspectedAtOnce, len(keys)); i++ {
 			r.Attributes[0].Value = keys[i].Client
 			if err := byName(snapshot, b.facts, &r, keys[i].Policy, &b.choice); err != nil {

@@ -161,6 +161,10 @@ func (l *Limiter) Inspect(ctx context.Context, r Request, policyName string) (In
 	return Inspection{Limits: b.limits, Version: b.Version, At: b.At}, nil
 }
 
+// ErrOnlyDigest is returned if a request names its client by a digest, which does not lead to all of its buckets.
+var ErrOnlyDigest = &Error{Code: InvalidArgument, Field: "attributes", Message: "the client's record has only the digest of its id, " +
+	"and a policy is newer than that record or has further attributes in its key: give the id itself"}
+
 // find appends the charges of r, as a peek, to b.
 func (l *Limiter) find(ctx context.Context, b *Batch, snapshot *policy.Snapshot, r *Request, policyName string) error {
 	domain, refused := Confine(auth.CallerOf(ctx), r.Domain)
@@ -169,7 +173,7 @@ func (l *Limiter) find(ctx context.Context, b *Batch, snapshot *policy.Snapshot,
 	}
 	r.Domain, r.Intent, r.Reserve = domain, bucket.Ask, false
 	b.begin(snapshot.Version, l.clock.Now())
-	b.facts = l.facts(b.At)
+	b.facts = l.operatorFacts(b.At)
 	if r.Domain == "*" && policyName != "" {
 		b.checked.Accept("*") // the policies of "*" are found by their own name only
 	}
@@ -180,6 +184,9 @@ func (l *Limiter) find(ctx context.Context, b *Batch, snapshot *policy.Snapshot,
 		snapshot.Choose(b.facts, r.Domain, r.Attributes, &b.choice)
 	} else if err := byName(snapshot, b.facts, r, policyName, &b.choice); err != nil {
 		return err
+	}
+	if b.choice.LacksAlias() {
+		return ErrOnlyDigest
 	}
 	if err := b.charge(r, nil, checkID{}, true, false); err != nil {
 		return err
@@ -197,6 +204,9 @@ func byName(s *policy.Snapshot, f policy.Facts, r *Request, name string, c *poli
 			return &Error{Code: NotFound, Field: "policy", Message: fmt.Sprintf("domain %s has no policy %q: see the names with `weir policy get`", r.Domain, name)}
 		}
 		return &Error{Code: InvalidArgument, Field: "attributes", Message: err.Error()}
+	}
+	if c.LacksAlias() {
+		return ErrOnlyDigest
 	}
 	if w := &c.Winners[0]; w.Policy.Spec().Shares { // the key may be on another plan
 		w.Limits = yielding(w.Limits, changesUsage)

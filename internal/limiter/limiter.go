@@ -128,7 +128,14 @@ func New(cfg Config) *Limiter {
 func (l *Limiter) Meter() *compare.Meter { return &l.meter }
 
 // Facts returns what decides now besides policies, for explanations.
-func (l *Limiter) Facts() policy.Facts { return l.facts(l.clock.Now()) }
+func (l *Limiter) Facts() policy.Facts { return l.operatorFacts(l.clock.Now()) }
+
+// operatorFacts is facts for an operator's request, which may name a client by the digest of its id.
+func (l *Limiter) operatorFacts(now int64) policy.Facts {
+	f := l.facts(now)
+	f.Digests = true
+	return f
+}
 
 // facts returns what a choice at some time depends on besides policies.
 func (l *Limiter) facts(now int64) policy.Facts {
@@ -161,6 +168,7 @@ func (l *Limiter) choose(ctx context.Context, b *Batch, snapshot *policy.Snapsho
 	}
 	b.begin(snapshot.Version, began)
 	b.facts, b.choice.Stopwatch = l.facts(began), l.now
+	b.facts.Digests = b.ByOperator
 	b.choice.SetFacts(b.facts)
 	b.chooseAll(l, snapshot)
 	if b.load.counting || len(b.limits) > smallAnswer {

@@ -21,6 +21,7 @@ type choiceScratch struct {
 	client     *Client // nil for none
 	place      Place   // of client_ip, once it was looked up
 	placed     bool    // whether it was
+	lacksAlias bool    // see Choice.LacksAlias
 	agent      agentFacts
 	accessBy   string  // the attribute by which a record or a list has decided
 	guard      *guard  // that is being asked

@@ -20,6 +20,8 @@ type Facts struct {
 	Served int64
 	// Ignores, unless it is NoAccess, makes records and lists give neither that access nor a higher one.
 	Ignores Access
+	// Digests lets the digest of a credential stand for the credential. It is set for an operator's requests, and not for checks.
+	Digests bool
 	// Geography says where addresses are; nil = requests say so themselves. Like Records it is
 	// asked on the way of checks, but only if policies name it.
 	Geography Geography
@@ -121,7 +123,7 @@ func (sc *choiceScratch) ask(f Facts, domain string, attributes []Attribute) {
 func (sc *choiceScratch) begin(domain string, attributes []Attribute) {
 	sc.domain, sc.attributes = domain, attributes
 	sc.client, sc.placed, sc.ended, sc.failed, sc.overridden = nil, false, false, 0, ""
-	sc.agent.read, sc.agent.compared = false, false
+	sc.agent.read, sc.agent.compared, sc.lacksAlias = false, false, false
 }
 
 // answered drops what belongs to the request's caller.
@@ -154,7 +156,7 @@ func (sc *choiceScratch) accessAsSent(s *Snapshot, d *domainPolicies) (access Ac
 		access = NoAccess
 	}
 	if access != Block {
-		if l := sc.facts.Records.ListAccess(sc.domain, sc, sc.facts.Now); l != nil {
+		if l := sc.facts.Records.ListAccess(sc.domain, (*listValues)(sc), sc.facts.Now); l != nil {
 			if sc.trace != nil {
 				sc.trace.list(l.Name, sc.Value(l.Attribute), l.Access.String())
 			}
@@ -179,7 +181,7 @@ type hashedSource interface {
 
 // findClient looks up the record of the request's client, by the value of an attribute or else by its hash.
 func (sc *choiceScratch) findClient(s *Snapshot, attribute string) {
-	id := sc.sent(attribute)
+	id := sc.recordValue(sc.sent(attribute))
 	if id == "" {
 		return
 	}

@@ -76,7 +76,7 @@ func (sc *choiceScratch) Lookup(name string) string { return sc.Value(name) }
 
 // InList implements [when.Input].
 func (sc *choiceScratch) InList(list, text string) bool {
-	there := sc.facts.Records != nil && sc.facts.Records.InList(sc.domain, list, text, sc.facts.Now)
+	there := sc.facts.Records != nil && sc.facts.Records.InList(sc.domain, list, sc.recordValue(text), sc.facts.Now)
 	if sc.outlook.records != nil {
 		sc.noteEntryEnd(list, text)
 	}

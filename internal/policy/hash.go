@@ -121,6 +121,11 @@ func newKeyer(secret sipKey, domain string, p *document.Policy, number func(stri
 
 // hash returns H for a request's values.
 func (k *keyer) hash(sc *choiceScratch) bucket.Hash {
+	if sc.facts.Digests {
+		if hash, ok := k.byAlias(sc); ok {
+			return hash
+		}
+	}
 	sc.key = k.compose(sc.key[:0], sc)
 	return k.key.hash(sc.key)
 }

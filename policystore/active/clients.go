@@ -24,6 +24,7 @@ const movesKept = 130 * 24 * time.Hour
 type clientWriter struct {
 	policies *policy.Snapshot
 	known    *records.Table
+	hasher   *Hasher
 	// now is the time of the change, and nanos is the same since the Unix epoch.
 	now   time.Time
 	nanos int64
@@ -31,13 +32,15 @@ type clientWriter struct {
 	knownStart bool
 	// knownStarts has the positions of such changes among those for the log.
 	knownStarts []uint32
+	// aliases has the new aliases of clients, by the positions of their changes among those for the log.
+	aliases map[uint32][]byte
 	// written has the records of the changes so far. One that was removed has expired, or is nil.
 	written map[records.Position]*records.Client
 }
 
 // resolve returns the changes for the log. It leaves out a patch that changes nothing.
 func (w *clientWriter) resolve(asked []*weirv1.RecordChange) (changes []*weirv1.RecordChange, err error) {
-	w.written = map[records.Position]*records.Client{}
+	w.written, w.aliases = map[records.Position]*records.Client{}, map[uint32][]byte{}
 	for i, change := range asked {
 		text, needed := change.GetClient(), true
 		w.knownStart = false
@@ -61,6 +64,10 @@ func (w *clientWriter) resolve(asked []*weirv1.RecordChange) (changes []*weirv1.
 		case text != nil:
 			if w.knownStart {
 				w.knownStarts = append(w.knownStarts, uint32(len(changes)))
+			}
+			if len(w.hasher.aliases) > 0 {
+				at, _ := targetOf(change)
+				w.aliases[uint32(len(changes))] = []byte(w.hasher.aliases[at])
 			}
 			changes = append(changes, &weirv1.RecordChange{What: &weirv1.RecordChange_Client{Client: text}})
 		case needed:
@@ -153,7 +160,7 @@ func (w *clientWriter) patch(text []byte) ([]byte, error) {
 	}
 	text, err = w.complete(c, was)
 	getsHistory := w.present(was) != nil && was.PredatesHistory()
-	if err != nil || base == nil || base != was || getsHistory {
+	if err != nil || base == nil || base != was || getsHistory || w.hasher.changedAliases(at) != "" {
 		return text, err
 	}
 	c.Version, c.Updated = base.Version, base.Updated

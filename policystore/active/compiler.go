@@ -11,6 +11,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/policy"
 	"github.com/weir-io/weir/internal/policy/document"
+	"github.com/weir-io/weir/internal/policy/records"
 	"github.com/weir-io/weir/policystore/state"
 )
 
@@ -33,6 +34,8 @@ type Config struct {
 	Compiled func()
 	// ClientLabel returns the id of a client as a warning may show it; nil = the id itself.
 	ClientLabel func(domain, id string) string
+	// Hasher returns what replaces the credentials in a change of records; nil = no attribute is a credential.
+	Hasher func(*policy.Snapshot, *records.Table) *Hasher
 	// BeforeCompile is called at the start of each compilation, so that tests can make it fail.
 	// nil = the fault that WEIR_FAULT names in a build with the tag faultinject, else nothing.
 	BeforeCompile func(docs []*document.Document)

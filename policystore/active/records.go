@@ -18,13 +18,16 @@ import (
 // dryRunRecords checks a change of records at the leader, and fills in what only the leader
 // knows.
 func (cp *Compiler) dryRunRecords(was *Set, st *state.State, change *state.Change) state.Result {
-	w := clientWriter{policies: was.Snapshot, known: st.Records}
+	w := clientWriter{policies: was.Snapshot, known: st.Records, hasher: cp.hasher(was.Snapshot, st.Records)}
 	w.now, w.nanos = time.Unix(0, change.Time).UTC(), change.Time
 	err := checkPreconditions(st.Records, change.Records, change.Time)
 	if err != nil {
 		return st.Refuse(state.ErrStale, "%v", err)
 	}
-	if change.Records, err = w.resolve(change.Records); err != nil {
+	if change.Records, err = w.hasher.changes(change.Records); err == nil {
+		change.Records, err = w.resolve(change.Records)
+	}
+	if err != nil {
 		return st.Refuse(state.ErrInvalid, "%v", err)
 	}
 	if len(change.Records) == 0 {
@@ -47,7 +50,7 @@ func (cp *Compiler) dryRunRecords(was *Set, st *state.State, change *state.Chang
 			domains[at.Domain] = true
 		}
 		change.History = historyFor(was.Snapshot, st, slices.Sorted(maps.Keys(domains)), w.nanos)
-		change.History.KnownStarts = w.knownStarts
+		change.History.KnownStarts, change.History.Aliases = w.knownStarts, w.aliases
 		change.History.Ends = true
 	}
 	change.Plan = recordPlan(change.Records)

@@ -34,9 +34,11 @@ import (
 // The checksum of an entry covers index, term, type and data. It lies in the entry's
 // extensions, so it also travels to other nodes, which replace it by an equal one.
 type Disk struct {
-	store Store
-	keys  *seal.Keys // nil = entries are stored as they are
-	end   chan struct{}
+	// swapping is held for reading during each call of the store, and for writing while the store is replaced.
+	swapping sync.RWMutex
+	store    Store
+	keys     *seal.Keys // nil = entries are stored as they are
+	end      chan struct{}
 
 	mu     sync.Mutex
 	writes uint64   // guarded by mu; how many began
@@ -125,7 +127,9 @@ func (d *Disk) write(f func() error) error {
 	number := d.writes
 	d.open = append(d.open, number)
 	d.mu.Unlock()
+	d.swapping.RLock()
 	err := f()
+	d.swapping.RUnlock()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.open, d.failed = slices.DeleteFunc(d.open, func(n uint64) bool { return n == number }), err
@@ -144,7 +148,18 @@ func (d *Disk) Writes() (writing uint64, failed error) {
 }
 
 // Retry finds out whether a disk that failed takes writes again.
-func (d *Disk) Retry() error { return d.write(d.store.Probe) }
+func (d *Disk) Retry() error { return d.write(func() error { return d.store.Probe() }) }
+
+// Swap replaces the store by the one that next returns, unless that is nil. All other calls wait meanwhile.
+func (d *Disk) Swap(next func() (Store, error)) error {
+	d.swapping.Lock()
+	defer d.swapping.Unlock()
+	store, err := next()
+	if store != nil {
+		d.store = store
+	}
+	return err
+}
 
 func entrySum(l *raft.Log) []byte {
 	h := crc32.New(castagnoli)
@@ -172,6 +187,8 @@ func (d *Disk) StoreLog(l *raft.Log) error { return d.StoreLogs([]*raft.Log{l}) 
 // GetLog reads an entry and compares its checksum.
 func (d *Disk) GetLog(index uint64, l *raft.Log) (err error) {
 	defer recovered(fmt.Sprintf("entry %d", index), &err)
+	d.swapping.RLock()
+	defer d.swapping.RUnlock()
 	*l = raft.Log{}
 	err = d.store.GetLog(index, l)
 	switch {
@@ -186,10 +203,18 @@ func (d *Disk) GetLog(index uint64, l *raft.Log) (err error) {
 }
 
 // FirstIndex returns the index of the oldest entry, 0 if there is none.
-func (d *Disk) FirstIndex() (uint64, error) { return d.store.FirstIndex() }
+func (d *Disk) FirstIndex() (uint64, error) {
+	d.swapping.RLock()
+	defer d.swapping.RUnlock()
+	return d.store.FirstIndex()
+}
 
 // LastIndex returns the index of the newest entry, 0 if there is none.
-func (d *Disk) LastIndex() (uint64, error) { return d.store.LastIndex() }
+func (d *Disk) LastIndex() (uint64, error) {
+	d.swapping.RLock()
+	defer d.swapping.RUnlock()
+	return d.store.LastIndex()
+}
 
 // DeleteRange deletes entries.
 func (d *Disk) DeleteRange(first, last uint64) error {
@@ -211,6 +236,8 @@ func (d *Disk) Set(key, value []byte) error {
 
 // Get reads a value and compares its checksum.
 func (d *Disk) Get(key []byte) ([]byte, error) {
+	d.swapping.RLock()
+	defer d.swapping.RUnlock()
 	sealed, err := d.store.Get(key)
 	if err != nil {
 		return nil, err // raft compares the text of one that says there is no such key

@@ -53,22 +53,34 @@ func (d *Disk) unseal(l *raft.Log) (err error) {
 // keyName is the key under which a log keeps the id of the data key that its file has had from the beginning.
 const keyName = "WeirDataKey"
 
-// copyBatch is how many entries Reseal writes at once: one may have 4 MiB.
+// copyBatch is how many entries Replace writes at once: one may have 4 MiB.
 const copyBatch = 16
 
-// Reseal replaces the file of a log by one that has only known the first data key, unless it is such a file. A new
-// file is needed because free pages keep old bytes. The log must have passed [Disk.Check] with covered. Reseal closes
-// it. If the process dies meanwhile, the old or the new file is there, and neither counts as restored because of it.
-func Reseal(old Bolt, covered uint64) (err error) {
-	defer func() { err = errors.Join(err, old.Close()) }()
-	keys, path := old.Dir.Keys(), old.Dir.RaftLog()
-	next := path + ".new"
-	if err := os.Remove(next); err != nil && !errors.Is(err, fs.ErrNotExist) { // of a process that was killed
+// Reseal calls [Replace] unless the file of a log has only known the first data key. In either case it closes the log.
+func Reseal(old Bolt, covered uint64) error {
+	if id, _ := NewSealed(old, old.Dir.Keys()).Get([]byte(keyName)); string(id) == old.Dir.Keys().First() {
+		return errors.Join(removeCopy(old), old.Close())
+	}
+	return Replace(old, covered)
+}
+
+// removeCopy removes the unfinished copy of a log, which a process that was killed has left.
+func removeCopy(log Bolt) error {
+	if err := os.Remove(log.Dir.RaftLog() + ".new"); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	from := NewSealed(old, keys)
-	if id, _ := from.Get([]byte(keyName)); string(id) == keys.First() {
-		return nil
+	return nil
+}
+
+// Replace replaces the file of a log by a copy, which lacks the old bytes that free pages keep. The log must have passed
+// [Disk.Check] with covered. Replace closes it. If the process dies meanwhile, the old or the new file is there, and neither
+// counts as restored because of it.
+func Replace(old Bolt, covered uint64) (err error) {
+	defer func() { err = errors.Join(err, old.Close()) }()
+	path := old.Dir.RaftLog()
+	next, from := path+".new", NewSealed(old, old.Dir.Keys())
+	if err := removeCopy(old); err != nil {
+		return err
 	}
 	if err := from.copyTo(next, covered); err != nil {
 		_ = os.Remove(next) // else the next start does

@@ -3,6 +3,7 @@ package raftdisk
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -171,4 +172,16 @@ func (s Snapshots) rewrite(id string) error {
 	}
 	meta.ID = sink.ID()
 	return CheckSnapshot(s, meta)
+}
+
+// KeepNewest removes all snapshots of a directory but the newest, and returns the index of that one.
+func KeepNewest(store raft.SnapshotStore, dir *datadir.Dir) (index uint64, err error) {
+	all, err := store.List()
+	if err != nil || len(all) == 0 {
+		return 0, cmp.Or(err, errors.New("there is no snapshot"))
+	}
+	for _, old := range all[1:] {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(dir.RaftFolder(), "snapshots", old.ID)))
+	}
+	return all[0].Index, err
 }

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/weir-io/weir/internal/billing/succession"
 	"github.com/weir-io/weir/internal/billing/terms"
+	"github.com/weir-io/weir/internal/policy"
 	"github.com/weir-io/weir/internal/policy/records"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -40,6 +42,9 @@ func (e *clientEdit) needsHistory(c *records.Client) bool {
 
 func (e *clientEdit) put(c *records.Client) {
 	was := e.KnownClient(c.Domain, c.ID)
+	if aliases := cmp.Or(policy.Aliases(e.keep.GetAliases()[e.position]), was.Aliases()); aliases != "" {
+		c = c.WithAliases(aliases)
+	}
 	if e.needsHistory(c) || e.needsHistory(was) {
 		_, knownStart := slices.BinarySearch(e.keep.GetKnownStarts(), e.position)
 		c = succession.Apply(c, was, succession.Change{At: e.at, Oldest: e.oldest(), KnownStart: knownStart, Ends: e.keep.GetEnds()})
@@ -103,20 +108,31 @@ type storedPast struct {
 	Past   terms.History `json:"past,omitempty"`
 	// Exemptions are ignored by release v0.7.0.
 	Exemptions terms.Exemptions `json:"exemptions,omitempty"`
+	// Aliases are those of an id that is a digest.
+	Aliases []byte `json:"aliases,omitempty"`
 	// Former is what stays of a record that was removed.
 	Former json.RawMessage `json:"former,omitempty"`
+}
+
+func pastOf(c *records.Client, former []byte) storedPast {
+	return storedPast{Domain: c.Domain, ID: c.ID, Past: c.Past(), Exemptions: c.Exemptions(), Aliases: []byte(c.Aliases()), Former: former}
+}
+
+// addTo returns a copy of a record with what is stored beside it.
+func (p *storedPast) addTo(c *records.Client) *records.Client {
+	return c.WithPast(p.Past).WithExemptions(p.Exemptions).WithAliases(policy.Aliases(p.Aliases))
 }
 
 // eachPast calls write for the past of each client that has one.
 func (st *State) eachPast(write func(kind byte, payload any)) {
 	for c := range st.Records.Clients("") {
-		if len(c.Past())+len(c.Exemptions()) > 0 {
-			write(recordPast, storedPast{Domain: c.Domain, ID: c.ID, Past: c.Past(), Exemptions: c.Exemptions()})
+		if len(c.Past())+len(c.Exemptions())+len(c.Aliases()) > 0 {
+			write(recordPast, pastOf(c, nil))
 		}
 	}
 	for c := range st.Records.FormerClients("") {
 		former, _ := json.Marshal(c) // its times were checked
-		write(recordPast, storedPast{Domain: c.Domain, ID: c.ID, Past: c.Past(), Exemptions: c.Exemptions(), Former: former})
+		write(recordPast, pastOf(c, former))
 	}
 }
 
@@ -127,7 +143,7 @@ func addPast(payload []byte, known *records.Edit) error {
 		return err
 	}
 	if c := known.KnownClient(stored.Domain, stored.ID); c != nil {
-		known.Replace(c.WithPast(stored.Past).WithExemptions(stored.Exemptions))
+		known.Replace(stored.addTo(c))
 		return nil
 	}
 	if stored.Former == nil {
@@ -135,7 +151,7 @@ func addPast(payload []byte, known *records.Edit) error {
 	}
 	former, err := records.ParseClient(stored.Former)
 	if err == nil {
-		known.PutFormer(former.WithPast(stored.Past).WithExemptions(stored.Exemptions))
+		known.PutFormer(stored.addTo(former))
 	}
 	return err
 }

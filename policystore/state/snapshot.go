@@ -47,6 +47,7 @@ const (
 	recordRegions   = 21 // a StoredRegions, unless there never were any
 	recordPast      = 30 // a storedPast as JSON, behind all clients
 	recordSpending  = 50 // the entries of all checkpoints, unless there never was one
+	recordHashed    = 51 // State.Hashed as a big-endian uint64, unless it is 0
 )
 
 // A record is one of a kind that this version does not know.
@@ -95,6 +96,9 @@ func (st *State) Encode() ([]byte, error) {
 	}
 	if st.Spending != nil {
 		put(recordSpending, st.encodeSpending())
+	}
+	if st.Hashed != 0 {
+		put(recordHashed, binary.BigEndian.AppendUint64(nil, uint64(st.Hashed)))
 	}
 	members, rows := TableToProto(st.Table)
 	message(recordTable, &weirv1.StoredTable{Epoch: uint64(st.Table.Epoch), MembersEpoch: uint64(st.Table.MembersEpoch), Members: members, Rows: rows})
@@ -252,6 +256,8 @@ func (st *State) addRecord(kind byte, payload []byte, known *records.Edit) error
 		return st.addWarm(payload)
 	case recordSpending:
 		return st.addSpending(payload)
+	case recordHashed:
+		return st.addHashed(payload)
 	case recordCallers:
 		return st.addPrincipals(payload)
 	case recordAudit:

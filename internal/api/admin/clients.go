@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/attribute/credential"
 	"github.com/weir-io/weir/internal/attribute/reserved"
 	"github.com/weir-io/weir/internal/billing/terms"
 	"github.com/weir-io/weir/internal/limiter"
@@ -18,8 +19,10 @@ import (
 	"github.com/weir-io/weir/internal/policy/patch"
 	"github.com/weir-io/weir/internal/policy/pattern"
 	"github.com/weir-io/weir/internal/policy/records"
+	"github.com/weir-io/weir/internal/security/access"
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/internal/watch/directory"
+	"github.com/weir-io/weir/policystore/active"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -35,35 +38,58 @@ func (a *Admin) customers(table *records.Table, domain string) *directory.Client
 	return a.cfg.Customers.Of(a.cfg.Snapshot(), table, domain, a.cfg.Clock.Now())
 }
 
-// maxNotes bounds the notes of one response.
-const maxNotes = 20
-
-// secretIDNotes returns a note for each domain in which a change has made a record whose id is a secret.
-func (a *Admin) secretIDNotes(before *records.Table, changed []records.Position) (notes []string) {
-	after, seen := a.cfg.Policies.Records(), map[string]bool{}
-	for _, at := range changed {
-		isNew := before.GetClient(at.Domain, at.Name) == nil && after.GetClient(at.Domain, at.Name) != nil
-		if !isNew || seen[at.Domain] || records.IsHash(at.Name) || len(notes) == maxNotes {
-			continue
-		}
-		seen[at.Domain] = true
-		if all := a.customers(after, at.Domain); all.Secret(all.Attribute) {
-			notes = append(notes, fmt.Sprintf("the clients of %s are named by the secret %s, which a record stores as it is: "+
-				"name them by a customer id, or encrypt data directories and backups with --data-key", at.Domain, all.Attribute))
-		}
+// digestNotes returns a note if a change has written records of which the cluster has only the digests of the ids.
+func (a *Admin) digestNotes(changed []records.Position) []string {
+	after := a.cfg.Policies.Records()
+	if !slices.ContainsFunc(changed, func(at records.Position) bool { return after.GetClient(at.Domain, at.Name).Unlabelled() }) {
+		return nil
 	}
-	return notes
+	return []string{"a client that is given as a digest is limited and billed by its record, but top keys, violations and " +
+		"its customer page find it only after the record was written once with the id itself"}
+}
+
+// underID returns a record with the id that the caller has sent in place of its digest. That id finds all of its buckets.
+func underID(c *records.Client, sent string) *records.Client {
+	if c.ID == sent || c.ID != credential.Digest(sent) {
+		return c
+	}
+	named := *c
+	named.ID = sent
+	return &named
+}
+
+// shownID returns the id of a client as the caller may see it. Only one that may change the record sees a secret.
+func (a *Admin) shownID(ctx context.Context, c *records.Client) string {
+	if all := a.customers(a.cfg.Policies.Records(), c.Domain); all.Secret(all.Attribute) && !mayChange(ctx, c.Domain) {
+		return all.ShowID(c.ID)
+	}
+	return c.ID
+}
+
+// shownList is shownID for the values of a list, which it replaces. l may be nil.
+func (a *Admin) shownList(ctx context.Context, l *records.List) *records.List {
+	if l == nil || mayChange(ctx, l.Domain) {
+		return l
+	}
+	if all := a.customers(nil, l.Domain); all.Secret(l.Attribute) {
+		for i := range l.Entries {
+			l.Entries[i].Value = all.Show(l.Attribute, l.Entries[i].Value)
+		}
+		slices.SortFunc(l.Entries, func(a, b records.Entry) int { return strings.Compare(a.Value, b.Value) })
+	}
+	return l
+}
+
+func mayChange(ctx context.Context, domain string) bool {
+	caller := auth.CallerOf(ctx)
+	return caller == nil || access.PermitsIn(caller, weirv1.Admin_ChangeRecords_FullMethodName, domain)
 }
 
 // nameClient makes a change of a client name the record that the client has, whether that is stored under its id or under
 // the hash of that. It returns the name, which is empty for a change of a list. The change is normalized.
-func (a *Admin) nameClient(known *records.Table, change *weirv1.RecordChange) (at records.Position, err error) {
+func (a *Admin) nameClient(known *records.Table, change *weirv1.RecordChange) (at records.Position) {
 	stored := func(domain, id string) string {
-		if err == nil {
-			err = checkListedClient(a.customers(known, domain), id, change.GetRemoveClient() != nil)
-		}
-		id = records.Short(id)
-		if c := a.customers(known, domain).Known(id); c != nil {
+		if c := a.customers(known, domain).Known(id); c != nil && c.ID != credential.Digest(id) { // the leader needs the id itself
 			id = c.ID
 		}
 		at = records.Position{Domain: domain, Name: id}
@@ -74,12 +100,7 @@ func (a *Admin) nameClient(known *records.Table, change *weirv1.RecordChange) (a
 		if json.Unmarshal(text, &of) != nil || stored(of.Domain, of.ID) == of.ID {
 			return text
 		}
-		var fields map[string]json.RawMessage
-		_ = json.Unmarshal(text, &fields) // it is an object
-		maps.DeleteFunc(fields, func(name string, _ json.RawMessage) bool { return strings.EqualFold(name, "id") })
-		fields["id"], _ = json.Marshal(at.Name)
-		renamed, _ := json.Marshal(fields) // it was JSON before
-		return renamed
+		return active.WithID(text, at.Name)
 	}
 	switch what := change.GetWhat().(type) {
 	case *weirv1.RecordChange_Client:
@@ -91,7 +112,7 @@ func (a *Admin) nameClient(known *records.Table, change *weirv1.RecordChange) (a
 			name.Name = stored(name.GetDomain(), name.GetName())
 		}
 	}
-	return at, err
+	return at
 }
 
 // followUp describes what a change has done to some clients since a table of records, and shows their buckets the new terms.
@@ -122,6 +143,7 @@ func (a *Admin) followUp(ctx context.Context, before *records.Table, clients []r
 		if len(clients) == 1 {
 			out.Changes, out.Period = patch.Changes(was, c), a.ownPeriod(c)
 		}
+		c = underID(c, at.Name)
 		var warnings []string
 		for _, name := range []string{c.Tier, c.NextTier} {
 			tier, isNew := [2]string{c.Domain, name}, name != "" && name != was.Tier && name != was.NextTier

@@ -144,7 +144,9 @@ func (a *Admin) explain(ctx context.Context, q *question) (*policy.Explanation, 
 	frame := codec.NewFrame(codec.Check, nil)
 	defer frame.Release()
 	frame.Batch.Requests = append(frame.Batch.Requests, limiter.Request{Domain: q.domain, Attributes: q.attributes, Hits: q.hits, Peek: true})
+	frame.Batch.ByOperator = true
 	a.cfg.Limiter.Check(ctx, &frame.Batch)
+	frame.Batch.ByOperator = false // the frame is reused
 	peek := &frame.Batch.Verdicts[0]
 	if bad := peek.Err; bad != nil && bad.Code == limiter.InvalidArgument && bad.Field != "attributes" {
 		return nil, nil, bad
@@ -159,6 +161,10 @@ func (a *Admin) explain(ctx context.Context, q *question) (*policy.Explanation, 
 	f := a.cfg.Limiter.Facts()
 	if q.at != nil {
 		f.Now = q.at.UnixNano()
+	}
+	var choice policy.Choice
+	if snapshot.Choose(f, q.domain, q.attributes, &choice); choice.LacksAlias() {
+		return nil, nil, limiter.ErrOnlyDigest
 	}
 	e := snapshot.ExplainRequest(f, q.domain, q.attributes, q.hits)
 	a.hideGlobal(ctx, q.domain, e)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/weir-io/weir/internal/attribute/credential"
 	"github.com/weir-io/weir/internal/attribute/reserved"
 	"github.com/weir-io/weir/internal/billing/metermonth"
 	"github.com/weir-io/weir/internal/billing/spending"
@@ -59,7 +60,7 @@ func (a *Admin) keptBalances(ctx context.Context, former *records.Client, asked 
 		return ""
 	}
 	id := former.ID
-	if records.IsHash(id) {
+	if records.IsHash(id) || id == credential.Digest(asked) {
 		id = asked
 	}
 	var balances []string
@@ -166,7 +167,7 @@ func (a *Admin) tellAvailable(ctx context.Context, before *records.Table, change
 	if was := before.KnownClient(at.Domain, at.Name); was != nil {
 		had = was.Grants
 	}
-	left, known := a.remaining(ctx, c)
+	left, known := a.remaining(ctx, underID(c, at.Name))
 	warn := func(format string, args ...any) {
 		if len(out.Warnings) < maxWarnings {
 			out.Warnings = append(out.Warnings, fmt.Sprintf(format, args...))

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -18,32 +17,18 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-// withSecrets is the parameter of a query that asks for secret ids and values in place of their hashes.
-const withSecrets = "with_secrets"
-
-// revealingPaths are [Paths] that can keep the responses with secrets from caches and from foreign host names.
-type revealingPaths interface {
-	PrivateWith(parameter string, next http.HandlerFunc) http.HandlerFunc
-}
-
 func (a *Admin) mountRecords(paths Paths) {
-	get := func(next http.HandlerFunc) http.HandlerFunc {
-		if server, ok := paths.(revealingPaths); ok {
-			return server.PrivateWith(withSecrets, next)
-		}
-		return next
-	}
 	paths.Handle("/v1/clients", map[string]http.HandlerFunc{http.MethodPost: a.postClients})
-	paths.Handle("/v1/clients/{domain}", map[string]http.HandlerFunc{http.MethodGet: get(a.pageOf("clients", a.clients))})
+	paths.Handle("/v1/clients/{domain}", map[string]http.HandlerFunc{http.MethodGet: a.pageOf("clients", a.clients)})
 	paths.Handle("/v1/clients/{domain}/{name}", map[string]http.HandlerFunc{
-		http.MethodGet: get(a.oneOf(a.clients, true)), http.MethodPut: a.putClient, http.MethodPatch: a.patchClient,
+		http.MethodGet: a.oneOf(a.clients), http.MethodPut: a.putClient, http.MethodPatch: a.patchClient,
 		http.MethodDelete: a.deleteOf(func(n *weirv1.RecordName) *weirv1.RecordChange {
 			return &weirv1.RecordChange{What: &weirv1.RecordChange_RemoveClient{RemoveClient: n}}
 		}),
 	})
-	paths.Handle("/v1/lists/{domain}", map[string]http.HandlerFunc{http.MethodGet: get(a.pageOf("lists", a.lists))})
+	paths.Handle("/v1/lists/{domain}", map[string]http.HandlerFunc{http.MethodGet: a.pageOf("lists", a.lists)})
 	paths.Handle("/v1/lists/{domain}/{name}", map[string]http.HandlerFunc{
-		http.MethodGet: get(a.oneOf(a.lists, false)), http.MethodPut: a.putList,
+		http.MethodGet: a.oneOf(a.lists), http.MethodPut: a.putList,
 		http.MethodDelete: a.deleteOf(func(n *weirv1.RecordName) *weirv1.RecordChange {
 			return &weirv1.RecordChange{What: &weirv1.RecordChange_RemoveList{RemoveList: n}}
 		}),
@@ -53,30 +38,10 @@ func (a *Admin) mountRecords(paths Paths) {
 
 type getRecords func(context.Context, *weirv1.GetRecordsRequest) (*weirv1.GetRecordsResponse, *limiter.Error)
 
-// hidesSecrets reports whether a request leaves secret ids and values hashed.
-func hidesSecrets(r *http.Request) (bool, *limiter.Error) {
-	switch r.URL.Query().Get(withSecrets) {
-	case "", "false":
-		return true, nil
-	case "true":
-		return false, nil
-	}
-	return true, &limiter.Error{Code: limiter.InvalidArgument, Field: withSecrets, Message: "write true or false"}
-}
-
-// oneOf answers with the record that the path names. isID says that its name is the id of a client.
-func (a *Admin) oneOf(get getRecords, isID bool) http.HandlerFunc {
+// oneOf answers with the record that the path names.
+func (a *Admin) oneOf(get getRecords) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		hide, bad := hidesSecrets(r)
-		if bad != nil {
-			problem.Write(w, bad)
-			return
-		}
-		name := r.PathValue("name")
-		if isID && !records.IsHash(records.Short(name)) {
-			hide = false // the caller has the id, and may send the record back under it
-		}
-		got, bad := get(r.Context(), &weirv1.GetRecordsRequest{Domain: r.PathValue("domain"), Name: name, HideSecrets: hide})
+		got, bad := get(r.Context(), &weirv1.GetRecordsRequest{Domain: r.PathValue("domain"), Name: r.PathValue("name")})
 		if bad != nil {
 			problem.Write(w, bad)
 			return
@@ -90,14 +55,13 @@ func (a *Admin) oneOf(get getRecords, isID bool) http.HandlerFunc {
 func (a *Admin) pageOf(name string, get getRecords) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		numbers, texts, bad := queryOf(r, []string{"limit"}, []string{"tier", "access", "prefix", "cursor"})
-		hide, unread := hidesSecrets(r)
-		if bad := cmp.Or(bad, unread); bad != nil {
+		if bad != nil {
 			problem.Write(w, bad)
 			return
 		}
 		got, bad := get(r.Context(), &weirv1.GetRecordsRequest{
 			Domain: r.PathValue("domain"), Prefix: texts["prefix"], Tier: texts["tier"], Access: texts["access"], Cursor: texts["cursor"],
-			Limit: uint32(min(numbers["limit"], maxPage+1)), HideSecrets: hide,
+			Limit: uint32(min(numbers["limit"], maxPage+1)),
 		})
 		if bad != nil {
 			problem.Write(w, bad)

@@ -73,7 +73,7 @@ func (a *Admin) listsFrom(
 		}
 		var l *records.List
 		if within {
-			l = a.shownList(ctx, a.hides(in), known.GetList(after.Domain, name))
+			l = a.shownList(ctx, known.GetList(after.Domain, name))
 		}
 		if l != nil {
 			l.Entries = l.Entries[sort.Search(len(l.Entries), func(i int) bool { return l.Entries[i].Value > value }):]
@@ -85,7 +85,7 @@ func (a *Admin) listsFrom(
 			return
 		}
 		for l := range known.ListsAfter(in.GetDomain(), records.Position{Domain: after.Domain, Name: name}) {
-			if strings.HasPrefix(l.Name, in.GetPrefix()) && !yield(a.shownList(ctx, a.hides(in), l)) {
+			if strings.HasPrefix(l.Name, in.GetPrefix()) && !yield(a.shownList(ctx, l)) {
 				return
 			}
 		}

@@ -50,12 +50,8 @@ func (a *Admin) changeRecords(ctx context.Context, in *weirv1.ChangeRecordsReque
 	}
 	before := a.cfg.Policies.Records()
 	var clients []records.Position
-	for i, change := range in.GetChanges() {
-		at, err := a.nameClient(before, change)
-		if err := cmp.Or(err, a.revealValues(before, change)); err != nil {
-			return nil, changeError(ctx, fmt.Errorf("%w: record %d: %w", policystore.ErrInvalid, i+1, err))
-		}
-		if at.Name != "" {
+	for _, change := range in.GetChanges() {
+		if at := a.nameClient(before, change); at.Name != "" {
 			clients = append(clients, at)
 		}
 	}
@@ -75,7 +71,7 @@ func (a *Admin) changeRecords(ctx context.Context, in *weirv1.ChangeRecordsReque
 	out := &weirv1.ChangeRecordsResponse{PolicyVersion: uint64(result.PolicyVersion)}
 	out.Warnings = ignoredSignUps(before, a.cfg.Policies.Records(), in.GetChanges(), time.Unix(0, a.cfg.Clock.Now()))
 	out.Warnings = slices.Concat(unblocks, out.Warnings, a.statelessWarnings())
-	out.Notes = a.secretIDNotes(before, clients)
+	out.Notes = a.digestNotes(clients)
 	a.followUp(bound, before, clients, out)
 	if changes := in.GetChanges(); len(changes) == 1 {
 		a.tellAvailable(bound, before, changes[0], out)
@@ -149,16 +145,15 @@ func (a *Admin) clients(ctx context.Context, in *weirv1.GetRecordsRequest) (*wei
 		return nil, refused
 	}
 	known, now := a.cfg.Policies.Records(), a.cfg.Clock.Now()
-	hide := a.hides(in)
 	shown := func(c *records.Client) *records.Client {
 		own := *c
-		own.ID = a.shownID(ctx, hide, c)
+		own.ID = a.shownID(ctx, c)
 		own.Grants = a.cfg.Snapshot().MovedGrants(c.Domain, c.Compiled(now), c.Grants)
 		return &own
 	}
 	if in.GetName() != "" {
 		if c := a.customers(known, in.GetDomain()).Find(in.GetName()); c != nil {
-			return a.one(shown(c))
+			return a.one(shown(underID(c, in.GetName())))
 		}
 		missing := noRecord("client", in)
 		if former := a.customers(known, in.GetDomain()).Known(in.GetName()); former != nil {
@@ -176,7 +171,7 @@ func (a *Admin) clients(ctx context.Context, in *weirv1.GetRecordsRequest) (*wei
 	if bad != nil {
 		return nil, bad
 	}
-	if records.IsHash(records.Short(after.Name)) { // the caller may have been shown that in place of the id
+	if records.IsHash(after.Name) { // the caller may have been shown that in place of the id
 		last := a.customers(known, after.Domain).Stored(after.Name)
 		if last == nil {
 			return nil, &limiter.Error{Code: limiter.InvalidArgument, Field: "cursor", Message: "its client was removed: begin at the first page"}
@@ -185,25 +180,22 @@ func (a *Admin) clients(ctx context.Context, in *weirv1.GetRecordsRequest) (*wei
 	}
 	return a.page(ctx, in, func(yield func(records.Position, any) bool) {
 		for c := range known.ClientsAfter(in.GetDomain(), after) {
-			if !strings.HasPrefix(a.shownID(ctx, false, c), in.GetPrefix()) || !wanted(in, c, now) {
-				continue
-			}
 			c = shown(c)
-			if !yield(records.Position{Domain: c.Domain, Name: c.ID}, c) {
+			if wanted(in, c, now) && !yield(records.Position{Domain: c.Domain, Name: c.ID}, c) {
 				return
 			}
 		}
 	})
 }
 
-// wanted reports whether a client has the tier and the access that a request asks for at now.
+// wanted reports whether a client passes the filters of a request at now.
 func wanted(in *weirv1.GetRecordsRequest, c *records.Client, now int64) bool {
 	c = c.InForce(now)
 	access := c.Access
 	if access == "" || c.AccessUntil != nil && now >= c.AccessUntil.UnixNano() {
 		access = "none"
 	}
-	return !c.Expired(now) && cmp.Or(in.GetTier(), c.Tier) == c.Tier && cmp.Or(in.GetAccess(), access) == access
+	return !c.Expired(now) && strings.HasPrefix(c.ID, in.GetPrefix()) && cmp.Or(in.GetTier(), c.Tier) == c.Tier && cmp.Or(in.GetAccess(), access) == access
 }
 
 // lists returns one list or a page of them. Entries that have ended are absent.
@@ -215,7 +207,7 @@ func (a *Admin) lists(ctx context.Context, in *weirv1.GetRecordsRequest) (*weirv
 	known, now := a.cfg.Policies.Records(), a.cfg.Clock.Now()
 	if in.GetName() != "" && !in.GetInParts() {
 		if l := known.GetList(in.GetDomain(), in.GetName()); l != nil {
-			return a.one(a.shownList(ctx, a.hides(in), l).At(now))
+			return a.one(a.shownList(ctx, l).At(now))
 		}
 		return nil, noRecord("list", in)
 	}
@@ -231,8 +223,7 @@ func (a *Admin) lists(ctx context.Context, in *weirv1.GetRecordsRequest) (*weirv
 	}
 	return a.page(ctx, in, func(yield func(records.Position, any) bool) {
 		for l := range known.ListsAfter(in.GetDomain(), after) {
-			at := records.Position{Domain: l.Domain, Name: l.Name}
-			if strings.HasPrefix(l.Name, in.GetPrefix()) && !yield(at, a.shownList(ctx, a.hides(in), l).At(now)) {
+			if strings.HasPrefix(l.Name, in.GetPrefix()) && !yield(records.Position{Domain: l.Domain, Name: l.Name}, a.shownList(ctx, l).At(now)) {
 				return
 			}
 		}

@@ -59,18 +59,6 @@ func (s *Server) privately(next http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
-// PrivateWith returns a handler that treats the requests with a parameter in their query as [Server.HandlePrivate] does.
-func (s *Server) PrivateWith(parameter string, next http.HandlerFunc) http.HandlerFunc {
-	private := s.privately(next)
-	return func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Query().Has(parameter) {
-			private(w, r)
-			return
-		}
-		next(w, r)
-	}
-}
-
 // sameOrigin believes Sec-Fetch-Site, which no page can set and which stays true if a proxy replaces Host.
 func sameOrigin(r *http.Request, origin string) bool {
 	if site := r.Header.Get("Sec-Fetch-Site"); site != "" {

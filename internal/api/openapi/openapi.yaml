@@ -593,7 +593,6 @@ paths:
         - {$ref: "#/components/parameters/prefix"}
         - {$ref: "#/components/parameters/limit"}
         - {$ref: "#/components/parameters/cursor"}
-        - {$ref: "#/components/parameters/with_secrets"}
         - {name: tier, in: query, schema: {type: string}}
         - {name: access, in: query, schema: {$ref: "#/components/schemas/Access"}}
       responses:
@@ -608,7 +607,6 @@ paths:
       operationId: getClient
       tags: [records]
       summary: Get a client
-      parameters: [{$ref: "#/components/parameters/with_secrets"}]
       responses:
         "200": {description: The record of a client., content: {application/json: {schema: {$ref: "#/components/schemas/Client"}}}}
         default: {$ref: "#/components/responses/Problem"}
@@ -646,11 +644,7 @@ paths:
       operationId: listLists
       tags: [records]
       summary: List the lists of a domain
-      parameters:
-        - {$ref: "#/components/parameters/prefix"}
-        - {$ref: "#/components/parameters/limit"}
-        - {$ref: "#/components/parameters/cursor"}
-        - {$ref: "#/components/parameters/with_secrets"}
+      parameters: [{$ref: "#/components/parameters/prefix"}, {$ref: "#/components/parameters/limit"}, {$ref: "#/components/parameters/cursor"}]
       responses:
         "200":
           description: "A page of lists, in the order of their names."
@@ -663,7 +657,6 @@ paths:
       operationId: getList
       tags: [records]
       summary: Get a list
-      parameters: [{$ref: "#/components/parameters/with_secrets"}]
       responses:
         "200": {description: Values of an attribute., content: {application/json: {schema: {$ref: "#/components/schemas/List"}}}}
         default: {$ref: "#/components/responses/Problem"}
@@ -909,11 +902,6 @@ components:
     limit: {name: limit, in: query, schema: {type: integer, format: int64, minimum: 1, maximum: 1000}, description: Size of the page; 100 if absent.}
     cursor: {name: cursor, in: query, schema: {type: string}, description: The next_cursor of the previous page.}
     policy: {name: policy, in: query, schema: {type: string}, description: Only changes of this policy.}
-    with_secrets:
-      name: with_secrets
-      in: query
-      schema: {type: boolean}
-      description: "Return ids and values that are credentials, and not their hashes. An export for another cluster needs that."
     prefix: {name: prefix, in: query, schema: {type: string}, description: Only records whose id or name begins with this text.}
   responses:
     GatewayError:

@@ -77,9 +77,6 @@ const StandardYAML = 13
 // KeptForms is the first peer protocol whose nodes keep a key in the ledger readable or hashed, as it was first named.
 const KeptForms = 13
 
-// ListedHashes is the first peer protocol whose nodes find the secret behind a hash that a listing of records has shown.
-const ListedHashes = 13
-
 // A NewerError is returned for data that a newer release wrote. The data must be left as it is.
 type NewerError struct {
 	Found, Known uint64 // the version of the data, and the newest that this release reads

@@ -5,6 +5,7 @@
 package ledger
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"iter"
@@ -327,7 +328,7 @@ func (l *Ledger) Forget(domains []string, attribute, label string) (erased int, 
 				return text
 			}
 			if name := parseName(text); name.key[attribute] == label {
-				return string(name.appendID(appendLink(name.appendHead(nil), links[domain])))
+				return string(name.appendID(appendLink(name.appendHead(nil), cmp.Or(links[domain], name.link))))
 			}
 			return text
 		})

@@ -22,7 +22,7 @@ type name struct {
 	key, client map[string]string
 	// id is that of the policy. It is empty if it equals the name, and in the names of release v0.4.0.
 	id string
-	// link finds the calendar of a client whose key was forgotten. It is empty in other names.
+	// link finds the record of a client whose key was forgotten, or whose label that record lacks. It is empty in other names.
 	link string
 }
 
@@ -81,6 +81,10 @@ func (l *Ledger) Name(snapshot *policy.Snapshot, request *policy.Reader, s *limi
 		ofOneClient = ofOneClient || part.Attribute == snapshot.ClientAttribute(s.Policy.Domain)
 	}
 	if ofOneClient {
+		record := l.cfg.Records().KnownClient(s.Policy.Domain, request.Value(snapshot.ClientAttribute(s.Policy.Domain)))
+		if record.Unlabelled() && len(appendLink(b, record.Link(snapshot))) <= room {
+			b = appendLink(b, record.Link(snapshot))
+		}
 		for _, a := range request.Client() {
 			add(clientTag, a.Key, a.Value)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/base/fanout"
+	"github.com/weir-io/weir/internal/policy/records"
 	"github.com/weir-io/weir/internal/watch"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -55,8 +56,9 @@ func (l *Ledger) purgeOwn(ctx context.Context, in *weirv1.PurgeLedgerRequest) (*
 	// The bounds apply to all that is deleted of a key, also under other names and units than those that were asked for.
 	all := *q
 	all.policy, all.customer, all.Match = "", nil, func(string) bool { return true }
+	unlabelled := slices.ContainsFunc(slices.Collect(q.clients.All), (*records.Client).Unlabelled)
 	mayHaveRecord := func(row *weirv1.LedgerRow) bool {
-		return len(row.GetKey()) == 0 || q.clients.Known(row.GetClientId()) != nil
+		return unlabelled || len(row.GetKey()) == 0 || q.clients.Known(row.GetClientId()) != nil
 	}
 	selects := func(entries []bucket.LedgerEntry) bool {
 		if len(q.rowsOf(entries, nil)) == 0 {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/attribute/credential"
 	"github.com/weir-io/weir/internal/policy"
 	"github.com/weir-io/weir/internal/policy/document"
 )
@@ -29,6 +30,7 @@ type Edit struct {
 	copied  bool // whether acting is the edit's own
 
 	hasHistory bool
+	hasDigests bool
 }
 
 // Edit begins a change of the table, which itself stays as it is.
@@ -37,7 +39,7 @@ func (t *Table) Edit() *Edit {
 	if t != nil {
 		e.clients.sharded, e.limited.sharded, e.lists.sharded, e.acting = t.clients, t.limited, t.lists, t.acting
 		e.domains.sharded, e.hashed = t.domains, t.hashed
-		e.former.sharded, e.hasHistory = t.former, t.hasHistory
+		e.former.sharded, e.hasHistory, e.hasDigests = t.former, t.hasHistory, t.hasDigests
 	}
 	return e
 }
@@ -46,6 +48,7 @@ func (t *Table) Edit() *Edit {
 func (e *Edit) PutClient(c *Client) {
 	e.removeFormer(c.name())
 	e.hasHistory = e.hasHistory || len(c.past) > 0
+	e.hasDigests = e.hasDigests || credential.IsDigest(c.ID)
 	if e.clients.get(c.name()) == nil {
 		e.count(c.name(), 1)
 	}
@@ -101,6 +104,7 @@ func (e *Edit) PutList(l *List) {
 	values := edit[*entry]{}
 	for i := range l.Entries {
 		one := newEntry(l.Entries[i])
+		s.hasDigests = s.hasDigests || credential.IsDigest(one.Value)
 		values.put(name{"", one.Value}, one)
 		if net, ok := networkOf(one.Value); ok {
 			if s.nets == nil {
@@ -187,6 +191,7 @@ func (e *Edit) addEntries(domain, list string, entries []Entry) error {
 	values := edit[*entry]{sharded: s.values}
 	for i := range entries {
 		one := newEntry(entries[i])
+		next.hasDigests = next.hasDigests || credential.IsDigest(one.Value)
 		values.put(name{"", one.Value}, one)
 		if net, ok := networkOf(one.Value); ok {
 			if next.nets == nil {
@@ -243,6 +248,6 @@ func newEntry(e Entry) *entry {
 func (e *Edit) Table() *Table {
 	return &Table{
 		clients: e.clients.done(), limited: e.limited.done(), domains: e.domains.done(), lists: e.lists.done(), acting: e.acting,
-		hashed: e.hashed, former: e.former.done(), hasHistory: e.hasHistory,
+		hashed: e.hashed, former: e.former.done(), hasHistory: e.hasHistory, hasDigests: e.hasDigests,
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/weir-io/weir/internal/attribute/credential"
 	"github.com/weir-io/weir/internal/base/bounds"
 	"github.com/weir-io/weir/internal/billing/terms"
 	"github.com/weir-io/weir/internal/policy"
@@ -166,7 +167,7 @@ func (c *Client) Removed(at time.Time) *Client {
 	former := Client{
 		Domain: c.Domain, ID: c.ID, Tier: c.Tier, TierUntil: c.TierUntil, NextTier: c.NextTier, Labels: c.Labels,
 		Month: c.Month, Moves: c.Moves, Start: c.Start, Grants: c.Grants, Imported: c.Imported, Expires: c.Expires,
-		tierEnds: c.tierEnds, expires: c.expires,
+		tierEnds: c.tierEnds, expires: c.expires, aliases: c.aliases,
 	}
 	former.exemptions = c.ExemptionsUntil(at, &former)
 	if c.Expired(at.UnixNano()) {
@@ -188,7 +189,14 @@ func (t *Table) KnownClient(domain, id string) *Client {
 	if t == nil {
 		return nil
 	}
-	return known(&t.clients, &t.former, name{domain, id})
+	n := name{domain, id}
+	if c := known(&t.clients, &t.former, n); c != nil || !t.hasDigests {
+		return c
+	}
+	if c := byDigest(&t.clients, n); c != nil || t.former.size == 0 {
+		return c
+	}
+	return byDigest(&t.former, n)
 }
 
 // ClientHistory returns [Client.HistoryAt] of a client that has or had a record, and otherwise nil.
@@ -238,7 +246,7 @@ func (e *Edit) PutFormer(c *Client) int {
 	if len(c.Grants) > 0 {
 		e.limited.put(c.name(), c)
 	}
-	e.hasHistory = true
+	e.hasHistory, e.hasDigests = true, e.hasDigests || credential.IsDigest(c.ID)
 	return e.former.size
 }
 

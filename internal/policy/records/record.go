@@ -78,6 +78,8 @@ type Client struct {
 	past terms.History
 	// exemptions says when those had the access allow.
 	exemptions terms.Exemptions
+	// aliases are empty unless ID is a digest.
+	aliases policy.Aliases
 }
 
 // Expired reports whether the record counts as absent at now, in nanoseconds since the Unix epoch.
@@ -198,12 +200,20 @@ func noRepeats(d *json.Decoder, fields bool) error {
 	return err
 }
 
+// CheckID returns an error if a client cannot have an id.
+func CheckID(id string) error {
+	if id == "" || len(id) > maxID {
+		return fmt.Errorf("id: has %d bytes: give it 1 to %d", len(id), maxID)
+	}
+	return nil
+}
+
 func (c *Client) check() error {
 	switch {
 	case !bounds.IsName(c.Domain):
 		return fmt.Errorf("domain: %.64q is not a domain: %s", c.Domain, bounds.NameRule)
-	case c.ID == "" || len(c.ID) > maxID:
-		return fmt.Errorf("id: has %d bytes: give it 1 to %d", len(c.ID), maxID)
+	case CheckID(c.ID) != nil:
+		return CheckID(c.ID)
 	case len(c.Tier) > bounds.MaxValue:
 		return fmt.Errorf("tier: has %d bytes: at most %d are allowed", len(c.Tier), bounds.MaxValue)
 	case len(c.Note) > maxNote:

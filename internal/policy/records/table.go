@@ -25,6 +25,8 @@ type Table struct {
 	hashed int
 	// hasHistory is set once the past of a client was kept.
 	hasHistory bool
+	// hasDigests is set once the id of a client was a digest.
+	hasDigests bool
 
 	sorted atomic.Pointer[[]*Client] // all clients by domain and id; nil until they are listed
 }
@@ -36,6 +38,8 @@ type set struct {
 	list   *List // without entries
 	values sharded[*entry]
 	nets   networkIndex // the values that are addresses or networks; nil if there never was one
+
+	hasDigests bool // a value is or was a digest
 
 	rangesEnd int64 // of a list of a bot's addresses: when its last entry ends, in nanoseconds
 }
@@ -53,7 +57,7 @@ func (t *Table) Client(domain, id string, now int64) *policy.Client {
 	if t == nil || t.clients.size+t.former.size == 0 {
 		return nil
 	}
-	c := known(&t.clients, &t.former, name{domain, id})
+	c := t.KnownClient(domain, id)
 	if c == nil {
 		return nil
 	}
@@ -99,7 +103,7 @@ func (s *set) find(value string, now int64) *entry {
 		ip, _ = pattern.ParseAddr(value)
 	}
 	if !ip.IsValid() {
-		return s.values.get(name{"", value})
+		return s.entryOf(value)
 	}
 	return s.nets.find(ip, now)
 }
@@ -148,7 +152,10 @@ func (t *Table) GetClient(domain, id string) *Client {
 	if t == nil {
 		return nil
 	}
-	return t.clients.get(name{domain, id})
+	if c := t.clients.get(name{domain, id}); c != nil || !t.hasDigests {
+		return c
+	}
+	return byDigest(&t.clients, name{domain, id})
 }
 
 // GetList returns a domain's own list with its entries sorted by value, nil for none.

@@ -191,8 +191,8 @@ func testTheHashNamesAClient(t *testing.T) {
 	s.set("sk-2", `{"labels":{"account":"two"},"limits":{"pro":{"budget":{"rate":"50/month"}}}}`, "!created")
 	s.has("sk-1", 0, 999, 1000, "")
 	s.has("sk-2", 0, 49, 50, "")
-	s.send(http.MethodGet, known, "", http.StatusOK, `"id":"`+known, "!sk-1")
-	s.send(http.MethodGet, known+"?with_secrets=true", "", http.StatusOK, `"id":"sk-1"`)
+	s.send(http.MethodGet, known, "", http.StatusOK, `"id":"#sha256:`, `"note":"n"`, "!sk-1")
+	s.send(http.MethodGet, "sk-1", "", http.StatusOK, `"id":"sk-1"`)
 	s.bills("period=current&key=two&labels=account", "#,plan,budget,2031-01-01,2031-01-31,1,hits,0,0,,two")
 	s.send(http.MethodDelete, known, "", http.StatusOK)
 	s.send(http.MethodDelete, "sk-2", "", http.StatusOK)
@@ -393,15 +393,9 @@ func testWhoSeesSecretIDs(t *testing.T) {
 		"clients/api": "pay-7", "clients/api?cursor=" + cursor: "allow", "clients/api/sk-1": "#", "clients/api?prefix=sk": `"clients":[]`,
 		"lists/api": "#", "lists/api/stolen": "#",
 	} {
-		withSecrets := path + "?with_secrets=true"
-		if strings.Contains(path, "?") {
-			withSecrets = path + "&with_secrets=true"
-		}
-		if _, answer := reader.http("GET /v1/"+withSecrets, ""); strings.Contains(answer, "sk-") || !strings.Contains(answer, want) {
+		_, answer := reader.http("GET /v1/"+path, "")
+		if strings.Contains(answer, "sk-") || strings.Contains(answer, "sha256") || !strings.Contains(answer, want) {
 			t.Errorf("%s shows a reader %s", path, answer)
-		}
-		if _, answer := operator.http("GET /v1/"+withSecrets, ""); !strings.Contains(answer, "sk-") {
-			t.Errorf("%s shows an operator %s", withSecrets, answer)
 		}
 		if _, answer := operator.http("GET /v1/"+path, ""); strings.Contains(answer, "sk-") != (path == "clients/api/sk-1") {
 			t.Errorf("%s shows an operator %s", path, answer)

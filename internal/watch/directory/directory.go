@@ -5,6 +5,7 @@ import (
 	"iter"
 	"sync"
 
+	"github.com/weir-io/weir/internal/attribute/credential"
 	"github.com/weir-io/weir/internal/policy"
 	"github.com/weir-io/weir/internal/policy/records"
 	"github.com/weir-io/weir/internal/watch/label"
@@ -72,8 +73,6 @@ func (c *Clients) lookUp(id string, get func(domain, id string) *records.Client)
 	switch {
 	case record != nil || id == "":
 		return record
-	case records.IsListed(id) && c.Listed(records.Short(id)) == id:
-		return c.lookUp(records.Short(id), get)
 	case label.Hashed(id):
 		return get(c.Domain, c.byLabel()[id])
 	case c.Table.HasHashedClients():
@@ -117,15 +116,6 @@ func (c *Clients) byLabel() map[string]string {
 // Secret reports whether the values of an attribute are shown as hashes.
 func (c *Clients) Secret(attribute string) bool { return c.directory.names.Hidden(attribute) }
 
-// Credential reports whether the name of an attribute says that its values are credentials.
-func (c *Clients) Credential(attribute string) bool { return c.directory.names.Credential(attribute) }
-
-// Listed returns a hash as listings of records show it. See [records.CutListed].
-func (c *Clients) Listed(hash string) string {
-	keyName := c.policies.AppendValueHash([]byte("key name\x00"), 0, 0)[len("#"):]
-	return hash + "-" + string(keyName[:records.KeyNameLength])
-}
-
 // Show returns the label of an attribute's value.
 func (c *Clients) Show(attribute, value string) string {
 	return c.directory.names.Value(c.policies, attribute, value)
@@ -136,7 +126,18 @@ func (c *Clients) ShowID(id string) string {
 	if records.IsHash(id) {
 		return id
 	}
+	if label := c.labelOfDigest(id); label != "" {
+		return label
+	}
 	return c.Show(c.Attribute, id)
+}
+
+// labelOfDigest returns the label of the id that a digest stands for. It returns "" if that is unknown, or for another id.
+func (c *Clients) labelOfDigest(id string) string {
+	if !credential.IsDigest(id) {
+		return ""
+	}
+	return c.Table.Aliases(c.Domain, id).Label()
 }
 
 // Forms returns all labels that checks may have given an attribute's value.
@@ -149,13 +150,14 @@ func (c *Clients) IDForms(id string) []string {
 	if records.IsHash(id) {
 		return []string{id}
 	}
+	if label := c.labelOfDigest(id); label != "" {
+		return []string{label}
+	}
 	return c.Forms(c.Attribute, id)
 }
 
 // Link returns a keyed hash of a client's id that is shown nowhere.
-func (c *Clients) Link(record *records.Client) string {
-	return string(c.policies.AppendValueHash([]byte("link\x00"+record.ID), 0, 0))
-}
+func (c *Clients) Link(record *records.Client) string { return record.Link(c.policies) }
 
 // Labels returns the tier and the labels of a record as they are shown.
 func (c *Clients) Labels(record *records.Client) map[string]string {

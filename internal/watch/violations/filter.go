@@ -75,6 +75,9 @@ func (t *Tracker) filter(ctx context.Context, domain, policy, attribute, custome
 		return f, watch.Invalid("", "the records of more than %d clients have this value: give one client's id", maxClients)
 	}
 	for _, r := range found {
+		if r.Unlabelled() && customer != "" {
+			return f, watch.Invalid("customer", "the cluster has only the digest of its id: give the id as an attribute instead")
+		}
 		in := clients.In(r.Domain)
 		for _, id := range in.IDForms(r.ID) {
 			f.Labels = append(f.Labels, pair{in.Attribute, id, r.Domain})

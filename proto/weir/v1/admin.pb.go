@@ -2024,9 +2024,7 @@ type GetRecordsRequest struct {
 	Limit uint32 `protobuf:"varint,7,opt,name=limit,proto3" json:"limit,omitempty"`
 	// The caller joins parts: a long list may end a page with some of its entries, and begin the next
 	// page with more, also if name is set. Without it, a list of more than 8 MiB cannot be sent.
-	InParts bool `protobuf:"varint,8,opt,name=in_parts,json=inParts,proto3" json:"in_parts,omitempty"`
-	// Ids and values that are credentials are returned as hashes, which changes in this cluster accept.
-	HideSecrets   bool `protobuf:"varint,9,opt,name=hide_secrets,json=hideSecrets,proto3" json:"hide_secrets,omitempty"`
+	InParts       bool `protobuf:"varint,8,opt,name=in_parts,json=inParts,proto3" json:"in_parts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2113,13 +2111,6 @@ func (x *GetRecordsRequest) GetLimit() uint32 {
 func (x *GetRecordsRequest) GetInParts() bool {
 	if x != nil {
 		return x.InParts
-	}
-	return false
-}
-
-func (x *GetRecordsRequest) GetHideSecrets() bool {
-	if x != nil {
-		return x.HideSecrets
 	}
 	return false
 }
@@ -5204,7 +5195,7 @@ const file_weir_v1_admin_proto_rawDesc = "" +
 	"\x05notes\x18\a \x03(\tR\x05notes\x1a<\n" +
 	"\x0eAvailableEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xef\x01\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xcc\x01\n" +
 	"\x11GetRecordsRequest\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
@@ -5213,8 +5204,7 @@ const file_weir_v1_admin_proto_rawDesc = "" +
 	"\x06access\x18\x05 \x01(\tR\x06access\x12\x16\n" +
 	"\x06cursor\x18\x06 \x01(\tR\x06cursor\x12\x14\n" +
 	"\x05limit\x18\a \x01(\rR\x05limit\x12\x19\n" +
-	"\bin_parts\x18\b \x01(\bR\ainParts\x12!\n" +
-	"\fhide_secrets\x18\t \x01(\bR\vhideSecrets\"i\n" +
+	"\bin_parts\x18\b \x01(\bR\ainParts\"i\n" +
 	"\x12GetRecordsResponse\x12\x18\n" +
 	"\arecords\x18\x01 \x03(\fR\arecords\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\tR\x04next\x12%\n" +

@@ -111,7 +111,7 @@ func (x CommandResult_Refusal) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CommandResult_Refusal.Descriptor instead.
 func (CommandResult_Refusal) EnumDescriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{25, 0}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{27, 0}
 }
 
 // One entry of the replicated log.
@@ -134,6 +134,7 @@ type Command struct {
 	//	*Command_Note
 	//	*Command_Regions
 	//	*Command_Checkpoint
+	//	*Command_HashSecrets
 	Kind isCommand_Kind `protobuf_oneof:"kind"`
 	// Of an entry of any kind: its record in the audit log. Unset: it has none.
 	Audit *AuditWords `protobuf:"bytes,14,opt,name=audit,proto3" json:"audit,omitempty"`
@@ -297,6 +298,15 @@ func (x *Command) GetCheckpoint() *Checkpoint {
 	return nil
 }
 
+func (x *Command) GetHashSecrets() *HashSecrets {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_HashSecrets); ok {
+			return x.HashSecrets
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetAudit() *AuditWords {
 	if x != nil {
 		return x.Audit
@@ -380,6 +390,11 @@ type Command_Checkpoint struct {
 	Checkpoint *Checkpoint `protobuf:"bytes,50,opt,name=checkpoint,proto3,oneof"`
 }
 
+type Command_HashSecrets struct {
+	// Replaces stored credentials by their digests.
+	HashSecrets *HashSecrets `protobuf:"bytes,51,opt,name=hash_secrets,json=hashSecrets,proto3,oneof"`
+}
+
 func (*Command_Init) isCommand_Kind() {}
 
 func (*Command_Policies) isCommand_Kind() {}
@@ -405,6 +420,8 @@ func (*Command_Note) isCommand_Kind() {}
 func (*Command_Regions) isCommand_Kind() {}
 
 func (*Command_Checkpoint) isCommand_Kind() {}
+
+func (*Command_HashSecrets) isCommand_Kind() {}
 
 // Whose change an entry is, and on what condition it is made.
 type Origin struct {
@@ -1123,7 +1140,9 @@ type KeepHistory struct {
 	// The leader sets it once all members speak peer protocol 9.
 	KnownStarts []uint32 `protobuf:"varint,3,rep,packed,name=known_starts,json=knownStarts,proto3" json:"known_starts,omitempty"`
 	// Histories record when subscriptions end, and quotas follow that. It is set from peer protocol 9 on too.
-	Ends          bool `protobuf:"varint,4,opt,name=ends,proto3" json:"ends,omitempty"`
+	Ends bool `protobuf:"varint,4,opt,name=ends,proto3" json:"ends,omitempty"`
+	// By the position of a change: the new aliases of its client, whose id is a digest.
+	Aliases       map[uint32][]byte `protobuf:"bytes,5,rep,name=aliases,proto3" json:"aliases,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1186,6 +1205,141 @@ func (x *KeepHistory) GetEnds() bool {
 	return false
 }
 
+func (x *KeepHistory) GetAliases() map[uint32][]byte {
+	if x != nil {
+		return x.Aliases
+	}
+	return nil
+}
+
+// Replaces stored credentials by their digests. Each node then erases its log up to this entry.
+type HashSecrets struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The domains of the clients and the lists, for the history.
+	Domains []string `protobuf:"bytes,1,rep,name=domains,proto3" json:"domains,omitempty"`
+	// The clients whose ids are replaced.
+	Clients []*SecretClient `protobuf:"bytes,2,rep,name=clients,proto3" json:"clients,omitempty"`
+	// The lists whose values are replaced.
+	Lists         []*RecordName `protobuf:"bytes,3,rep,name=lists,proto3" json:"lists,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HashSecrets) Reset() {
+	*x = HashSecrets{}
+	mi := &file_weir_v1_log_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HashSecrets) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HashSecrets) ProtoMessage() {}
+
+func (x *HashSecrets) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_log_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HashSecrets.ProtoReflect.Descriptor instead.
+func (*HashSecrets) Descriptor() ([]byte, []int) {
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *HashSecrets) GetDomains() []string {
+	if x != nil {
+		return x.Domains
+	}
+	return nil
+}
+
+func (x *HashSecrets) GetClients() []*SecretClient {
+	if x != nil {
+		return x.Clients
+	}
+	return nil
+}
+
+func (x *HashSecrets) GetLists() []*RecordName {
+	if x != nil {
+		return x.Lists
+	}
+	return nil
+}
+
+// A client whose id is a credential.
+type SecretClient struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its domain.
+	Domain string `protobuf:"bytes,1,opt,name=domain,proto3" json:"domain,omitempty"`
+	// Its id as it is stored.
+	Id string `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	// The keyed hashes of that id, under which its statistics, bills and buckets are stored.
+	Aliases       []byte `protobuf:"bytes,3,opt,name=aliases,proto3" json:"aliases,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SecretClient) Reset() {
+	*x = SecretClient{}
+	mi := &file_weir_v1_log_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SecretClient) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SecretClient) ProtoMessage() {}
+
+func (x *SecretClient) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_log_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SecretClient.ProtoReflect.Descriptor instead.
+func (*SecretClient) Descriptor() ([]byte, []int) {
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *SecretClient) GetDomain() string {
+	if x != nil {
+		return x.Domain
+	}
+	return ""
+}
+
+func (x *SecretClient) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *SecretClient) GetAliases() []byte {
+	if x != nil {
+		return x.Aliases
+	}
+	return nil
+}
+
 // Changes one principal. It takes no policy version.
 type ChangePrincipals struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1213,7 +1367,7 @@ type ChangePrincipals struct {
 
 func (x *ChangePrincipals) Reset() {
 	*x = ChangePrincipals{}
-	mi := &file_weir_v1_log_proto_msgTypes[13]
+	mi := &file_weir_v1_log_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1225,7 +1379,7 @@ func (x *ChangePrincipals) String() string {
 func (*ChangePrincipals) ProtoMessage() {}
 
 func (x *ChangePrincipals) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[13]
+	mi := &file_weir_v1_log_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1238,7 +1392,7 @@ func (x *ChangePrincipals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangePrincipals.ProtoReflect.Descriptor instead.
 func (*ChangePrincipals) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{13}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ChangePrincipals) GetOrigin() *Origin {
@@ -1319,7 +1473,7 @@ type ChangeRegions struct {
 
 func (x *ChangeRegions) Reset() {
 	*x = ChangeRegions{}
-	mi := &file_weir_v1_log_proto_msgTypes[14]
+	mi := &file_weir_v1_log_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1331,7 +1485,7 @@ func (x *ChangeRegions) String() string {
 func (*ChangeRegions) ProtoMessage() {}
 
 func (x *ChangeRegions) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[14]
+	mi := &file_weir_v1_log_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1344,7 +1498,7 @@ func (x *ChangeRegions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeRegions.ProtoReflect.Descriptor instead.
 func (*ChangeRegions) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{14}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ChangeRegions) GetOrigin() *Origin {
@@ -1387,7 +1541,7 @@ type StoredPrincipals struct {
 
 func (x *StoredPrincipals) Reset() {
 	*x = StoredPrincipals{}
-	mi := &file_weir_v1_log_proto_msgTypes[15]
+	mi := &file_weir_v1_log_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1399,7 +1553,7 @@ func (x *StoredPrincipals) String() string {
 func (*StoredPrincipals) ProtoMessage() {}
 
 func (x *StoredPrincipals) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[15]
+	mi := &file_weir_v1_log_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1412,7 +1566,7 @@ func (x *StoredPrincipals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredPrincipals.ProtoReflect.Descriptor instead.
 func (*StoredPrincipals) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{15}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *StoredPrincipals) GetVersion() uint64 {
@@ -1471,7 +1625,7 @@ type StoredPrincipal struct {
 
 func (x *StoredPrincipal) Reset() {
 	*x = StoredPrincipal{}
-	mi := &file_weir_v1_log_proto_msgTypes[16]
+	mi := &file_weir_v1_log_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1483,7 +1637,7 @@ func (x *StoredPrincipal) String() string {
 func (*StoredPrincipal) ProtoMessage() {}
 
 func (x *StoredPrincipal) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[16]
+	mi := &file_weir_v1_log_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1496,7 +1650,7 @@ func (x *StoredPrincipal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredPrincipal.ProtoReflect.Descriptor instead.
 func (*StoredPrincipal) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{16}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *StoredPrincipal) GetName() string {
@@ -1562,7 +1716,7 @@ type StoredKey struct {
 
 func (x *StoredKey) Reset() {
 	*x = StoredKey{}
-	mi := &file_weir_v1_log_proto_msgTypes[17]
+	mi := &file_weir_v1_log_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1574,7 +1728,7 @@ func (x *StoredKey) String() string {
 func (*StoredKey) ProtoMessage() {}
 
 func (x *StoredKey) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[17]
+	mi := &file_weir_v1_log_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1587,7 +1741,7 @@ func (x *StoredKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredKey.ProtoReflect.Descriptor instead.
 func (*StoredKey) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{17}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *StoredKey) GetId() string {
@@ -1666,7 +1820,7 @@ type StoredDocument struct {
 
 func (x *StoredDocument) Reset() {
 	*x = StoredDocument{}
-	mi := &file_weir_v1_log_proto_msgTypes[18]
+	mi := &file_weir_v1_log_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1678,7 +1832,7 @@ func (x *StoredDocument) String() string {
 func (*StoredDocument) ProtoMessage() {}
 
 func (x *StoredDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[18]
+	mi := &file_weir_v1_log_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1691,7 +1845,7 @@ func (x *StoredDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredDocument.ProtoReflect.Descriptor instead.
 func (*StoredDocument) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{18}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *StoredDocument) GetDomain() string {
@@ -1791,7 +1945,7 @@ type StoredDomain struct {
 
 func (x *StoredDomain) Reset() {
 	*x = StoredDomain{}
-	mi := &file_weir_v1_log_proto_msgTypes[19]
+	mi := &file_weir_v1_log_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1803,7 +1957,7 @@ func (x *StoredDomain) String() string {
 func (*StoredDomain) ProtoMessage() {}
 
 func (x *StoredDomain) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[19]
+	mi := &file_weir_v1_log_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1816,7 +1970,7 @@ func (x *StoredDomain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredDomain.ProtoReflect.Descriptor instead.
 func (*StoredDomain) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{19}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *StoredDomain) GetTexts() []*StoredDocument {
@@ -1848,7 +2002,7 @@ type StoredEntry struct {
 
 func (x *StoredEntry) Reset() {
 	*x = StoredEntry{}
-	mi := &file_weir_v1_log_proto_msgTypes[20]
+	mi := &file_weir_v1_log_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1860,7 +2014,7 @@ func (x *StoredEntry) String() string {
 func (*StoredEntry) ProtoMessage() {}
 
 func (x *StoredEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[20]
+	mi := &file_weir_v1_log_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1873,7 +2027,7 @@ func (x *StoredEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredEntry.ProtoReflect.Descriptor instead.
 func (*StoredEntry) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{20}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *StoredEntry) GetIndex() uint64 {
@@ -1910,7 +2064,7 @@ type StoredRevision struct {
 
 func (x *StoredRevision) Reset() {
 	*x = StoredRevision{}
-	mi := &file_weir_v1_log_proto_msgTypes[21]
+	mi := &file_weir_v1_log_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1922,7 +2076,7 @@ func (x *StoredRevision) String() string {
 func (*StoredRevision) ProtoMessage() {}
 
 func (x *StoredRevision) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[21]
+	mi := &file_weir_v1_log_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1935,7 +2089,7 @@ func (x *StoredRevision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredRevision.ProtoReflect.Descriptor instead.
 func (*StoredRevision) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{21}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *StoredRevision) GetRevision() *Revision {
@@ -1969,7 +2123,7 @@ type StoredTable struct {
 
 func (x *StoredTable) Reset() {
 	*x = StoredTable{}
-	mi := &file_weir_v1_log_proto_msgTypes[22]
+	mi := &file_weir_v1_log_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1981,7 +2135,7 @@ func (x *StoredTable) String() string {
 func (*StoredTable) ProtoMessage() {}
 
 func (x *StoredTable) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[22]
+	mi := &file_weir_v1_log_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1994,7 +2148,7 @@ func (x *StoredTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredTable.ProtoReflect.Descriptor instead.
 func (*StoredTable) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{22}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *StoredTable) GetEpoch() uint64 {
@@ -2046,7 +2200,7 @@ type ChangeTable struct {
 
 func (x *ChangeTable) Reset() {
 	*x = ChangeTable{}
-	mi := &file_weir_v1_log_proto_msgTypes[23]
+	mi := &file_weir_v1_log_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2058,7 +2212,7 @@ func (x *ChangeTable) String() string {
 func (*ChangeTable) ProtoMessage() {}
 
 func (x *ChangeTable) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[23]
+	mi := &file_weir_v1_log_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2071,7 +2225,7 @@ func (x *ChangeTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTable.ProtoReflect.Descriptor instead.
 func (*ChangeTable) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{23}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ChangeTable) GetMembersEpoch() uint64 {
@@ -2128,7 +2282,7 @@ type RowChange struct {
 
 func (x *RowChange) Reset() {
 	*x = RowChange{}
-	mi := &file_weir_v1_log_proto_msgTypes[24]
+	mi := &file_weir_v1_log_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2140,7 +2294,7 @@ func (x *RowChange) String() string {
 func (*RowChange) ProtoMessage() {}
 
 func (x *RowChange) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[24]
+	mi := &file_weir_v1_log_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2153,7 +2307,7 @@ func (x *RowChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowChange.ProtoReflect.Descriptor instead.
 func (*RowChange) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{24}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RowChange) GetPartition() uint32 {
@@ -2212,7 +2366,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_weir_v1_log_proto_msgTypes[25]
+	mi := &file_weir_v1_log_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2224,7 +2378,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[25]
+	mi := &file_weir_v1_log_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2237,7 +2391,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{25}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CommandResult) GetPolicyVersion() uint64 {
@@ -2291,7 +2445,7 @@ type AuditNote struct {
 
 func (x *AuditNote) Reset() {
 	*x = AuditNote{}
-	mi := &file_weir_v1_log_proto_msgTypes[26]
+	mi := &file_weir_v1_log_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2303,7 +2457,7 @@ func (x *AuditNote) String() string {
 func (*AuditNote) ProtoMessage() {}
 
 func (x *AuditNote) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[26]
+	mi := &file_weir_v1_log_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2316,7 +2470,7 @@ func (x *AuditNote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditNote.ProtoReflect.Descriptor instead.
 func (*AuditNote) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{26}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{28}
 }
 
 // The audit record of an entry, in the leader's words. The state machine adds index, outcome and hashes.
@@ -2352,7 +2506,7 @@ type AuditWords struct {
 
 func (x *AuditWords) Reset() {
 	*x = AuditWords{}
-	mi := &file_weir_v1_log_proto_msgTypes[27]
+	mi := &file_weir_v1_log_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2364,7 +2518,7 @@ func (x *AuditWords) String() string {
 func (*AuditWords) ProtoMessage() {}
 
 func (x *AuditWords) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[27]
+	mi := &file_weir_v1_log_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2377,7 +2531,7 @@ func (x *AuditWords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditWords.ProtoReflect.Descriptor instead.
 func (*AuditWords) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{27}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *AuditWords) GetChangeId() []byte {
@@ -2481,7 +2635,7 @@ type AuditHead struct {
 
 func (x *AuditHead) Reset() {
 	*x = AuditHead{}
-	mi := &file_weir_v1_log_proto_msgTypes[28]
+	mi := &file_weir_v1_log_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2493,7 +2647,7 @@ func (x *AuditHead) String() string {
 func (*AuditHead) ProtoMessage() {}
 
 func (x *AuditHead) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[28]
+	mi := &file_weir_v1_log_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2506,7 +2660,7 @@ func (x *AuditHead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditHead.ProtoReflect.Descriptor instead.
 func (*AuditHead) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{28}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *AuditHead) GetAsOf() uint64 {
@@ -2552,7 +2706,7 @@ type StoredAudit struct {
 
 func (x *StoredAudit) Reset() {
 	*x = StoredAudit{}
-	mi := &file_weir_v1_log_proto_msgTypes[29]
+	mi := &file_weir_v1_log_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2564,7 +2718,7 @@ func (x *StoredAudit) String() string {
 func (*StoredAudit) ProtoMessage() {}
 
 func (x *StoredAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[29]
+	mi := &file_weir_v1_log_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2577,7 +2731,7 @@ func (x *StoredAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredAudit.ProtoReflect.Descriptor instead.
 func (*StoredAudit) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{29}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *StoredAudit) GetHead() *AuditHead {
@@ -2612,7 +2766,7 @@ type Checkpoint struct {
 
 func (x *Checkpoint) Reset() {
 	*x = Checkpoint{}
-	mi := &file_weir_v1_log_proto_msgTypes[30]
+	mi := &file_weir_v1_log_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2624,7 +2778,7 @@ func (x *Checkpoint) String() string {
 func (*Checkpoint) ProtoMessage() {}
 
 func (x *Checkpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[30]
+	mi := &file_weir_v1_log_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2637,7 +2791,7 @@ func (x *Checkpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Checkpoint.ProtoReflect.Descriptor instead.
 func (*Checkpoint) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{30}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Checkpoint) GetEntries() []byte {
@@ -2658,7 +2812,7 @@ type CheckpointQuery struct {
 
 func (x *CheckpointQuery) Reset() {
 	*x = CheckpointQuery{}
-	mi := &file_weir_v1_log_proto_msgTypes[31]
+	mi := &file_weir_v1_log_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2670,7 +2824,7 @@ func (x *CheckpointQuery) String() string {
 func (*CheckpointQuery) ProtoMessage() {}
 
 func (x *CheckpointQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[31]
+	mi := &file_weir_v1_log_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2683,7 +2837,7 @@ func (x *CheckpointQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointQuery.ProtoReflect.Descriptor instead.
 func (*CheckpointQuery) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{31}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CheckpointQuery) GetMaxEntries() uint32 {
@@ -2697,7 +2851,7 @@ var File_weir_v1_log_proto protoreflect.FileDescriptor
 
 const file_weir_v1_log_proto_rawDesc = "" +
 	"\n" +
-	"\x11weir/v1/log.proto\x12\aweir.v1\x1a\x13weir/v1/admin.proto\x1a\x15weir/v1/peering.proto\x1a\x15weir/v1/rollout.proto\"\x96\x06\n" +
+	"\x11weir/v1/log.proto\x12\aweir.v1\x1a\x13weir/v1/admin.proto\x1a\x15weir/v1/peering.proto\x1a\x15weir/v1/rollout.proto\"\xd1\x06\n" +
 	"\aCommand\x12*\n" +
 	"\x04init\x18\x01 \x01(\v2\x14.weir.v1.InitClusterH\x00R\x04init\x125\n" +
 	"\bpolicies\x18\x02 \x01(\v2\x17.weir.v1.ChangePoliciesH\x00R\bpolicies\x12,\n" +
@@ -2715,7 +2869,8 @@ const file_weir_v1_log_proto_rawDesc = "" +
 	"\aregions\x18\x10 \x01(\v2\x16.weir.v1.ChangeRegionsH\x00R\aregions\x125\n" +
 	"\n" +
 	"checkpoint\x182 \x01(\v2\x13.weir.v1.CheckpointH\x00R\n" +
-	"checkpoint\x12)\n" +
+	"checkpoint\x129\n" +
+	"\fhash_secrets\x183 \x01(\v2\x14.weir.v1.HashSecretsH\x00R\vhashSecrets\x12)\n" +
 	"\x05audit\x18\x0e \x01(\v2\x13.weir.v1.AuditWordsR\x05audit\x12'\n" +
 	"\x06origin\x18\x0f \x01(\v2\x0f.weir.v1.OriginR\x06originB\x06\n" +
 	"\x04kind\"\x80\x02\n" +
@@ -2770,13 +2925,25 @@ const file_weir_v1_log_proto_rawDesc = "" +
 	"\tdocuments\x18\x02 \x03(\v2\x17.weir.v1.StoredDocumentR\tdocuments\"p\n" +
 	"\rChangeRecords\x12/\n" +
 	"\achanges\x18\x01 \x03(\v2\x15.weir.v1.RecordChangeR\achanges\x12.\n" +
-	"\ahistory\x18\x02 \x01(\v2\x14.weir.v1.KeepHistoryR\ahistory\"\x8e\x01\n" +
+	"\ahistory\x18\x02 \x01(\v2\x14.weir.v1.KeepHistoryR\ahistory\"\x87\x02\n" +
 	"\vKeepHistory\x12\x1f\n" +
 	"\vsince_nanos\x18\x01 \x01(\x03R\n" +
 	"sinceNanos\x12'\n" +
 	"\x0fmetered_domains\x18\x02 \x03(\tR\x0emeteredDomains\x12!\n" +
 	"\fknown_starts\x18\x03 \x03(\rR\vknownStarts\x12\x12\n" +
-	"\x04ends\x18\x04 \x01(\bR\x04ends\"\x95\x02\n" +
+	"\x04ends\x18\x04 \x01(\bR\x04ends\x12;\n" +
+	"\aaliases\x18\x05 \x03(\v2!.weir.v1.KeepHistory.AliasesEntryR\aaliases\x1a:\n" +
+	"\fAliasesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\rR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01\"\x83\x01\n" +
+	"\vHashSecrets\x12\x18\n" +
+	"\adomains\x18\x01 \x03(\tR\adomains\x12/\n" +
+	"\aclients\x18\x02 \x03(\v2\x15.weir.v1.SecretClientR\aclients\x12)\n" +
+	"\x05lists\x18\x03 \x03(\v2\x13.weir.v1.RecordNameR\x05lists\"P\n" +
+	"\fSecretClient\x12\x16\n" +
+	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\x12\x18\n" +
+	"\aaliases\x18\x03 \x01(\fR\aaliases\"\x95\x02\n" +
 	"\x10ChangePrincipals\x12'\n" +
 	"\x06origin\x18\x01 \x01(\v2\x0f.weir.v1.OriginR\x06origin\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\rR\x06action\x12\x12\n" +
@@ -2926,7 +3093,7 @@ func file_weir_v1_log_proto_rawDescGZIP() []byte {
 }
 
 var file_weir_v1_log_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_weir_v1_log_proto_msgTypes = make([]protoimpl.MessageInfo, 32)
+var file_weir_v1_log_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
 var file_weir_v1_log_proto_goTypes = []any{
 	(CommandResult_Refusal)(0), // 0: weir.v1.CommandResult.Refusal
 	(*Command)(nil),            // 1: weir.v1.Command
@@ -2942,83 +3109,91 @@ var file_weir_v1_log_proto_goTypes = []any{
 	(*StoredEmergency)(nil),    // 11: weir.v1.StoredEmergency
 	(*ChangeRecords)(nil),      // 12: weir.v1.ChangeRecords
 	(*KeepHistory)(nil),        // 13: weir.v1.KeepHistory
-	(*ChangePrincipals)(nil),   // 14: weir.v1.ChangePrincipals
-	(*ChangeRegions)(nil),      // 15: weir.v1.ChangeRegions
-	(*StoredPrincipals)(nil),   // 16: weir.v1.StoredPrincipals
-	(*StoredPrincipal)(nil),    // 17: weir.v1.StoredPrincipal
-	(*StoredKey)(nil),          // 18: weir.v1.StoredKey
-	(*StoredDocument)(nil),     // 19: weir.v1.StoredDocument
-	(*StoredDomain)(nil),       // 20: weir.v1.StoredDomain
-	(*StoredEntry)(nil),        // 21: weir.v1.StoredEntry
-	(*StoredRevision)(nil),     // 22: weir.v1.StoredRevision
-	(*StoredTable)(nil),        // 23: weir.v1.StoredTable
-	(*ChangeTable)(nil),        // 24: weir.v1.ChangeTable
-	(*RowChange)(nil),          // 25: weir.v1.RowChange
-	(*CommandResult)(nil),      // 26: weir.v1.CommandResult
-	(*AuditNote)(nil),          // 27: weir.v1.AuditNote
-	(*AuditWords)(nil),         // 28: weir.v1.AuditWords
-	(*AuditHead)(nil),          // 29: weir.v1.AuditHead
-	(*StoredAudit)(nil),        // 30: weir.v1.StoredAudit
-	(*Checkpoint)(nil),         // 31: weir.v1.Checkpoint
-	(*CheckpointQuery)(nil),    // 32: weir.v1.CheckpointQuery
-	(*RolloutTerms)(nil),       // 33: weir.v1.RolloutTerms
-	(RolloutMove)(0),           // 34: weir.v1.RolloutMove
-	(*Rollout)(nil),            // 35: weir.v1.Rollout
-	(*Emergency)(nil),          // 36: weir.v1.Emergency
-	(*RecordChange)(nil),       // 37: weir.v1.RecordChange
-	(*StoredRegions)(nil),      // 38: weir.v1.StoredRegions
-	(*Revision)(nil),           // 39: weir.v1.Revision
-	(*Member)(nil),             // 40: weir.v1.Member
-	(*Row)(nil),                // 41: weir.v1.Row
+	(*HashSecrets)(nil),        // 14: weir.v1.HashSecrets
+	(*SecretClient)(nil),       // 15: weir.v1.SecretClient
+	(*ChangePrincipals)(nil),   // 16: weir.v1.ChangePrincipals
+	(*ChangeRegions)(nil),      // 17: weir.v1.ChangeRegions
+	(*StoredPrincipals)(nil),   // 18: weir.v1.StoredPrincipals
+	(*StoredPrincipal)(nil),    // 19: weir.v1.StoredPrincipal
+	(*StoredKey)(nil),          // 20: weir.v1.StoredKey
+	(*StoredDocument)(nil),     // 21: weir.v1.StoredDocument
+	(*StoredDomain)(nil),       // 22: weir.v1.StoredDomain
+	(*StoredEntry)(nil),        // 23: weir.v1.StoredEntry
+	(*StoredRevision)(nil),     // 24: weir.v1.StoredRevision
+	(*StoredTable)(nil),        // 25: weir.v1.StoredTable
+	(*ChangeTable)(nil),        // 26: weir.v1.ChangeTable
+	(*RowChange)(nil),          // 27: weir.v1.RowChange
+	(*CommandResult)(nil),      // 28: weir.v1.CommandResult
+	(*AuditNote)(nil),          // 29: weir.v1.AuditNote
+	(*AuditWords)(nil),         // 30: weir.v1.AuditWords
+	(*AuditHead)(nil),          // 31: weir.v1.AuditHead
+	(*StoredAudit)(nil),        // 32: weir.v1.StoredAudit
+	(*Checkpoint)(nil),         // 33: weir.v1.Checkpoint
+	(*CheckpointQuery)(nil),    // 34: weir.v1.CheckpointQuery
+	nil,                        // 35: weir.v1.KeepHistory.AliasesEntry
+	(*RolloutTerms)(nil),       // 36: weir.v1.RolloutTerms
+	(RolloutMove)(0),           // 37: weir.v1.RolloutMove
+	(*Rollout)(nil),            // 38: weir.v1.Rollout
+	(*Emergency)(nil),          // 39: weir.v1.Emergency
+	(*RecordChange)(nil),       // 40: weir.v1.RecordChange
+	(*RecordName)(nil),         // 41: weir.v1.RecordName
+	(*StoredRegions)(nil),      // 42: weir.v1.StoredRegions
+	(*Revision)(nil),           // 43: weir.v1.Revision
+	(*Member)(nil),             // 44: weir.v1.Member
+	(*Row)(nil),                // 45: weir.v1.Row
 }
 var file_weir_v1_log_proto_depIdxs = []int32{
 	4,  // 0: weir.v1.Command.init:type_name -> weir.v1.InitCluster
 	5,  // 1: weir.v1.Command.policies:type_name -> weir.v1.ChangePolicies
-	24, // 2: weir.v1.Command.table:type_name -> weir.v1.ChangeTable
+	26, // 2: weir.v1.Command.table:type_name -> weir.v1.ChangeTable
 	12, // 3: weir.v1.Command.records:type_name -> weir.v1.ChangeRecords
 	10, // 4: weir.v1.Command.emergency:type_name -> weir.v1.ChangeEmergency
 	7,  // 5: weir.v1.Command.start_rollout:type_name -> weir.v1.StartRollout
 	8,  // 6: weir.v1.Command.move_rollout:type_name -> weir.v1.MoveRollout
-	14, // 7: weir.v1.Command.principals:type_name -> weir.v1.ChangePrincipals
+	16, // 7: weir.v1.Command.principals:type_name -> weir.v1.ChangePrincipals
 	6,  // 8: weir.v1.Command.warm:type_name -> weir.v1.Warm
 	3,  // 9: weir.v1.Command.pin_inline_hash:type_name -> weir.v1.PinInlineHash
-	27, // 10: weir.v1.Command.note:type_name -> weir.v1.AuditNote
-	15, // 11: weir.v1.Command.regions:type_name -> weir.v1.ChangeRegions
-	31, // 12: weir.v1.Command.checkpoint:type_name -> weir.v1.Checkpoint
-	28, // 13: weir.v1.Command.audit:type_name -> weir.v1.AuditWords
-	2,  // 14: weir.v1.Command.origin:type_name -> weir.v1.Origin
-	19, // 15: weir.v1.ChangePolicies.documents:type_name -> weir.v1.StoredDocument
-	5,  // 16: weir.v1.StartRollout.policies:type_name -> weir.v1.ChangePolicies
-	33, // 17: weir.v1.StartRollout.terms:type_name -> weir.v1.RolloutTerms
-	34, // 18: weir.v1.MoveRollout.move:type_name -> weir.v1.RolloutMove
-	35, // 19: weir.v1.MoveRollout.seen:type_name -> weir.v1.Rollout
-	35, // 20: weir.v1.StoredRollout.rollout:type_name -> weir.v1.Rollout
-	19, // 21: weir.v1.StoredRollout.candidate:type_name -> weir.v1.StoredDocument
-	19, // 22: weir.v1.ChangeEmergency.documents:type_name -> weir.v1.StoredDocument
-	36, // 23: weir.v1.StoredEmergency.emergency:type_name -> weir.v1.Emergency
-	19, // 24: weir.v1.StoredEmergency.documents:type_name -> weir.v1.StoredDocument
-	37, // 25: weir.v1.ChangeRecords.changes:type_name -> weir.v1.RecordChange
-	13, // 26: weir.v1.ChangeRecords.history:type_name -> weir.v1.KeepHistory
-	2,  // 27: weir.v1.ChangePrincipals.origin:type_name -> weir.v1.Origin
-	2,  // 28: weir.v1.ChangeRegions.origin:type_name -> weir.v1.Origin
-	38, // 29: weir.v1.ChangeRegions.regions:type_name -> weir.v1.StoredRegions
-	17, // 30: weir.v1.StoredPrincipals.principals:type_name -> weir.v1.StoredPrincipal
-	18, // 31: weir.v1.StoredPrincipals.ended:type_name -> weir.v1.StoredKey
-	18, // 32: weir.v1.StoredPrincipal.keys:type_name -> weir.v1.StoredKey
-	19, // 33: weir.v1.StoredDomain.texts:type_name -> weir.v1.StoredDocument
-	39, // 34: weir.v1.StoredRevision.revision:type_name -> weir.v1.Revision
-	40, // 35: weir.v1.StoredTable.members:type_name -> weir.v1.Member
-	41, // 36: weir.v1.StoredTable.rows:type_name -> weir.v1.Row
-	40, // 37: weir.v1.ChangeTable.members:type_name -> weir.v1.Member
-	25, // 38: weir.v1.ChangeTable.rows:type_name -> weir.v1.RowChange
-	0,  // 39: weir.v1.CommandResult.refusal:type_name -> weir.v1.CommandResult.Refusal
-	29, // 40: weir.v1.AuditWords.base:type_name -> weir.v1.AuditHead
-	29, // 41: weir.v1.StoredAudit.head:type_name -> weir.v1.AuditHead
-	42, // [42:42] is the sub-list for method output_type
-	42, // [42:42] is the sub-list for method input_type
-	42, // [42:42] is the sub-list for extension type_name
-	42, // [42:42] is the sub-list for extension extendee
-	0,  // [0:42] is the sub-list for field type_name
+	29, // 10: weir.v1.Command.note:type_name -> weir.v1.AuditNote
+	17, // 11: weir.v1.Command.regions:type_name -> weir.v1.ChangeRegions
+	33, // 12: weir.v1.Command.checkpoint:type_name -> weir.v1.Checkpoint
+	14, // 13: weir.v1.Command.hash_secrets:type_name -> weir.v1.HashSecrets
+	30, // 14: weir.v1.Command.audit:type_name -> weir.v1.AuditWords
+	2,  // 15: weir.v1.Command.origin:type_name -> weir.v1.Origin
+	21, // 16: weir.v1.ChangePolicies.documents:type_name -> weir.v1.StoredDocument
+	5,  // 17: weir.v1.StartRollout.policies:type_name -> weir.v1.ChangePolicies
+	36, // 18: weir.v1.StartRollout.terms:type_name -> weir.v1.RolloutTerms
+	37, // 19: weir.v1.MoveRollout.move:type_name -> weir.v1.RolloutMove
+	38, // 20: weir.v1.MoveRollout.seen:type_name -> weir.v1.Rollout
+	38, // 21: weir.v1.StoredRollout.rollout:type_name -> weir.v1.Rollout
+	21, // 22: weir.v1.StoredRollout.candidate:type_name -> weir.v1.StoredDocument
+	21, // 23: weir.v1.ChangeEmergency.documents:type_name -> weir.v1.StoredDocument
+	39, // 24: weir.v1.StoredEmergency.emergency:type_name -> weir.v1.Emergency
+	21, // 25: weir.v1.StoredEmergency.documents:type_name -> weir.v1.StoredDocument
+	40, // 26: weir.v1.ChangeRecords.changes:type_name -> weir.v1.RecordChange
+	13, // 27: weir.v1.ChangeRecords.history:type_name -> weir.v1.KeepHistory
+	35, // 28: weir.v1.KeepHistory.aliases:type_name -> weir.v1.KeepHistory.AliasesEntry
+	15, // 29: weir.v1.HashSecrets.clients:type_name -> weir.v1.SecretClient
+	41, // 30: weir.v1.HashSecrets.lists:type_name -> weir.v1.RecordName
+	2,  // 31: weir.v1.ChangePrincipals.origin:type_name -> weir.v1.Origin
+	2,  // 32: weir.v1.ChangeRegions.origin:type_name -> weir.v1.Origin
+	42, // 33: weir.v1.ChangeRegions.regions:type_name -> weir.v1.StoredRegions
+	19, // 34: weir.v1.StoredPrincipals.principals:type_name -> weir.v1.StoredPrincipal
+	20, // 35: weir.v1.StoredPrincipals.ended:type_name -> weir.v1.StoredKey
+	20, // 36: weir.v1.StoredPrincipal.keys:type_name -> weir.v1.StoredKey
+	21, // 37: weir.v1.StoredDomain.texts:type_name -> weir.v1.StoredDocument
+	43, // 38: weir.v1.StoredRevision.revision:type_name -> weir.v1.Revision
+	44, // 39: weir.v1.StoredTable.members:type_name -> weir.v1.Member
+	45, // 40: weir.v1.StoredTable.rows:type_name -> weir.v1.Row
+	44, // 41: weir.v1.ChangeTable.members:type_name -> weir.v1.Member
+	27, // 42: weir.v1.ChangeTable.rows:type_name -> weir.v1.RowChange
+	0,  // 43: weir.v1.CommandResult.refusal:type_name -> weir.v1.CommandResult.Refusal
+	31, // 44: weir.v1.AuditWords.base:type_name -> weir.v1.AuditHead
+	31, // 45: weir.v1.StoredAudit.head:type_name -> weir.v1.AuditHead
+	46, // [46:46] is the sub-list for method output_type
+	46, // [46:46] is the sub-list for method input_type
+	46, // [46:46] is the sub-list for extension type_name
+	46, // [46:46] is the sub-list for extension extendee
+	0,  // [0:46] is the sub-list for field type_name
 }
 
 func init() { file_weir_v1_log_proto_init() }
@@ -3043,6 +3218,7 @@ func file_weir_v1_log_proto_init() {
 		(*Command_Note)(nil),
 		(*Command_Regions)(nil),
 		(*Command_Checkpoint)(nil),
+		(*Command_HashSecrets)(nil),
 	}
 	file_weir_v1_log_proto_msgTypes[1].OneofWrappers = []any{}
 	type x struct{}
@@ -3051,7 +3227,7 @@ func file_weir_v1_log_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_weir_v1_log_proto_rawDesc), len(file_weir_v1_log_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   32,
+			NumMessages:   35,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

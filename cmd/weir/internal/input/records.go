@@ -33,8 +33,7 @@ func (r *Records) Table(s *console.Streams) (*records.Table, error) {
 			}
 		}
 	}
-	table := edit.Table()
-	return table, table.CheckUnlisted()
+	return edit.Table(), nil
 }
 
 // WarnOfUnused warns if the files of clients or of lists have no record that the domain sees.

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/weir-io/weir/internal/attribute/credential"
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/input"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
@@ -197,44 +198,37 @@ func (c *clientApplyCmd) write(ctx context.Context, s *console.Streams, g *given
 // other way round, and only a node can match those.
 func (c *clientApplyCmd) stale(ctx context.Context, given map[records.Position]bool) (map[string]bool, error) {
 	stale, unlisted, hashed := map[string]bool{}, maps.Clone(given), false
-	in := &weirv1.GetRecordsRequest{Domain: c.Replace, HideSecrets: namesListed(given)}
-	err := eachRecord(ctx, &c.Flags, nodes.Service.GetClients, in, func(raw []byte) error {
+	byDigest := map[string]records.Position{}
+	for at := range given {
+		if at.Domain == c.Replace {
+			byDigest[credential.Digest(at.Name)] = at
+		}
+	}
+	err := eachRecord(ctx, &c.Flags, nodes.Service.GetClients, &weirv1.GetRecordsRequest{Domain: c.Replace}, func(raw []byte) error {
 		record, err := records.ParseClient(raw)
 		if err != nil {
 			return err
 		}
-		at := records.Position{Domain: c.Replace, Name: record.ID}
+		at := cmp.Or(byDigest[credential.Digest(record.ID)], records.Position{Domain: c.Replace, Name: record.ID})
 		delete(unlisted, at)
 		if !given[at] {
-			id := records.Short(at.Name)
-			stale[id], hashed = true, hashed || records.IsHash(id)
+			stale[at.Name], hashed = true, hashed || records.IsHash(at.Name)
 		}
 		return nil
 	})
 	for at := range unlisted {
-		mayBeStale := at.Domain == c.Replace && len(stale) > 0 && (hashed || records.IsHash(records.Short(at.Name)))
+		mayBeStale := at.Domain == c.Replace && len(stale) > 0 && (hashed || records.IsHash(at.Name))
 		if err != nil || !mayBeStale {
 			continue
 		}
-		one := &weirv1.GetRecordsRequest{Domain: at.Domain, Name: at.Name, HideSecrets: in.GetHideSecrets()}
-		r, failed := nodes.Call(ctx, &c.Flags, nodes.Service.GetClients, one)
+		r, failed := nodes.Call(ctx, &c.Flags, nodes.Service.GetClients, &weirv1.GetRecordsRequest{Domain: at.Domain, Name: at.Name})
 		if failed == nil {
 			var record struct{ ID string }
 			err = json.Unmarshal(r.GetRecords()[0], &record)
-			delete(stale, records.Short(record.ID))
+			delete(stale, record.ID)
 		} else if status.Code(failed) != codes.NotFound {
 			err = failed
 		}
 	}
 	return stale, err
-}
-
-// namesListed reports whether any record is named by a hash from a listing.
-func namesListed(given map[records.Position]bool) bool {
-	for at := range given {
-		if records.IsListed(at.Name) {
-			return true
-		}
-	}
-	return false
 }

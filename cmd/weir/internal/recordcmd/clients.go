@@ -212,7 +212,6 @@ func override(record *records.Client, text string) error {
 type clientGetCmd struct {
 	nodes.Flags
 	recordName
-	secretFlags
 }
 
 // Help is shown by --help.
@@ -230,8 +229,7 @@ func (c *clientGetCmd) Run(ctx context.Context, s *console.Streams) error {
 	if err != nil {
 		return err
 	}
-	in := &weirv1.GetRecordsRequest{Domain: domain, Name: id, HideSecrets: !c.WithSecrets && records.IsHash(records.Short(id))}
-	r, err := nodes.Call(ctx, &c.Flags, nodes.Service.GetClients, in)
+	r, err := nodes.Call(ctx, &c.Flags, nodes.Service.GetClients, &weirv1.GetRecordsRequest{Domain: domain, Name: id})
 	if err != nil {
 		return err
 	}
@@ -265,7 +263,6 @@ type clientListCmd struct {
 	Tier     string `placeholder:"NAME" help:"Only clients of this tier."`
 	Access   string `enum:"none,allow,block," default:"" placeholder:"WORD" help:"Only clients with this access: none, allow or block."`
 	Prefix   string `placeholder:"TEXT" help:"Only clients whose id begins with this prefix."`
-	secretFlags
 }
 
 // Help is shown by --help.
@@ -280,8 +277,6 @@ Example:
 // Run lists clients.
 func (c *clientListCmd) Run(ctx context.Context, s *console.Streams) error {
 	in := &weirv1.GetRecordsRequest{Domain: cmp.Or(c.InDomain, c.Domain), Tier: c.Tier, Access: c.Access, Prefix: c.Prefix}
-	in.HideSecrets = !c.WithSecrets
-	hashed := false
 	table := console.Table{Head: []string{"DOMAIN", "ID", "TIER", "ACCESS", "LIMITS", "VERSION", "NAME"}, TextLast: true}
 	now, err := nodes.Now(ctx, &c.Flags)
 	if err != nil {
@@ -289,8 +284,6 @@ func (c *clientListCmd) Run(ctx context.Context, s *console.Streams) error {
 	}
 	err = eachRecord(ctx, &c.Flags, nodes.Service.GetClients, in, func(raw []byte) error {
 		if s.JSON {
-			var record struct{ ID string }
-			hashed = hashed || (json.Unmarshal(raw, &record) == nil && records.IsListed(record.ID))
 			s.PrintText(string(raw) + "\n")
 			return nil
 		}
@@ -307,14 +300,13 @@ func (c *clientListCmd) Run(ctx context.Context, s *console.Streams) error {
 		if record.AccessUntil != nil {
 			access += " until " + record.AccessUntil.Format(time.RFC3339)
 		}
-		table.Add(record.Domain, records.Short(record.ID), tier, access, fmt.Sprint(len(record.Limits)), fmt.Sprint(record.Version),
+		table.Add(record.Domain, record.ID, tier, access, fmt.Sprint(len(record.Limits)), fmt.Sprint(record.Version),
 			directory.Name(record.Labels, "-"))
 		return nil
 	})
 	if err == nil && !s.JSON {
 		table.Print(s.Out, "")
 	}
-	noteHashes(s, hashed)
 	return err
 }
 

@@ -3,6 +3,7 @@ package recordcmd
 import (
 	"time"
 
+	"github.com/weir-io/weir/internal/attribute/credential"
 	"github.com/weir-io/weir/internal/policy/records"
 	"github.com/weir-io/weir/internal/source/listedit"
 )
@@ -26,6 +27,9 @@ func (x exceptions) of(value string) (records.Entry, bool) {
 		return records.Entry{}, false
 	}
 	e, ok := x[meaning(value)]
+	if !ok {
+		e, ok = x[credential.Digest(value)]
+	}
 	return e, ok
 }
 

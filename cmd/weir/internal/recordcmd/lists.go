@@ -13,6 +13,7 @@ import (
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
+	"github.com/weir-io/weir/internal/attribute/credential"
 	"github.com/weir-io/weir/internal/policy/records"
 	"github.com/weir-io/weir/internal/source/listedit"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -113,6 +114,7 @@ func (c *listPutCmd) replace(
 	for _, v := range values {
 		if _, ok := excepted.of(v); !ok {
 			has[v], list.Entries = true, append(list.Entries, records.Entry{Value: v})
+			has[credential.Digest(v)] = true
 		}
 	}
 	if len(list.Entries) > records.MaxEntries {
@@ -278,7 +280,6 @@ func (c *listRemoveCmd) Run(ctx context.Context, s *console.Streams) error {
 type listGetCmd struct {
 	nodes.Flags
 	recordName
-	secretFlags
 }
 
 // Help is shown by --help.
@@ -294,23 +295,17 @@ func (c *listGetCmd) Run(ctx context.Context, s *console.Streams) error {
 	if err != nil {
 		return err
 	}
-	in := &weirv1.GetRecordsRequest{Domain: domain, Name: name, HideSecrets: !c.WithSecrets}
-	return eachList(ctx, &c.Flags, in, func(list *records.List) error {
-		noteHashes(s, hasListed(list))
-		return s.PrintJSON(list)
-	})
-}
-
-// hasListed reports whether a list has hashes in place of its values.
-func hasListed(list *records.List) bool {
-	return len(list.Entries) > 0 && records.IsListed(list.Entries[0].Value)
+	list, err := getList(ctx, &c.Flags, domain, name)
+	if err != nil {
+		return err
+	}
+	return s.PrintJSON(list)
 }
 
 type listListCmd struct {
 	nodes.Flags
 	Domain   string `arg:"" optional:"" help:"Only this domain; default: all domains."`
 	InDomain string `name:"domain" placeholder:"NAME" help:"The domain, as an alternative to the argument."`
-	secretFlags
 }
 
 // Help is shown by --help.
@@ -325,11 +320,9 @@ Example:
 // Run lists the lists.
 func (c *listListCmd) Run(ctx context.Context, s *console.Streams) error {
 	table := console.Table{Head: []string{"DOMAIN", "NAME", "ATTRIBUTE", "ACTION", "ENTRIES", "VERSION"}}
-	in := &weirv1.GetRecordsRequest{Domain: cmp.Or(c.InDomain, c.Domain), HideSecrets: s.JSON && !c.WithSecrets}
-	hashed := false
+	in := &weirv1.GetRecordsRequest{Domain: cmp.Or(c.InDomain, c.Domain)}
 	err := eachList(ctx, &c.Flags, in, func(list *records.List) error {
 		if s.JSON {
-			hashed = hashed || hasListed(list)
 			raw, err := json.Marshal(list)
 			if err == nil {
 				s.PrintText(string(raw) + "\n")
@@ -342,6 +335,5 @@ func (c *listListCmd) Run(ctx context.Context, s *console.Streams) error {
 	if err == nil && !s.JSON {
 		table.Print(s.Out, "")
 	}
-	noteHashes(s, hashed)
 	return err
 }

@@ -1,6 +1,7 @@
 package recordcmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/nodes"
+	"github.com/weir-io/weir/internal/attribute/credential"
 	fieldpatch "github.com/weir-io/weir/internal/policy/patch"
 	"github.com/weir-io/weir/internal/policy/records"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -56,23 +58,25 @@ func (c *clientApplyCmd) compare(ctx context.Context, changes []*weirv1.RecordCh
 // presentRecords returns the records of the domains that the files name.
 func (c *clientApplyCmd) presentRecords(ctx context.Context, given map[records.Position]bool) (map[records.Position]*records.Client, error) {
 	present, domains := map[records.Position]*records.Client{}, map[string]bool{}
+	ids := map[records.Position]string{} // by their digests
 	for at := range given {
 		domains[at.Domain] = true
+		ids[records.Position{Domain: at.Domain, Name: credential.Digest(at.Name)}] = at.Name
 	}
-	forms := slices.Compact([]bool{false, namesListed(given)})
 	for domain := range domains {
-		for _, hidden := range forms {
-			in := &weirv1.GetRecordsRequest{Domain: domain, HideSecrets: hidden}
-			err := eachRecord(ctx, &c.Flags, nodes.Service.GetClients, in, func(raw []byte) error {
-				record, err := records.ParseClient(raw)
-				if err == nil && given[records.Position{Domain: domain, Name: record.ID}] {
-					present[records.Position{Domain: domain, Name: record.ID}] = record
-				}
-				return err
-			})
+		err := eachRecord(ctx, &c.Flags, nodes.Service.GetClients, &weirv1.GetRecordsRequest{Domain: domain}, func(raw []byte) error {
+			record, err := records.ParseClient(raw)
 			if err != nil {
-				return nil, fmt.Errorf("read the present records: %w", err)
+				return err
 			}
+			record.ID = cmp.Or(ids[records.Position{Domain: domain, Name: record.ID}], record.ID)
+			if at := (records.Position{Domain: domain, Name: record.ID}); given[at] {
+				present[at] = record
+			}
+			return nil
+		})
+		if err != nil {
+			return nil, fmt.Errorf("read the present records: %w", err)
 		}
 	}
 	return present, nil

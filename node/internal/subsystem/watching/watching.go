@@ -249,6 +249,9 @@ func (w *Watching) transport() http.RoundTripper {
 	}
 }
 
+// Credential reports whether the name of an attribute says that its values are credentials.
+func (w *Watching) Credential(attribute string) bool { return w.names.Credential(attribute) }
+
 // ClientLabel returns a client's id, or the hash that top keys show if the domain names its clients by a secret.
 func (w *Watching) ClientLabel(s *policy.Snapshot, domain, id string) string {
 	if clients := w.Customers.Of(s, nil, domain, 0); clients.Secret(clients.Attribute) {

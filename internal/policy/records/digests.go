@@ -1,0 +1,183 @@
+package records
+
+import (
+	"iter"
+	"unsafe"
+
+	"github.com/weir-io/weir/internal/attribute/credential"
+	"github.com/weir-io/weir/internal/policy"
+)
+
+// A credential is stored as its digest: see [credential.Digest]. Lookups take the credential or its digest.
+
+// byDigest returns what a map has under the digest of a name. It does not allocate.
+func byDigest[V any](s *sharded[V], n name) V {
+	var room [credential.DigestLength]byte
+	digest := credential.AppendDigest(room[:0], n.name)
+	return s.get(name{n.domain, unsafe.String(&digest[0], len(digest))})
+}
+
+// HasDigests reports whether the table has ever had a digest as the id of a client.
+func (t *Table) HasDigests() bool { return t != nil && t.hasDigests }
+
+// Aliases returns those of a client's id. They are stored beside the record. c may be nil.
+func (c *Client) Aliases() policy.Aliases {
+	if c == nil {
+		return ""
+	}
+	return c.aliases
+}
+
+// WithAliases returns a copy of the record that has other aliases.
+func (c *Client) WithAliases(aliases policy.Aliases) *Client {
+	next := *c
+	next.aliases = aliases
+	return &next
+}
+
+// Unlabelled reports whether the cluster has only the digest of a client's id, so that it does not know the hash by which
+// statistics and bills show that id. c may be nil.
+func (c *Client) Unlabelled() bool { return c != nil && c.aliases == "" && credential.IsDigest(c.ID) }
+
+// Link returns the hash by which the ledger finds the record of a row without the client's label. It never changes.
+func (c *Client) Link(s *policy.Snapshot) string {
+	if link := c.aliases.Link(); link != "" {
+		return link
+	}
+	return s.Link(c.ID)
+}
+
+// Aliases returns those of a client that has or had a record.
+func (t *Table) Aliases(domain, id string) policy.Aliases { return t.KnownClient(domain, id).Aliases() }
+
+// Domains yields the domains that have clients, in no order. One that has only former clients may come several times.
+func (t *Table) Domains(yield func(string) bool) {
+	if t == nil {
+		return
+	}
+	for n := range t.domains.all() {
+		if !yield(n.domain) {
+			return
+		}
+	}
+	for n := range t.former.all() {
+		if !t.HasClients(n.domain) && !yield(n.domain) {
+			return
+		}
+	}
+}
+
+// Readable reports whether the id of a client is neither a digest nor a hash.
+func Readable(id string) bool { return !credential.IsDigest(id) && !IsHash(id) }
+
+// ReadableValue reports whether the value of a list would be replaced by its digest. Addresses and networks would not.
+func ReadableValue(value string) bool {
+	_, isNetwork := networkOf(value)
+	return !isNetwork && !credential.IsDigest(value)
+}
+
+// ReadableClients yields the present and former clients whose ids are [Readable], in no order.
+func (t *Table) ReadableClients(yield func(*Client) bool) {
+	if t == nil {
+		return
+	}
+	for _, some := range []*sharded[*Client]{&t.clients, &t.former} {
+		for _, c := range some.all() {
+			if Readable(c.ID) && !yield(c) {
+				return
+			}
+		}
+	}
+}
+
+// ReadableLists yields the lists of the attributes that pass a test, if they have a [ReadableValue].
+func (t *Table) ReadableLists(test func(attribute string) bool) iter.Seq[Position] {
+	return func(yield func(Position) bool) {
+		if t == nil {
+			return
+		}
+		for n, s := range t.lists.all() {
+			if test(s.list.Attribute) && s.hasReadable() && !yield(Position{n.domain, n.name}) {
+				return
+			}
+		}
+	}
+}
+
+func (s *set) hasReadable() bool {
+	for _, e := range s.values.all() {
+		if ReadableValue(e.Value) {
+			return true
+		}
+	}
+	return false
+}
+
+// ListAttribute returns the attribute of a domain's own list, or "" if there is no such list.
+func (t *Table) ListAttribute(domain, list string) string {
+	if s := t.seen(domain, list); s != nil && s.list.Domain == domain {
+		return s.list.Attribute
+	}
+	return ""
+}
+
+// StoredValue returns a value or its digest, whichever a domain's own list has. It returns "" if it has neither.
+func (t *Table) StoredValue(domain, list, value string) string {
+	if s := t.seen(domain, list); s != nil && s.list.Domain == domain {
+		if e := s.entryOf(value); e != nil {
+			return e.Value
+		}
+	}
+	return ""
+}
+
+// entryOf returns the entry of a value or of its digest, or nil.
+func (s *set) entryOf(value string) *entry {
+	if e := s.values.get(name{"", value}); e != nil || !s.hasDigests {
+		return e
+	}
+	return byDigest(&s.values, name{"", value})
+}
+
+// HashValues replaces the readable values of a list by their digests. If the list has both, the readable one's entry stays.
+func (l *List) HashValues() {
+	hashed := map[string]bool{}
+	entries := make([]Entry, 0, len(l.Entries))
+	for _, e := range l.Entries {
+		if ReadableValue(e.Value) {
+			e.Value = credential.Digest(e.Value)
+			entries, hashed[e.Value] = append(entries, e), true
+		}
+	}
+	for _, e := range l.Entries {
+		if !ReadableValue(e.Value) && !hashed[e.Value] {
+			entries = append(entries, e)
+		}
+	}
+	l.Entries = entries
+}
+
+// HashList is [List.HashValues] for a stored list, if it exists.
+func (e *Edit) HashList(domain, list string) {
+	if s := e.lists.get(name{domain, list}); s != nil {
+		l := s.whole()
+		l.HashValues()
+		e.PutList(l)
+	}
+}
+
+// HashClient replaces the id of a present or former client by its digest. All else stays, including its version and its past.
+func (e *Edit) HashClient(domain, id string, aliases policy.Aliases) {
+	c := e.KnownClient(domain, id)
+	if c == nil {
+		return
+	}
+	hashed := c.WithAliases(aliases)
+	hashed.ID = credential.Digest(id)
+	if e.RemoveClient(domain, id) {
+		e.PutClient(hashed)
+		return
+	}
+	e.removeFormer(c.name())
+	e.PutFormer(hashed)
+}
