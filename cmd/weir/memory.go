@@ -28,6 +28,21 @@ func limitHeap(cfg node.Config, log *slog.Logger) {
 	log.Info("memory limit set; GOMEMLIMIT overrides it", "bytes", limit)
 }
 
+// fitMemory lowers bucket_memory and request_memory as far as a node needs to stay within its control group, whose limit is
+// available bytes. They keep their ratio, and neither goes below leastAdvised.
+func fitMemory(cfg *node.Config, available int64, log *slog.Logger) {
+	excess := cfg.MemoryLimit() + beyondHeap - available
+	if excess <= 0 {
+		return
+	}
+	both := (cfg.BucketMemory + cfg.RequestMemory) >> 20
+	left := both - (excess+1<<20-1)>>20
+	cfg.RequestMemory = max((left*(cfg.RequestMemory>>20)/both)<<20, leastAdvised)
+	cfg.BucketMemory = max(left<<20-cfg.RequestMemory, leastAdvised)
+	log.Info("memory settings lowered to fit the cgroup's limit", "limit", fmt.Sprintf("%dMiB", available>>20),
+		"bucket_memory", fmt.Sprintf("%dMiB", cfg.BucketMemory>>20), "request_memory", fmt.Sprintf("%dMiB", cfg.RequestMemory>>20))
+}
+
 // compareMemory logs if the settings allow more bytes than the process's control group does.
 func compareMemory(cfg node.Config, available int64, log *slog.Logger) {
 	needed := cfg.MemoryLimit() + beyondHeap

@@ -43,3 +43,19 @@ func TestAdvisedMemorySettingsFitTheCgroup(t *testing.T) {
 		}
 	}
 }
+
+func TestDefaultMemorySettingsFitTheCgroup(t *testing.T) {
+	for limit := int64(512 << 20); limit < 2e9; limit += 10e6 {
+		log, list := condition.Attach(slog.New(slog.DiscardHandler))
+		cfg := node.Default()
+		needed := cfg.MemoryLimit() + beyondHeap
+		fitMemory(&cfg, limit, log)
+		compareMemory(cfg, limit, log)
+		if notes, err := list.All(), cfg.Validate(); len(notes) > 0 || err != nil {
+			t.Errorf("limit %d: got %v, %v", limit, notes, err)
+		}
+		if got := cfg.MemoryLimit() + beyondHeap; got > min(limit, needed) || got < min(limit, needed)-2<<20 {
+			t.Errorf("limit %d: the node may use %d bytes, want all that it has or needs", limit, got)
+		}
+	}
+}

@@ -179,8 +179,12 @@ func (c *serveCmd) Run(ctx context.Context, s *console.Streams, env *environment
 	logDataDir(&cfg, logger)
 	cfg.Registry = prometheus.NewRegistry()
 	cfg.Registry.MustRegister(log.Dropped)
+	available := cgroup.MemoryLimit(os.DirFS("/"))
+	if !settings.IsGiven(parsed, "bucket-memory") && !settings.IsGiven(parsed, "request-memory") {
+		fitMemory(&cfg, available, logger)
+	}
 	limitHeap(cfg, logger)
-	compareMemory(cfg, cgroup.MemoryLimit(os.DirFS("/")), logger)
+	compareMemory(cfg, available, logger)
 	signals := catchHangups()
 	n, err := node.Start(ctx, cfg)
 	if err != nil {

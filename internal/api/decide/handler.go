@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -147,9 +148,19 @@ func (h *Handler) describe(x *exchange, q *question, r *http.Request, claims htt
 	if comma >= 0 && !h.needs(q.domain, httpattr.NameHost) && !httpsource.HidesPath(forwarded.Host) {
 		forwarded.Host = forwarded.Host[comma+1:] // a list is no reason to refuse the request then
 	}
-	return httpsource.Parsed{Claims: claims}.Read(r, forwarded, q.sources, h.cfg.Proxies, func(name, value string) {
+	return httpsource.Parsed{Claims: claims}.Read(r, forwarded, q.sources, h.trusted(r), func(name, value string) {
 		x.attributes = append(x.attributes, policy.Attribute{Key: name, Value: value})
 	})
+}
+
+// trusted returns the proxies that may name the client of a request. By default that is the caller, wherever it runs, and
+// loopback. A caller gains nothing by that, since a check can name any address.
+func (h *Handler) trusted(r *http.Request) httpattr.Proxies {
+	peer := httpattr.Peer(r.RemoteAddr)
+	if h.cfg.Proxies.Contains(peer) || !slices.Equal(h.cfg.Proxies, httpattr.Loopback) {
+		return h.cfg.Proxies
+	}
+	return append(httpattr.Proxies{netip.PrefixFrom(peer, peer.BitLen())}, httpattr.Loopback...)
 }
 
 // first returns the first value of a field. Unlike [http.Header.Get], it spares a constant name from being normalised.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"net/http/httptest"
 	"net/http"
 	"strings"
 	"testing"
@@ -153,6 +154,31 @@ func TestMissingClientIsLogged(t *testing.T) {
 		ask(h, c.query, c.field, c.value)
 		if got := strings.Count(log.String(), "names no client"); got != c.want {
 			t.Errorf("%s with %s: %s: the log is %q, want %d lines", c.query, c.field, c.value, &log, c.want)
+		}
+	}
+}
+
+func TestByDefaultACallerOnAnotherMachineNamesItsClients(t *testing.T) {
+	const doc = "domain: site\npolicies: [{name: each, key: [client_ip], limits: [{rate: 1/h}]}]"
+	for _, c := range []struct {
+		trusted httpattr.Proxies
+		want    [3]int
+	}{
+		{httpattr.Loopback, [3]int{200, 200, 429}},
+		{httpattr.Private, [3]int{200, 429, 429}},
+		{nil, [3]int{200, 429, 429}},
+	} {
+		h := decide.New(decide.Config{Limiter: apitest.New(t, doc).Limiter, Proxies: c.trusted})
+		var got [3]int
+		for i, clients := range []string{"203.0.113.1", "203.0.113.2", "203.0.113.3, 203.0.113.1"} {
+			w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/v1/decide?domain=site", nil)
+			r.RemoteAddr = "198.51.100.9:4711"
+			r.Header.Set("X-Forwarded-For", clients)
+			h.ServeHTTP(w, r)
+			got[i] = w.Code
+		}
+		if got != c.want {
+			t.Errorf("with the trusted proxies %v: got %v, want %v", c.trusted, got, c.want)
 		}
 	}
 }

@@ -31,7 +31,7 @@ func (h *Handler) warn(r *http.Request, q *question, attributes []policy.Attribu
 		}
 	}
 	peer, named := httpattr.Peer(r.RemoteAddr), r.Header[clientField]
-	switch trusted := h.cfg.Proxies.Contains(peer); {
+	switch trusted := h.trusted(r).Contains(peer); {
 	case !trusted && first(named) != "":
 		h.log.Warn("a caller of /v1/decide is not in trusted_proxies: all its clients count as one address",
 			"caller", peer.String(), "field", clientField, condition.Repeats)

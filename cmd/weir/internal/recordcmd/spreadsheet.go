@@ -145,7 +145,7 @@ func clientOf(columns, cells []string, domain string, separator rune) (c sheetCl
 	switch {
 	case fields["id"] == nil:
 		return c, errors.New("id: the cell is empty: give the client's id, or remove the row")
-	case c.hasUse() && records.IsHash(id):
+	case c.hasUse() && !records.Readable(id):
 		return c, fmt.Errorf("id: %q is a hash, for which no use can be counted: give the id that requests send", id)
 	case fields["domain"] == "":
 		return c, errors.New("the row has no domain: give --domain, or add a column domain")
