@@ -202,7 +202,8 @@ func testPutKeepsTheBlockOfAClient(t *testing.T) {
 		t.Error("--access none has no effect")
 	}
 	put("--access", "block")
-	at(`{"domain":"shop","id":"mallory"}`, "clients", "apply", "-f", "-").want(t, exitOK, "ends the block of 1 of its records")
+	at(`{"domain":"shop","id":"mallory"}`, "clients", "apply", "-f", "-").want(t, exitOK, "a block stays")
+	at("", "check", "shop", "client=mallory").want(t, exitDenied, "blocked")
 }
 
 func TestListLargerThanAnAnswer(t *testing.T) {

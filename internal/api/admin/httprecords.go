@@ -88,48 +88,27 @@ func (a *Admin) deleteOf(change func(*weirv1.RecordName) *weirv1.RecordChange) h
 
 // putClient makes the body the record of the client that the path names. A block stays unless the body has access.
 func (a *Admin) putClient(w http.ResponseWriter, r *http.Request) {
-	keepBlock := func(members map[string]json.RawMessage) {
-		a.keepBlock(members, r.PathValue("domain"), r.PathValue("name"))
-	}
-	if raw, ok := a.named(w, r, "id", keepBlock); ok {
+	if raw, ok := a.named(w, r, "id"); ok {
 		a.answerRecords(w, r, &weirv1.RecordChange{What: &weirv1.RecordChange_Client{Client: raw}})
 	}
 }
 
-var blockWord = json.RawMessage(`"block"`)
-
-// hasMember reports whether an object has a member, in any letter case.
-func hasMember(members map[string]json.RawMessage, name string) bool {
-	for given := range members {
-		if strings.EqualFold(given, name) {
-			return true
-		}
-	}
-	return false
-}
-
 // patchClient changes the fields that the body names in the record of the client that the path names.
 func (a *Admin) patchClient(w http.ResponseWriter, r *http.Request) {
-	if raw, ok := a.named(w, r, "id", nil); ok {
+	if raw, ok := a.named(w, r, "id"); ok {
 		a.answerRecords(w, r, &weirv1.RecordChange{What: &weirv1.RecordChange_ClientFields{ClientFields: raw}})
 	}
 }
 
 // putList makes the body the list that the path names. A blocklist stays one unless the body has action.
 func (a *Admin) putList(w http.ResponseWriter, r *http.Request) {
-	keepBlock := func(members map[string]json.RawMessage) {
-		was := a.cfg.Policies.Records().GetList(r.PathValue("domain"), r.PathValue("name"))
-		if was != nil && was.Action == "block" && !hasMember(members, "action") {
-			members["action"] = blockWord
-		}
-	}
-	if raw, ok := a.named(w, r, "name", keepBlock); ok {
+	if raw, ok := a.named(w, r, "name"); ok {
 		a.answerRecords(w, r, &weirv1.RecordChange{What: &weirv1.RecordChange_List{List: raw}})
 	}
 }
 
-// named reads a record, whose domain and name are those of the path or left out. complete may add members, and may be nil.
-func (a *Admin) named(w http.ResponseWriter, r *http.Request, field string, complete func(map[string]json.RawMessage)) ([]byte, bool) {
+// named reads a record, whose domain and name are those of the path or left out.
+func (a *Admin) named(w http.ResponseWriter, r *http.Request, field string) ([]byte, bool) {
 	var members map[string]json.RawMessage
 	bad := problem.ReadJSON(w, r, document.MaxDocument, &members)
 	if bad == nil && members == nil {
@@ -138,9 +117,6 @@ func (a *Admin) named(w http.ResponseWriter, r *http.Request, field string, comp
 	if bad != nil {
 		problem.Write(w, bad)
 		return nil, false
-	}
-	if complete != nil {
-		complete(members)
 	}
 	for name, want := range map[string]string{"domain": r.PathValue("domain"), field: r.PathValue("name")} {
 		text, err := json.Marshal(want)
@@ -188,8 +164,6 @@ func (a *Admin) postClients(w http.ResponseWriter, r *http.Request) {
 		}
 		if err != nil {
 			problems = append(problems, document.Problem{Line: o.Line, Message: err.Error()})
-		} else {
-			change.What = &weirv1.RecordChange_Client{Client: a.withBlock(o.Text)}
 		}
 		changes = append(changes, change)
 	}

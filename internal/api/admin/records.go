@@ -36,7 +36,6 @@ func (a *Admin) changeRecords(ctx context.Context, in *weirv1.ChangeRecordsReque
 	if refused := confineRecords(ctx, in.GetChanges(), false); refused != nil {
 		return nil, refused
 	}
-	unblocks := a.unblockWarnings(in.GetChanges())
 	for i, change := range in.GetChanges() {
 		if err := cmp.Or(a.keepsEntries(change.GetList()), normalize(change)); err != nil {
 			return nil, changeError(ctx, fmt.Errorf("%w: record %d: %w", policystore.ErrInvalid, i+1, err))
@@ -48,7 +47,7 @@ func (a *Admin) changeRecords(ctx context.Context, in *weirv1.ChangeRecordsReque
 	if bad := a.awaitStart(ctx); bad != nil {
 		return nil, bad
 	}
-	before := a.cfg.Policies.Records()
+	before, keptBlocks := a.cfg.Policies.Records(), a.keepBlocks(in.GetChanges())
 	var clients []records.Position
 	for _, change := range in.GetChanges() {
 		if at := a.nameClient(before, change); at.Name != "" {
@@ -70,8 +69,8 @@ func (a *Admin) changeRecords(ctx context.Context, in *weirv1.ChangeRecordsReque
 	}
 	out := &weirv1.ChangeRecordsResponse{PolicyVersion: uint64(result.PolicyVersion)}
 	out.Warnings = ignoredSignUps(before, a.cfg.Policies.Records(), in.GetChanges(), time.Unix(0, a.cfg.Clock.Now()))
-	out.Warnings = slices.Concat(unblocks, out.Warnings, a.statelessWarnings())
-	out.Notes = a.digestNotes(clients)
+	out.Warnings = append(out.Warnings, a.statelessWarnings()...)
+	out.Notes = append(keptBlocks, a.digestNotes(clients)...)
 	a.followUp(bound, before, clients, out)
 	if changes := in.GetChanges(); len(changes) == 1 {
 		a.tellAvailable(bound, before, changes[0], out)

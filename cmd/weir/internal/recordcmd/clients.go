@@ -11,8 +11,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
@@ -168,30 +166,10 @@ func (c *clientPutCmd) Run(ctx context.Context, s *console.Streams) error {
 	if err == nil {
 		_, err = records.ParseClient(raw)
 	}
-	if err == nil && c.Access == "" {
-		raw, err = c.keepBlock(ctx, s, &record)
-	}
 	if err != nil {
 		return err
 	}
 	return changeRecords(ctx, s, &c.Flags, c.Reason, &weirv1.RecordChange{What: &weirv1.RecordChange_Client{Client: raw}})
-}
-
-// keepBlock returns a record in JSON, with the block that its client has now.
-func (c *clientPutCmd) keepBlock(ctx context.Context, s *console.Streams, record *records.Client) ([]byte, error) {
-	r, err := nodes.Call(ctx, &c.Flags, nodes.Service.GetClients, &weirv1.GetRecordsRequest{Domain: record.Domain, Name: record.ID})
-	var was records.Client
-	if err == nil {
-		err = json.Unmarshal(r.GetRecords()[0], &was)
-	}
-	if err != nil && status.Code(err) != codes.NotFound {
-		return nil, err
-	}
-	if was.Access == "block" {
-		record.Access, record.AccessUntil = was.Access, was.AccessUntil
-		s.Note("the client stays blocked: --access none ends that")
-	}
-	return json.Marshal(record)
 }
 
 // override reads POLICY/LIMIT:FIELD=VALUE into a record.

@@ -119,6 +119,10 @@ func recordAfter(change *weirv1.RecordChange, present map[records.Position]*reco
 		grants := maps.Collect(maps.All(next.Grants))
 		maps.Copy(grants, was.Grants)
 		next.Grants = grants
+		blocked := was.InForce(time.Now().UnixNano())
+		if next.Access == "" && blocked.Access == "block" && (blocked.AccessUntil == nil || blocked.AccessUntil.After(time.Now())) {
+			next.Access, next.AccessUntil = blocked.Access, blocked.AccessUntil
+		}
 		if next.Start == nil {
 			next.Start = was.Start
 		}
