@@ -187,7 +187,7 @@ func (l *Limit) stepHeld(s *Status, st *State, m *Place, now, n int64, take bool
 		h.write(st)
 		room -= n
 	}
-	s.Remaining = max(room, 0)
+	s.Remaining, s.Debt = max(room, 0), max(-room, 0)
 	if h.size > 0 {
 		s.Reset = time.Duration(l.ends(h.at(&m.Arena, h.size-1)) - now)
 	}

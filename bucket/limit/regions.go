@@ -71,7 +71,7 @@ func (s *Sum) Step(status *Status, n int64, take bool) {
 		return
 	}
 	room := l.Count - s.hits()
-	*status = Status{Limit: l.Count, Allowed: n <= room, Remaining: max(room, 0)}
+	*status = Status{Limit: l.Count, Allowed: n <= room, Remaining: max(room, 0), Debt: max(-room, 0)}
 	for i := range s.logs {
 		if p := &s.logs[i]; p.size > 0 {
 			status.Reset = max(status.Reset, time.Duration(l.ends(p.at(p.arena, p.size-1))-s.now))
@@ -113,6 +113,7 @@ func (s *Sum) dropOldest() (ends int64) {
 // Narrow makes s say no more than another status of the same charge allows.
 func (s *Status) Narrow(by *Status) {
 	s.Allowed, s.Remaining, s.Reset = s.Allowed && by.Allowed, min(s.Remaining, by.Remaining), max(s.Reset, by.Reset)
+	s.Debt = max(s.Debt, by.Debt)
 	if s.RetryAfter != Never {
 		s.RetryAfter = max(s.RetryAfter, by.RetryAfter)
 	}

@@ -35,6 +35,7 @@ type Status struct {
 	Repeated   bool          // the charge had no effect, because its idempotency key or reservation id was known
 	Limit      int64         // the most that can be had at once
 	Remaining  int64         // hits that would fit now
+	Debt       int64         // hits that a window, a log or a balance holds beyond Limit
 	Reset      time.Duration // until Remaining = Limit, if nothing more comes
 	RetryAfter time.Duration // until the hits would fit; 0 when allowed, or Never
 	Wait       time.Duration // leaky bucket or booked turn: until the request's turn

@@ -29,6 +29,9 @@ type Place struct {
 func (l *Limit) Step(s *Status, st *State, m *Place, now, n int64, take bool) (ok bool) {
 	if l.Count == 0 {
 		*s = Status{RetryAfter: Never}
+		if l.IsBalance() {
+			s.Debt = st.kept().hits
+		}
 		return true
 	}
 	switch {

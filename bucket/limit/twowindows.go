@@ -63,7 +63,7 @@ func (l *Limit) stepTwoWindows(s *Status, st *pair, now, n int64, take bool) {
 	case !s.Allowed:
 		s.RetryAfter = min(l.retryTwoWindows(&w, uint64(left), n), time.Duration(w.latest-now)+l.Period)
 	}
-	s.Remaining = max(room, 0)
+	s.Remaining, s.Debt = max(room, 0), max(-room, 0)
 	if w.current > 0 {
 		s.Reset = time.Duration(w.latest-now) + l.Period
 	} else if w.before > 0 {

@@ -45,7 +45,7 @@ func (l *Limit) stepFixed(s *Status, st *State, now, n int64, take bool) {
 	case !s.Allowed:
 		s.RetryAfter = time.Duration(w.End - now)
 	}
-	s.Remaining = max(room, 0)
+	s.Remaining, s.Debt = max(room, 0), max(-room, 0)
 	if w.Hits > 0 && l.Calendar != Prepaid {
 		s.Reset = time.Duration(w.End - now)
 	}

@@ -135,6 +135,9 @@ func sizeStatus(s *bucket.Status) int {
 	if s.Skipped != 0 {
 		size += 2 + protowire.SizeVarint(uint64(s.Skipped))
 	}
+	if s.Debt != 0 {
+		size += 2 + protowire.SizeVarint(uint64(s.Debt))
+	}
 	return size
 }
 
@@ -156,6 +159,9 @@ func appendStatus(b []byte, s *bucket.Status) []byte {
 	}
 	if s.Repeated {
 		b = append(protowire.AppendTag(b, 18, protowire.VarintType), 1)
+	}
+	if s.Debt != 0 {
+		b = protowire.AppendVarint(protowire.AppendTag(b, 19, protowire.VarintType), uint64(s.Debt))
 	}
 	return b
 }
@@ -302,6 +308,8 @@ func readStatus(b []byte, s *bucket.Status) error {
 			s.Paused = v.n != 0
 		case 18:
 			s.Repeated = v.n != 0
+		case 19:
+			s.Debt = int64(min(v.n, math.MaxInt64))
 		}
 	}
 	return nil

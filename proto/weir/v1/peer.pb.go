@@ -1940,7 +1940,9 @@ type ChargeAnswer struct {
 	// The hits were refused because a caller has paused the key.
 	Paused bool `protobuf:"varint,17,opt,name=paused,proto3" json:"paused,omitempty"`
 	// The charge had no effect, because its idempotency key or reservation id was known.
-	Repeated      bool `protobuf:"varint,18,opt,name=repeated,proto3" json:"repeated,omitempty"`
+	Repeated bool `protobuf:"varint,18,opt,name=repeated,proto3" json:"repeated,omitempty"`
+	// Hits that a window, a log or a balance holds beyond the limit.
+	Debt          uint64 `protobuf:"varint,19,opt,name=debt,proto3" json:"debt,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2071,6 +2073,13 @@ func (x *ChargeAnswer) GetRepeated() bool {
 		return x.Repeated
 	}
 	return false
+}
+
+func (x *ChargeAnswer) GetDebt() uint64 {
+	if x != nil {
+		return x.Debt
+	}
+	return 0
 }
 
 // An entry for the leader's log.
@@ -2395,6 +2404,134 @@ func (x *LeaveResponse) GetEpoch() uint64 {
 	return 0
 }
 
+// What a member knows of its own counts of checks, and of the members that have left. Times are seconds since the Unix epoch.
+type StatsOrigin struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// When its own counts begin; 0 if an earlier release began them.
+	Began int64 `protobuf:"varint,1,opt,name=began,proto3" json:"began,omitempty"`
+	// Whether it keeps them in memory only.
+	InMemory bool `protobuf:"varint,2,opt,name=in_memory,json=inMemory,proto3" json:"in_memory,omitempty"`
+	// The latest departures that it has seen.
+	Departures    []*StatsOrigin_Departure `protobuf:"bytes,3,rep,name=departures,proto3" json:"departures,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StatsOrigin) Reset() {
+	*x = StatsOrigin{}
+	mi := &file_weir_v1_peer_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StatsOrigin) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StatsOrigin) ProtoMessage() {}
+
+func (x *StatsOrigin) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_peer_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StatsOrigin.ProtoReflect.Descriptor instead.
+func (*StatsOrigin) Descriptor() ([]byte, []int) {
+	return file_weir_v1_peer_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *StatsOrigin) GetBegan() int64 {
+	if x != nil {
+		return x.Began
+	}
+	return 0
+}
+
+func (x *StatsOrigin) GetInMemory() bool {
+	if x != nil {
+		return x.InMemory
+	}
+	return false
+}
+
+func (x *StatsOrigin) GetDepartures() []*StatsOrigin_Departure {
+	if x != nil {
+		return x.Departures
+	}
+	return nil
+}
+
+// The process of a member has left the table.
+type StatsOrigin_Departure struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The member.
+	NodeId string `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	// When it was first seen in the table.
+	Seen int64 `protobuf:"varint,2,opt,name=seen,proto3" json:"seen,omitempty"`
+	// When it left.
+	Left          int64 `protobuf:"varint,3,opt,name=left,proto3" json:"left,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StatsOrigin_Departure) Reset() {
+	*x = StatsOrigin_Departure{}
+	mi := &file_weir_v1_peer_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StatsOrigin_Departure) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StatsOrigin_Departure) ProtoMessage() {}
+
+func (x *StatsOrigin_Departure) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_peer_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StatsOrigin_Departure.ProtoReflect.Descriptor instead.
+func (*StatsOrigin_Departure) Descriptor() ([]byte, []int) {
+	return file_weir_v1_peer_proto_rawDescGZIP(), []int{23, 0}
+}
+
+func (x *StatsOrigin_Departure) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+func (x *StatsOrigin_Departure) GetSeen() int64 {
+	if x != nil {
+		return x.Seen
+	}
+	return 0
+}
+
+func (x *StatsOrigin_Departure) GetLeft() int64 {
+	if x != nil {
+		return x.Left
+	}
+	return 0
+}
+
 var File_weir_v1_peer_proto protoreflect.FileDescriptor
 
 const file_weir_v1_peer_proto_rawDesc = "" +
@@ -2585,7 +2722,7 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"\x0eOUTCOME_SILENT\x10\x05\x12\x10\n" +
 	"\fOUTCOME_SHED\x10\x06\x12\x10\n" +
 	"\fOUTCOME_LATE\x10\a\x12\x11\n" +
-	"\rOUTCOME_STALE\x10\b\"\xd0\x03\n" +
+	"\rOUTCOME_STALE\x10\b\"\xe4\x03\n" +
 	"\fChargeAnswer\x12\x18\n" +
 	"\aallowed\x18\x01 \x01(\bR\aallowed\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x04R\x05limit\x12\x1c\n" +
@@ -2602,7 +2739,8 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"\atracked\x18\v \x01(\bR\atracked\x12#\n" +
 	"\rskipped_nanos\x18\x10 \x01(\x04R\fskippedNanos\x12\x16\n" +
 	"\x06paused\x18\x11 \x01(\bR\x06paused\x12\x1a\n" +
-	"\brepeated\x18\x12 \x01(\bR\brepeated\"*\n" +
+	"\brepeated\x18\x12 \x01(\bR\brepeated\x12\x12\n" +
+	"\x04debt\x18\x13 \x01(\x04R\x04debt\"*\n" +
 	"\x0eProposeRequest\x12\x18\n" +
 	"\acommand\x18\x01 \x01(\fR\acommand\"/\n" +
 	"\x0fProposeResponse\x12\x16\n" +
@@ -2620,7 +2758,17 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"\x06remove\x18\x03 \x01(\bR\x06remove\x12\x16\n" +
 	"\x06resign\x18\x04 \x01(\bR\x06resign\"%\n" +
 	"\rLeaveResponse\x12\x14\n" +
-	"\x05epoch\x18\x01 \x01(\x04R\x05epoch2\xf9\x02\n" +
+	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\"\xce\x01\n" +
+	"\vStatsOrigin\x12\x14\n" +
+	"\x05began\x18\x01 \x01(\x03R\x05began\x12\x1b\n" +
+	"\tin_memory\x18\x02 \x01(\bR\binMemory\x12>\n" +
+	"\n" +
+	"departures\x18\x03 \x03(\v2\x1e.weir.v1.StatsOrigin.DepartureR\n" +
+	"departures\x1aL\n" +
+	"\tDeparture\x12\x17\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x12\n" +
+	"\x04seen\x18\x02 \x01(\x03R\x04seen\x12\x12\n" +
+	"\x04left\x18\x03 \x01(\x03R\x04left2\xf9\x02\n" +
 	"\x04Peer\x123\n" +
 	"\x04Ping\x12\x14.weir.v1.PingRequest\x1a\x15.weir.v1.PingResponse\x12<\n" +
 	"\aPropose\x12\x17.weir.v1.ProposeRequest\x1a\x18.weir.v1.ProposeResponse\x123\n" +
@@ -2642,7 +2790,7 @@ func file_weir_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_weir_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_weir_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
+var file_weir_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
 var file_weir_v1_peer_proto_goTypes = []any{
 	(Item_Kind)(0),                  // 0: weir.v1.Item.Kind
 	(ItemAnswer_Outcome)(0),         // 1: weir.v1.ItemAnswer.Outcome
@@ -2669,8 +2817,10 @@ var file_weir_v1_peer_proto_goTypes = []any{
 	(*JoinResponse)(nil),            // 22: weir.v1.JoinResponse
 	(*LeaveRequest)(nil),            // 23: weir.v1.LeaveRequest
 	(*LeaveResponse)(nil),           // 24: weir.v1.LeaveResponse
-	(Algorithm)(0),                  // 25: weir.v1.Algorithm
-	(DegradedReason)(0),             // 26: weir.v1.DegradedReason
+	(*StatsOrigin)(nil),             // 25: weir.v1.StatsOrigin
+	(*StatsOrigin_Departure)(nil),   // 26: weir.v1.StatsOrigin.Departure
+	(Algorithm)(0),                  // 27: weir.v1.Algorithm
+	(DegradedReason)(0),             // 28: weir.v1.DegradedReason
 }
 var file_weir_v1_peer_proto_depIdxs = []int32{
 	6,  // 0: weir.v1.HelloRequest.sender:type_name -> weir.v1.NodeBoot
@@ -2681,32 +2831,33 @@ var file_weir_v1_peer_proto_depIdxs = []int32{
 	13, // 5: weir.v1.FramesRequest.limits:type_name -> weir.v1.LimitNumbers
 	14, // 6: weir.v1.FramesRequest.items:type_name -> weir.v1.Item
 	12, // 7: weir.v1.FramesRequest.traces:type_name -> weir.v1.ItemTrace
-	25, // 8: weir.v1.LimitNumbers.algorithm:type_name -> weir.v1.Algorithm
+	27, // 8: weir.v1.LimitNumbers.algorithm:type_name -> weir.v1.Algorithm
 	0,  // 9: weir.v1.Item.kind:type_name -> weir.v1.Item.Kind
 	15, // 10: weir.v1.Item.charges:type_name -> weir.v1.ItemCharge
 	17, // 11: weir.v1.FramesResponse.items:type_name -> weir.v1.ItemAnswer
 	1,  // 12: weir.v1.ItemAnswer.outcome:type_name -> weir.v1.ItemAnswer.Outcome
 	18, // 13: weir.v1.ItemAnswer.charges:type_name -> weir.v1.ChargeAnswer
-	26, // 14: weir.v1.ChargeAnswer.degraded_reason:type_name -> weir.v1.DegradedReason
+	28, // 14: weir.v1.ChargeAnswer.degraded_reason:type_name -> weir.v1.DegradedReason
 	6,  // 15: weir.v1.JoinRequest.node:type_name -> weir.v1.NodeBoot
 	6,  // 16: weir.v1.LeaveRequest.node:type_name -> weir.v1.NodeBoot
-	9,  // 17: weir.v1.Peer.Ping:input_type -> weir.v1.PingRequest
-	19, // 18: weir.v1.Peer.Propose:input_type -> weir.v1.ProposeRequest
-	21, // 19: weir.v1.Peer.Join:input_type -> weir.v1.JoinRequest
-	23, // 20: weir.v1.Peer.Leave:input_type -> weir.v1.LeaveRequest
-	4,  // 21: weir.v1.Peer.Gather:input_type -> weir.v1.GatherRequest
-	2,  // 22: weir.v1.Peer.ExportPartition:input_type -> weir.v1.ExportPartitionRequest
-	10, // 23: weir.v1.Peer.Ping:output_type -> weir.v1.PingResponse
-	20, // 24: weir.v1.Peer.Propose:output_type -> weir.v1.ProposeResponse
-	22, // 25: weir.v1.Peer.Join:output_type -> weir.v1.JoinResponse
-	24, // 26: weir.v1.Peer.Leave:output_type -> weir.v1.LeaveResponse
-	5,  // 27: weir.v1.Peer.Gather:output_type -> weir.v1.GatherResponse
-	3,  // 28: weir.v1.Peer.ExportPartition:output_type -> weir.v1.ExportPartitionResponse
-	23, // [23:29] is the sub-list for method output_type
-	17, // [17:23] is the sub-list for method input_type
-	17, // [17:17] is the sub-list for extension type_name
-	17, // [17:17] is the sub-list for extension extendee
-	0,  // [0:17] is the sub-list for field type_name
+	26, // 17: weir.v1.StatsOrigin.departures:type_name -> weir.v1.StatsOrigin.Departure
+	9,  // 18: weir.v1.Peer.Ping:input_type -> weir.v1.PingRequest
+	19, // 19: weir.v1.Peer.Propose:input_type -> weir.v1.ProposeRequest
+	21, // 20: weir.v1.Peer.Join:input_type -> weir.v1.JoinRequest
+	23, // 21: weir.v1.Peer.Leave:input_type -> weir.v1.LeaveRequest
+	4,  // 22: weir.v1.Peer.Gather:input_type -> weir.v1.GatherRequest
+	2,  // 23: weir.v1.Peer.ExportPartition:input_type -> weir.v1.ExportPartitionRequest
+	10, // 24: weir.v1.Peer.Ping:output_type -> weir.v1.PingResponse
+	20, // 25: weir.v1.Peer.Propose:output_type -> weir.v1.ProposeResponse
+	22, // 26: weir.v1.Peer.Join:output_type -> weir.v1.JoinResponse
+	24, // 27: weir.v1.Peer.Leave:output_type -> weir.v1.LeaveResponse
+	5,  // 28: weir.v1.Peer.Gather:output_type -> weir.v1.GatherResponse
+	3,  // 29: weir.v1.Peer.ExportPartition:output_type -> weir.v1.ExportPartitionResponse
+	24, // [24:30] is the sub-list for method output_type
+	18, // [18:24] is the sub-list for method input_type
+	18, // [18:18] is the sub-list for extension type_name
+	18, // [18:18] is the sub-list for extension extendee
+	0,  // [0:18] is the sub-list for field type_name
 }
 
 func init() { file_weir_v1_peer_proto_init() }
@@ -2722,7 +2873,7 @@ func file_weir_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_weir_v1_peer_proto_rawDesc), len(file_weir_v1_peer_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   23,
+			NumMessages:   25,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
