@@ -98,6 +98,7 @@ type account struct {
 	Domain, Attribute, ID, Name string
 	Stored                      bool // the client has a record
 	First                       bool // the domain has none yet
+	Tier                        string
 	Labels                      map[string]string
 	Access                      string
 	AccessUntil, Expires        *time.Time
@@ -133,7 +134,11 @@ func accountOf(q *request, domain, id string) *account {
 	r := p.record
 	a := &account{
 		plan: p, Domain: domain, Attribute: clients.Attribute, ID: q.labelOf(clients.Attribute, r.ID), Name: clients.Name(r),
-		Stored: clients.Find(id) != nil, First: !p.tracked, Labels: clients.Labels(r), Expires: r.Expires, Zone: r.Month.In(time.UTC),
+		Stored: clients.Find(id) != nil, First: !p.tracked, Tier: clients.Tier(r), Labels: map[string]string{},
+		Expires: r.Expires, Zone: r.Month.In(time.UTC),
+	}
+	for name, value := range r.Labels {
+		a.Labels[name] = clients.Show(name, value)
 	}
 	if r.AccessUntil == nil || r.AccessUntil.After(q.Now()) {
 		a.Access, a.AccessUntil = r.Access, r.AccessUntil

@@ -89,6 +89,21 @@ func (l shownLimit) Of(part, whole uint64) string {
 	return strings.TrimSuffix(l.Amount(part), " "+l.Cost.Attribute) + " of " + l.Amount(whole)
 }
 
+// A leftAmount says what a key has left of a limit, and what it has used beyond it.
+type leftAmount struct{ Amount, Debt string }
+
+// Left writes what remains of the limit, and its debt. Only the debt of a balance has to be paid.
+func (l shownLimit) Left(remaining, debt uint64) leftAmount {
+	left := leftAmount{Amount: l.Amount(remaining)}
+	switch {
+	case debt > 0 && l.Prepaid():
+		left.Debt = "owes " + l.Amount(debt)
+	case debt > 0:
+		left.Debt = l.Amount(debt) + " over"
+	}
+	return left
+}
+
 // Prepaid reports whether the limit is a balance.
 func (l shownLimit) Prepaid() bool { return l.Numbers.Calendar == bucket.Prepaid }
 
@@ -100,15 +115,34 @@ func (l shownLimit) At(n uint64) shownLimit {
 	return l
 }
 
+// recordedKey returns the attributes of a key with the id that its client's record has. It is nil if there is no record.
+func (q *request) recordedKey(domain string, key map[string]string) []policy.Attribute {
+	clients := q.clients(domain)
+	record := clients.Find(key[clients.Attribute])
+	if record == nil {
+		return nil
+	}
+	request := requestOf(key)
+	for i := range request {
+		if request[i].Key == clients.Attribute {
+			request[i].Value = record.ID
+		}
+	}
+	return request
+}
+
+func requestOf(key map[string]string) (attributes []policy.Attribute) {
+	for name, value := range key {
+		attributes = append(attributes, policy.Attribute{Key: name, Value: value})
+	}
+	return attributes
+}
+
 // LimitOf returns a limit with the numbers that it has now for a key.
 func (q *request) LimitOf(domain, policyName, name string, key map[string]string) (l shownLimit) {
-	clients := q.clients(domain)
-	var request []policy.Attribute
-	for attribute, value := range key {
-		if r := clients.Find(value); attribute == clients.Attribute && r != nil {
-			value = r.ID
-		}
-		request = append(request, policy.Attribute{Key: attribute, Value: value})
+	request := q.recordedKey(domain, key)
+	if request == nil {
+		request = requestOf(key)
 	}
 	var choice policy.Choice
 	_ = q.cfg.Policies().ByName(q.cfg.Limiter.Facts(), domain, policyName, request, &choice) // the policy's numbers apply then

@@ -45,7 +45,7 @@ type Regions interface {
 type clusterView struct {
 	*weirv1.ListMembersResponse
 	Rows                    []*memberRow
-	Up, Voters              int
+	Up, All, Voters         int
 	Moving, Filling, Orphan int    // partitions
 	Unowned                 string // their cells
 	Used, Most              uint64 // bytes of the members that say
@@ -82,12 +82,11 @@ func loadCluster(ctx context.Context, q *request) (any, error) {
 	defer cancel()
 	memory, _ := q.cfg.Members.Gather(brief, memoryTopic, nil) // a member without an answer shows no memory
 	v := &clusterView{ListMembersResponse: members, MayDrain: q.May(drainCall)}
+	v.countMembers()
 	cells := v.place(table)
 	for i, m := range slices.Concat(members.GetMembers(), members.GetOthers()) {
 		row := &memberRow{Member: m, Leads: m.GetNodeId() == members.GetLeader(), Colour: i % memberColours, Cells: string(cells[m.GetNodeId()])}
-		if row.Word, row.Tone = stateOfMember(m); row.Word == "up" {
-			v.Up++
-		}
+		row.Word, row.Tone = stateOfMember(m)
 		if m.GetRaftSuffrage() == "voter" {
 			v.Voters++
 		}
@@ -113,15 +112,21 @@ func (v *clusterView) askBriefly(ctx context.Context, q *request) (err error) {
 		return nil
 	}
 	v.ListMembersResponse, err = q.cfg.Admin.ListMembers(ctx, &weirv1.ListMembersRequest{})
-	for _, m := range v.GetMembers() {
-		if word, _ := stateOfMember(m); word == "up" {
-			v.Up++
-		}
-	}
+	v.countMembers()
 	if q.cfg.Regions != nil && q.May(weirv1.Regions_ListRegions_FullMethodName) {
 		v.Regions, _ = q.cfg.Regions.ListRegions(ctx, &weirv1.ListRegionsRequest{}) // the problems tell of a slow member
 	}
 	return err
+}
+
+// countMembers counts the nodes of the cluster, and those that are up. A voter that has stopped still belongs to it.
+func (v *clusterView) countMembers() {
+	for _, m := range slices.Concat(v.GetMembers(), v.GetOthers()) {
+		v.All++
+		if word, _ := stateOfMember(m); word == "up" {
+			v.Up++
+		}
+	}
 }
 
 // place counts the partitions by their state, and returns their cells by the id of their owner.
@@ -164,6 +169,11 @@ func stateOfMember(m *weirv1.Member) (word, tone string) {
 
 // Leaving reports whether the member is being drained.
 func (m *memberRow) Leaving() bool { return m.GetState() == weirv1.Member_STATE_LEAVING }
+
+// Stopped reports whether the node has left the table, and does not respond.
+func (m *memberRow) Stopped() bool {
+	return m.GetState() == weirv1.Member_STATE_UNSPECIFIED && m.Word != "joining"
+}
 
 // Skew returns by how much the member's clock is ahead.
 func (m *memberRow) Skew() string {

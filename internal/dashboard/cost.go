@@ -36,7 +36,7 @@ func loadCost(ctx context.Context, q *request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if q.missing(r.GetMissing()); r.GetUnsure() {
+	if r.GetUnsure() {
 		q.notice("Some checks were not counted by policy: a policy below may have matched or denied.")
 	}
 	idle := func(names []string, title, advice, none string) idlePolicies {

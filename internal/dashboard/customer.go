@@ -211,7 +211,6 @@ func (c *customer) findViolations(ctx context.Context, keys *keyCollector, text 
 	q.together(questions...)
 	byID := map[string]*weirv1.Violation{}
 	for _, list := range lists {
-		q.missing(list.GetMissing())
 		for _, v := range list.GetViolations() {
 			byID[v.GetId()] = v
 			keys.add(customerKey{policy: keys.policy(v.GetDomain(), v.GetPolicy()), key: v.GetKey()})

@@ -39,7 +39,7 @@ func postChange(ctx context.Context, q *request) (any, error) {
 	switch {
 	case failure != nil:
 	case form.Has("ask"):
-		unconfirmed = a.confirmationOf(form)
+		unconfirmed = a.confirmationOf(ctx, q, form)
 	default:
 		answer, failure = a.apply(ctx, q, form, patch)
 	}
@@ -69,18 +69,36 @@ type confirmation struct {
 }
 
 // confirmationOf shows the amount of a valid grant or withdrawal as weir has read it.
-func (a *account) confirmationOf(form url.Values) *confirmation {
+func (a *account) confirmationOf(ctx context.Context, q *request, form url.Values) *confirmation {
 	c := &confirmation{Question: "Make this change?", Action: a.Address("/change"), Back: a.Address(""), Form: maps.Clone(form)}
 	c.Form.Del("ask")
 	if l, err := a.limitNamed(strings.TrimSpace(form.Get("limit"))); err == nil {
 		n, _ := parseAmount(strings.TrimSpace(form.Get("amount")), l.Cost.Attribute)
-		words := "Give %s of %s/%s to %s?"
+		what := fmt.Sprintf("%s of %s/%s", amount(n, l.Cost.Attribute), l.Policy, l.Name)
+		c.Question = fmt.Sprintf("Give %s to %s?", what, a.Name)
 		if form.Get("what") == "withdraw" {
-			words = "Withdraw %s of %s/%s from %s?"
+			c.Question = fmt.Sprintf("Withdraw %s from %s?%s", what, a.Name, a.debtWarning(ctx, q, l, n))
 		}
-		c.Question = fmt.Sprintf(words, amount(n, l.Cost.Attribute), l.Policy, l.Name, a.Name)
 	}
 	return c
+}
+
+// debtWarning says what the client would owe after a withdrawal of n. It is "" if enough is left.
+func (a *account) debtWarning(ctx context.Context, q *request, l *planLimit, n int64) string {
+	keys, err := newKeyCollector(ctx, q, a.Domain)
+	if err == nil {
+		keys.add(customerKey{policy: keys.policy(a.Domain, l.Policy), key: map[string]string{a.Attribute: a.ID}})
+		for _, s := range keys.limits(ctx) {
+			if !s.Known || s.GetLimitName() != l.Name {
+				continue
+			}
+			if debt := int64(s.Used) + n - int64(s.GetLimit()); debt > 0 {
+				return fmt.Sprintf(" The customer has used %s, and would be %s in debt.", l.Amount(s.Used), l.Amount(uint64(debt)))
+			}
+			return ""
+		}
+	}
+	return " The customer's usage is unknown, so this may leave a debt."
 }
 
 // limitNamed returns the limit POLICY/LIMIT of the client's plan.

@@ -14,7 +14,6 @@ import (
 	"github.com/weir-io/weir/internal/policy"
 	"github.com/weir-io/weir/internal/policy/document"
 	"github.com/weir-io/weir/internal/watch"
-	"github.com/weir-io/weir/internal/watch/directory"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -126,7 +125,6 @@ func (c *keyCollector) addTop(ctx context.Context, window watch.Window, most uin
 	for _, by := range []string{"denied", "checks"} {
 		top, err := c.q.cfg.Watch.GetTopKeys(ctx, &weirv1.GetTopKeysRequest{By: by, Window: window.Name, Domain: c.q.Query.Get("domain"), Limit: most})
 		c.q.optional(err)
-		c.q.missing(top.GetMissing())
 		for _, k := range top.GetKeys() {
 			if test(k.GetKey()) {
 				c.add(customerKey{policy: c.policy(k.GetDomain(), k.GetPolicy()), key: k.GetKey()})
@@ -165,7 +163,7 @@ func (c *keyCollector) limits(ctx context.Context) (limits []*customerLimit) {
 		clients := c.q.clients(s.In)
 		row.ClientID = k.key[clients.Attribute]
 		if record := clients.Find(row.ClientID); record != nil {
-			row.Customer, row.Tier, row.paying = clients.NameIn(k.key, nil), clients.Labels(record)[directory.Tier], true
+			row.Customer, row.Tier, row.paying = clients.NameIn(k.key, nil), clients.Tier(record), true
 		}
 		states := c.inspect(ctx, k, s)
 		if k.guess && !slices.ContainsFunc(states, func(l keyLimit) bool { return l.Used > 0 || !l.Known }) {
@@ -207,7 +205,7 @@ func (c *keyCollector) inspect(ctx context.Context, k *customerKey, s *subject) 
 		if k.hash == nil {
 			return nil
 		}
-		found, err = cfg.Limiter.InspectHash(ctx, k.policy, *k.hash)
+		found, err = cfg.Limiter.InspectHash(ctx, k.policy, *k.hash, c.q.recordedKey(k.policy.Domain, k.key))
 	}
 	c.q.optional(err)
 	return keyLimitsOf(c.q, found)

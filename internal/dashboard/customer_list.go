@@ -37,8 +37,6 @@ type listedLimit struct {
 	Policy     *policy.CompiledPolicy
 	Unit       string
 	Used, Most int64
-	// Exceeded is set if the client has used more than Most. Owners do not tell by how much.
-	Exceeded bool
 	// Unknown is set if the client's usage is not known. Used is 0 then.
 	Unknown bool
 }
@@ -49,16 +47,17 @@ func (l listedLimit) share() float64 {
 		return -2
 	case l.Policy == nil:
 		return -1
-	case l.Exceeded:
-		return 2
 	case l.Most == 0:
-		return 1
+		return float64(1 + min(l.Used, 1))
 	}
 	return float64(l.Used) / float64(l.Most)
 }
 
-// Left returns what the client can still use.
+// Left returns what the client can still use. It is negative in debt.
 func (l listedLimit) Left() int64 { return l.Most - l.Used }
+
+// Debt returns what the client has used beyond Most.
+func (l listedLimit) Debt() int64 { return max(-l.Left(), 0) }
 
 // Parts returns Used and Most for a bar and a percentage.
 func (l listedLimit) Parts() [2]uint64 { return [2]uint64{uint64(l.Used), uint64(l.Most)} }
@@ -84,9 +83,6 @@ func (c *listedCustomer) balanceOrMost() int64 {
 	}
 	if c.Balance.Policy == nil {
 		return math.MaxInt64 - 1
-	}
-	if c.Balance.Exceeded {
-		return -1
 	}
 	return c.Balance.Left()
 }
@@ -236,9 +232,8 @@ func (c *listedCustomer) add(limits []limiter.LimitStatus) {
 	for i := range limits {
 		s := &limits[i]
 		most, numbers := s.Status.Limit, &s.Limit.Rule.Limit
-		used, known := keyusage.Of(most, s.Remaining, s.Degraded != 0)
+		used, known := keyusage.Of(most, s.Remaining, s.Debt, s.Degraded != 0)
 		l := listedLimit{Policy: s.Policy, Unit: s.Limit.Cost.Attribute, Used: used, Most: most, Unknown: !known}
-		l.Exceeded = known && !s.Allowed && s.Hits == 0 && !s.Paused
 		c.Unknown = c.Unknown || l.Unknown
 		mayBeFullest := !c.Quota.Unknown && (l.Unknown || l.share() > c.Quota.share())
 		switch {

@@ -64,7 +64,7 @@ type Config struct {
 
 // A Dashboard is the handler of all paths below [Path].
 type Dashboard struct {
-	cfg    Config
+	cfg    pageConfig
 	mux    *http.ServeMux
 	pages  []*page
 	tabs   tabs
@@ -77,7 +77,8 @@ type Dashboard struct {
 
 // New returns a Dashboard.
 func New(cfg Config) *Dashboard {
-	d := &Dashboard{cfg: cfg, mux: http.NewServeMux(), pages: allPages(), comparisons: make(chan struct{}, maxComparisons)}
+	d := &Dashboard{mux: http.NewServeMux(), pages: allPages(), comparisons: make(chan struct{}, maxComparisons)}
+	d.cfg = pageConfig{cfg, pageWatch{cfg.Watch}}
 	d.clients = cfg.Watch.Clients
 	for _, p := range d.pages {
 		call := cfg.Guard.Call(p.call)

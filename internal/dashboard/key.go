@@ -8,9 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
-	"github.com/weir-io/weir/internal/api/codec"
+	"github.com/weir-io/weir/internal/api/admin"
 	"github.com/weir-io/weir/internal/limiter"
 	"github.com/weir-io/weir/internal/limiter/keyusage"
 	"github.com/weir-io/weir/internal/policy/document"
@@ -39,7 +37,7 @@ type keyLimit struct {
 	*weirv1.LimitStatus
 	Owner, Algorithm string
 	Shadow           bool
-	Used             uint64
+	Used, Debt       uint64    // Used includes Debt
 	Again, Fresh     time.Time // when a hit fits, and when nothing is used; zero for never
 	// Known is set if the key's usage is known. Otherwise Used is 0, and pages show no amount or time of the status.
 	Known bool
@@ -76,7 +74,7 @@ func viewKey(ctx context.Context, q *request) (*keyView, error) {
 		attributes = append(attributes, &weirv1.Attribute{Key: name, Value: s.Attributes[name]})
 	}
 	if s.hash != nil {
-		found, err := q.cfg.Limiter.InspectHash(ctx, s.policy, *s.hash)
+		found, err := q.cfg.Limiter.InspectHash(ctx, s.policy, *s.hash, q.recordedKey(s.Domain, s.Key))
 		q.optional(err)
 		v.Limits = keyLimitsOf(q, found)
 	} else if s.Uncounted == "" {
@@ -107,20 +105,20 @@ func viewKey(ctx context.Context, q *request) (*keyView, error) {
 
 func keyLimitsOf(q *request, found limiter.Inspection) (limits []keyLimit) {
 	for i := range found.Limits {
-		status := new(weirv1.LimitStatus)
-		q.optional(proto.Unmarshal(codec.AppendLimitStatus(nil, &found.Limits[i], found.At), status))
-		limits = append(limits, keyLimitOf(&weirv1.BucketStatus{Status: status}, q.Now()))
+		b, err := admin.BucketStatusOf(&found.Limits[i], found.At)
+		q.optional(err)
+		limits = append(limits, keyLimitOf(b, q.Now()))
 	}
 	return limits
 }
 
 func keyLimitOf(b *weirv1.BucketStatus, now time.Time) keyLimit {
 	s := b.GetStatus()
-	used, known := keyusage.Of(s.GetLimit(), s.GetRemaining(), s.GetDegraded())
+	used, known := keyusage.Of(s.GetLimit(), s.GetRemaining(), b.GetDebt(), s.GetDegraded())
 	return keyLimit{
 		LimitStatus: s, Owner: b.GetOwner(), Shadow: s.GetMode() == weirv1.Mode_MODE_SHADOW,
 		Algorithm: strings.ToLower(strings.TrimPrefix(s.GetAlgorithm().String(), "ALGORITHM_")),
-		Used:      used, Known: known, Again: after(now, s.GetRetryAfter()), Fresh: after(now, s.GetReset_()),
+		Used:      used, Debt: b.GetDebt(), Known: known, Again: after(now, s.GetRetryAfter()), Fresh: after(now, s.GetReset_()),
 	}
 }
 

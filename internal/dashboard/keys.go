@@ -107,8 +107,6 @@ func loadKeys(ctx context.Context, q *request) (any, error) {
 		return nil, err
 	}
 	q.optional(err) // with watching off, a key can still be looked up
-	q.missing(top.GetMissing())
 	sampled(q, top.GetLookedAt())
-	q.countedSince(top.GetSince())
 	return &topKeys{suggest(ctx, q), in.GetBy() == "denied", top.GetKeys(), moreRanks(q, len(top.GetKeys()), limit)}, nil
 }

@@ -84,9 +84,6 @@ func loadOverview(ctx context.Context, q *request) (any, error) {
 		into(ctx, &rollouts, q.cfg.Admin.ListRollouts, &weirv1.ListRolloutsRequest{}),
 		into(briefly, &found, q.cfg.Watch.Diagnose, &weirv1.DiagnoseRequest{}),
 	)
-	q.incompleteStats(stats)
-	q.missing(keys.GetMissing())
-	q.countedSince(keys.GetSince())
 	alarms, all := openAlarms(ctx, q, domain), found.GetProblems()
 	var problems []problemRow
 	for _, p := range all[:min(len(all), overviewProblems)] {

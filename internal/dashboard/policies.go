@@ -123,7 +123,6 @@ func (t *policyTable) ask(ctx context.Context, q *request, domain string, domain
 		into(ctx, &emergencies, q.cfg.Admin.ListEmergencies, &weirv1.ListEmergenciesRequest{}),
 		into(ctx, &rollouts, q.cfg.Admin.ListRollouts, &weirv1.ListRolloutsRequest{}),
 	)
-	q.incompleteStats(t.stats)
 	t.Partial = len(t.stats.GetPolicies()) == countedPolicies
 	covered := func(domain string) bool { return watch.Covers(domains, domain) }
 	t.Emergencies = slices.DeleteFunc(emergencies.GetEmergencies(), func(e *weirv1.Emergency) bool {

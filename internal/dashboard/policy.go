@@ -5,23 +5,18 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"time"
 
-	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/base/bounds"
 	"github.com/weir-io/weir/internal/base/printable"
 	"github.com/weir-io/weir/internal/dashboard/chart"
-	"github.com/weir-io/weir/internal/file/filetext"
 	"github.com/weir-io/weir/internal/limiter"
 	"github.com/weir-io/weir/internal/policy"
 	"github.com/weir-io/weir/internal/policy/document"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-const (
-	policyKeys    = 10 // the length of the tables of keys
-	estimatedKeys = 50 // how many of the busiest keys are held against another rate
-)
+// policyKeys is the length of the tables of keys.
+const policyKeys = 10
 
 type policyPage struct {
 	Name            string
@@ -32,7 +27,7 @@ type policyPage struct {
 	Totals          *counts
 	Rate            float64 // checks a second
 	Busiest, Denied []*weirv1.TopKey
-	Estimate        *rateEstimate // nil if no rate was entered
+	Estimate        *estimate // nil if no rate was entered
 	BadRate         string
 }
 
@@ -43,28 +38,25 @@ func loadPolicy(ctx context.Context, q *request) (any, error) {
 		stats           *weirv1.GetStatsResponse
 		busiest, denied *weirv1.GetTopKeysResponse
 	)
-	top := func(by string, limit uint32) *weirv1.GetTopKeysRequest {
-		return &weirv1.GetTopKeysRequest{By: by, Window: window, Domain: domain, Policy: name, Limit: limit}
+	top := func(by string) *weirv1.GetTopKeysRequest {
+		return &weirv1.GetTopKeysRequest{By: by, Window: window, Domain: domain, Policy: name, Limit: policyKeys}
 	}
 	q.together(
 		into(ctx, &stats, q.cfg.Watch.GetStats, &weirv1.GetStatsRequest{Window: window, Domain: domain, Policy: name, Limit: 1}),
-		into(ctx, &busiest, q.cfg.Watch.GetTopKeys, top("checks", estimatedKeys)),
-		into(ctx, &denied, q.cfg.Watch.GetTopKeys, top("denied", policyKeys)),
+		into(ctx, &busiest, q.cfg.Watch.GetTopKeys, top("checks")),
+		into(ctx, &denied, q.cfg.Watch.GetTopKeys, top("denied")),
 	)
-	q.incompleteStats(stats)
-	q.missing(busiest.GetMissing())
-	q.missing(denied.GetMissing())
-	q.countedSince(busiest.GetSince())
-	keys := busiest.GetKeys()
 	d := &policyPage{
 		Name: name, Chart: rateChart(stats, q.Now(), q.versionEvents(ctx)...), Totals: stats.GetTotals(),
 		Rate:    float64(stats.GetTotals().GetChecks()) / countedSeconds(stats, q.Now()),
-		Busiest: keys[:min(len(keys), policyKeys)], Denied: denied.GetKeys(),
+		Busiest: busiest.GetKeys(), Denied: denied.GetKeys(),
 	}
 	if text := strings.TrimSpace(q.Query.Get("rate")); text != "" {
-		var err error
-		if d.Estimate, err = estimateRate(printable.Cut(text, bounds.MaxName), keys, q.Window.Length); err != nil {
+		old := specIn(q.cfg.Policies(), domain, name)
+		if l, err := withRate(old, printable.Cut(text, bounds.MaxName)); err != nil {
 			d.BadRate = sentence(err.Error())
+		} else {
+			d.Estimate = estimateOf(ctx, q, name, old, []document.Limit{l})
 		}
 	}
 	snapshot := q.cfg.Policies()
@@ -126,47 +118,4 @@ func (q *request) policyText(ctx context.Context, snapshot *policy.Snapshot, p *
 		lines = lines[:len(lines)-1]
 	}
 	return excerptOf(strings.Join(lines, ""), from)
-}
-
-// A rateEstimate holds the totals of keys against a rate.
-type rateEstimate struct {
-	Rate         string
-	Period       string // as written
-	Keys         []keyOverRate
-	Looked       int  // at so many keys
-	AllOver      bool // so keys that were not looked at may be over too
-	LongerPeriod bool // than the window
-}
-
-// A keyOverRate is a key that asks for more than a rate.
-type keyOverRate struct {
-	*weirv1.TopKey
-	Asks   float64 // in a period of the rate
-	Over   float64 // of those, beyond the rate
-	Excess uint64  // checks of the window beyond the rate
-}
-
-// calendarPeriods are the usual lengths of the periods that have no fixed one.
-var calendarPeriods = map[bucket.Calendar]time.Duration{bucket.Month: 30 * 24 * time.Hour, bucket.Year: 365 * 24 * time.Hour}
-
-// estimateRate returns the keys whose checks in a window are more than a rate allows in that time.
-func estimateRate(text string, keys []*weirv1.TopKey, window time.Duration) (*rateEstimate, error) {
-	rate, err := document.ReadRate(filetext.Units(text))
-	if err != nil {
-		return nil, err
-	}
-	if rate.Period == 0 {
-		rate.Period = calendarPeriods[rate.Calendar]
-	}
-	e := &rateEstimate{Rate: text, Looked: len(keys), LongerPeriod: rate.Period > window}
-	_, e.Period, _ = strings.Cut(text, "/")
-	allowed := float64(rate.Count) * window.Seconds() / rate.Period.Seconds()
-	for _, key := range keys {
-		if checks := float64(key.GetChecks()); checks > allowed {
-			asks := checks * rate.Period.Seconds() / window.Seconds()
-			e.Keys = append(e.Keys, keyOverRate{key, asks, asks - float64(rate.Count), uint64(math.Ceil(checks - allowed))})
-		}
-	}
-	e.AllOver = len(e.Keys) == estimatedKeys
-	return e, nil
 }

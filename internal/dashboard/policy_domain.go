@@ -44,6 +44,10 @@ func (v versionRow) What() string {
 	if v.GetKind() == weirv1.ChangeKind_CHANGE_KIND_ROLLBACK {
 		return fmt.Sprintf("rollback to %d", v.GetRollbackTo())
 	}
+	if plan := v.GetPlan(); v.GetKind() == weirv1.ChangeKind_CHANGE_KIND_ROLLOUT && len(plan) > 0 {
+		move, _, _ := strings.Cut(plan[0], " ") // start, step, promote or abort
+		return move + " rollout"
+	}
 	return strings.ToLower(strings.TrimPrefix(v.GetKind().String(), "CHANGE_KIND_"))
 }
 

@@ -43,7 +43,7 @@ type changeForm struct {
 	Version uint64 // the change is refused if the domain has changed after it
 	Reason  string
 	Change  *changeView // the plan; nil if there is nothing to apply
-	Impacts []impact
+	Impacts []policyImpact
 	Same    bool // the change would leave the text as it is
 
 	Refusal  string

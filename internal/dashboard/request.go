@@ -2,7 +2,6 @@ package dashboard
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
@@ -11,7 +10,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/weir-io/weir/internal/api/admission"
 	"github.com/weir-io/weir/internal/api/problem"
@@ -20,7 +18,6 @@ import (
 	"github.com/weir-io/weir/internal/security/access"
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/internal/watch"
-	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
 // A request is one visit of a page. Templates use its exported fields and methods.
@@ -40,9 +37,11 @@ type request struct {
 	Status  int
 	// Live is set while the page is loaded for its stream, which needs its live regions alone.
 	Live bool
-	// Since is the time from which the top keys and values of the page are complete; zero if they cover the window.
+	// Since is the time from which the counts of the page are complete; zero if they cover the window.
 	Since   time.Time
 	partial bool // a member or a service did not answer
+	// counting guards Notices, Since and partial while several questions are asked at once.
+	counting sync.Mutex
 }
 
 func (d *Dashboard) newRequest(w http.ResponseWriter, r *http.Request, p *page) *request {
@@ -66,8 +65,10 @@ func (q *request) admit(call *access.Call) (err error) {
 	return err
 }
 
-// context returns ctx with the caller.
-func (q *request) context(ctx context.Context) context.Context { return q.pass.Context(ctx) }
+// context returns ctx with the caller and the request.
+func (q *request) context(ctx context.Context) context.Context {
+	return context.WithValue(q.pass.Context(ctx), requestKey{}, q)
+}
 
 // Caller returns who asks; nil if nobody was admitted.
 func (q *request) Caller() *auth.Caller { return q.pass.Caller() }
@@ -92,12 +93,6 @@ func (q *request) Unknown() string {
 		return "This is unknown, because some responses are missing."
 	}
 	return ""
-}
-
-func (q *request) countedSince(since *timestamppb.Timestamp) {
-	if since != nil {
-		q.Since = since.AsTime()
-	}
 }
 
 // Now returns the node's time.
@@ -134,15 +129,6 @@ func (q *request) missing(members []string) {
 	if len(members) > 0 {
 		q.partial = true
 		q.notice("No response from " + strings.Join(members, ", ") + ": the checks received there are missing.")
-	}
-}
-
-// incompleteStats says which checks are missing from some statistics.
-func (q *request) incompleteStats(stats *weirv1.GetStatsResponse) {
-	q.missing(stats.GetMissing())
-	for _, gap := range stats.GetGaps() {
-		q.notice(fmt.Sprintf("Node %s has crashed: the checks received there from %s to %s UTC are missing.",
-			gap.GetNodeId(), gap.GetFrom().AsTime().Format(time.DateTime), gap.GetTo().AsTime().Format(time.DateTime)))
 	}
 }
 

@@ -27,7 +27,7 @@ func TestIncidentCardIsSmallAndOffersWhatTheRoleAllows(t *testing.T) {
 		{auth.Operator, &weirv1.Proposal{State: "proposed"}, "apply dismiss"},
 		{auth.Operator, &weirv1.Proposal{State: "applied", Until: timestamppb.Now()}, "undo dismiss"},
 	} {
-		q := &request{Dashboard: &Dashboard{cfg: Config{Clock: clock.NewSystem()}}, Visitor: &visitor{}}
+		q := &request{Dashboard: &Dashboard{cfg: pageConfig{Config: Config{Clock: clock.NewSystem()}}}, Visitor: &visitor{}}
 		q.Visitor.Roles = c.role
 		q.clients = func(string) *directory.Clients { return new(directory.Clients) }
 		var page strings.Builder

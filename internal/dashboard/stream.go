@@ -67,8 +67,11 @@ func (d *Dashboard) addRegions(ctx context.Context, q *request, out *sse.Writer,
 	defer cancel()
 	defer q.hold.Resize(0)
 	t, regions := templatesOf(q.page.template), []string{noticesRegion}
-	q.Notices = nil
+	q.Notices, q.Since, q.partial = nil, time.Time{}, false
 	data, err := q.page.load(load, q)
+	if err == nil && data == nil {
+		return false // the page has answered by itself, as with a redirect
+	}
 	if q.optional(err); err == nil {
 		regions = slices.Concat(regions, t.regions)
 	}

@@ -243,7 +243,6 @@ func (s *subject) findViolations(ctx context.Context, q *request) {
 	}
 	list, err := q.cfg.Watch.ListViolations(ctx, in)
 	q.optional(err)
-	q.missing(list.GetMissing())
 	isOther := func(key map[string]string) bool {
 		for name, value := range s.Key {
 			if !q.standsFor(name, value, key[name]) {

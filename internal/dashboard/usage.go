@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/weir-io/weir/internal/api/render"
 	"github.com/weir-io/weir/internal/api/watchapi"
 	"github.com/weir-io/weir/internal/attribute/reserved"
 	"github.com/weir-io/weir/internal/dashboard/chart"
@@ -55,6 +56,9 @@ type usageTable struct {
 	Watched   bool
 	NeedsGeo  bool
 }
+
+// Exact reports whether the counts are those of all checks.
+func (t *usageTable) Exact() bool { return !t.Attribute && render.Complete(t.GetUsageResponse) }
 
 // Most returns the checks of the busiest row.
 func (t *usageTable) Most() (most uint64) {
@@ -107,8 +111,6 @@ func loadUsage(ctx context.Context, q *request) (any, error) {
 	}
 	lookedAt := 1.0
 	for _, t := range v.Tables {
-		q.missing(t.GetMissing())
-		q.countedSince(t.GetSince())
 		lookedAt = min(lookedAt, cmp.Or(t.GetLookedAt(), 1))
 	}
 	sampled(q, lookedAt)
@@ -129,7 +131,6 @@ func (v *usageView) overview(ctx context.Context, q *request) {
 		}
 	}
 	q.together(questions...)
-	q.missing(stats.GetMissing())
 	if !q.Unwatched() {
 		v.Hours = rateChart(stats, q.Now())
 	}

@@ -44,7 +44,6 @@ func loadViolations(ctx context.Context, q *request) (any, error) {
 		}
 		q.Status, v.Problem = http.StatusBadRequest, sentence(e.Error())
 	}
-	q.missing(list.GetMissing())
 	v.Violations, v.Next = list.GetViolations(), list.GetNextCursor()
 	if get("by") == "denied" {
 		slices.SortStableFunc(v.Violations, func(a, b *weirv1.Violation) int { return cmp.Compare(b.GetDenied(), a.GetDenied()) })

@@ -184,8 +184,6 @@ type Batch struct {
 	// may be more than MaxTogether requests, and an invalid one leaves the others to be decided,
 	// unless its cost is not a number.
 	Lenient bool
-	// ByOperator lets the digest of a client's id stand for that id. It is for the peeks of the admin API.
-	ByOperator bool
 	// MaxLimits, if above 0, bounds the limits that apply to the requests, counted over all of them. Beyond
 	// it Check takes no hits, gives every verdict an error and sets TooLarge.
 	MaxLimits int
@@ -210,6 +208,7 @@ type Batch struct {
 	limits   []LimitStatus // of all verdicts, one for each charge of decision
 	decision charge.Batch
 	features features
+	unseen   bool // set during [Limiter.Look]
 
 	borrowing borrowing
 	compared  comparisons

@@ -10,10 +10,11 @@ import (
 	"github.com/weir-io/weir/internal/security/auth"
 )
 
-// InspectHash is [Limiter.Inspect] for a key of a policy of which only the hash is known.
-func (l *Limiter) InspectHash(ctx context.Context, p *policy.CompiledPolicy, key bucket.Hash) (Inspection, error) {
+// InspectHash is [Limiter.Inspect] for a key of a policy of which only the hash is known. If like is not nil, the key has
+// the numbers of a request with those attributes, which name its client's record. Otherwise its buckets keep theirs.
+func (l *Limiter) InspectHash(ctx context.Context, p *policy.CompiledPolicy, key bucket.Hash, like []policy.Attribute) (Inspection, error) {
 	var b Batch
-	if err := l.findHash(ctx, &b, p, key); err != nil {
+	if err := l.findHash(ctx, &b, p, key, like); err != nil {
 		return Inspection{}, err
 	}
 	b.decide(ctx, l)
@@ -27,7 +28,7 @@ func (l *Limiter) InspectHash(ctx context.Context, p *policy.CompiledPolicy, key
 // regions that did not confirm the reset of a global policy.
 func (l *Limiter) ResetHashEverywhere(ctx context.Context, p *policy.CompiledPolicy, key bucket.Hash) ([]string, error) {
 	var b Batch
-	if err := l.findHash(ctx, &b, p, key); err != nil {
+	if err := l.findHash(ctx, &b, p, key, nil); err != nil {
 		return nil, err
 	}
 	if err := l.dropBalances(ctx, &b); err != nil {
@@ -44,7 +45,7 @@ func (l *Limiter) ResetHashEverywhere(ctx context.Context, p *policy.CompiledPol
 }
 
 // findHash appends the charges of a key, as a peek, to b.
-func (l *Limiter) findHash(ctx context.Context, b *Batch, p *policy.CompiledPolicy, key bucket.Hash) *Error {
+func (l *Limiter) findHash(ctx context.Context, b *Batch, p *policy.CompiledPolicy, key bucket.Hash, like []policy.Attribute) *Error {
 	if _, refused := Confine(auth.CallerOf(ctx), p.Domain); refused != nil {
 		return refused
 	}
@@ -52,7 +53,12 @@ func (l *Limiter) findHash(ctx context.Context, b *Batch, p *policy.CompiledPoli
 		return &Error{Code: InvalidArgument, Field: "policy", Message: "it is unlimited, so it has no buckets"}
 	}
 	limits := yielding(p.Limits, func(*bucket.Rule) bool { return true }) // the key may have the numbers of a client's record
-	b.begin(l.policies().Version, l.clock.Now())
+	snapshot := l.policies()
+	b.begin(snapshot.Version, l.clock.Now())
+	var own policy.Choice
+	if like != nil && byName(snapshot, l.facts(b.At), &Request{Domain: p.Domain, Attributes: like}, p.Name, &own) == nil {
+		p, limits = own.Winners[0].Policy, own.Winners[0].Limits
+	}
 	b.choice.Winners = []policy.Winner{{Policy: p, Limits: limits, Hash: key, Shadow: p.Mode == document.Shadow}}
 	return b.charge(&Request{Domain: p.Domain}, nil, checkID{}, true, false)
 }

@@ -14,8 +14,7 @@ type ClientKey struct{ Policy, Client string }
 const inspectedAtOnce = 2000
 
 // InspectClients is [Limiter.Inspect] for many keys of one domain. It calls found with the place of each key whose owner
-// has answered, and its limits, which are valid only during that call. It asks for no hits, so a limit
-// that denies is in debt or blocked.
+// has answered, and its limits, which are valid only during that call. It asks for no hits.
 func (l *Limiter) InspectClients(ctx context.Context, domain string, keys []ClientKey, found func(i int, limits []LimitStatus)) error {
 	if _, refused := Confine(auth.CallerOf(ctx), domain); refused != nil {
 		return refused

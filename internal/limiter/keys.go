@@ -124,7 +124,7 @@ func (l *Limiter) dropBalances(ctx context.Context, b *Batch) *Error {
 		return undecided(err)
 	}
 	s, amount := &b.limits[0], "all"
-	if spent, known := keyusage.Of(s.Status.Limit, s.Remaining, s.Degraded != 0); known {
+	if spent, known := keyusage.Of(s.Status.Limit, s.Remaining, s.Debt, s.Degraded != 0); known {
 		amount = fmt.Sprint("the ", spent)
 	}
 	return &Error{Code: InvalidArgument, Field: "force", Message: fmt.Sprintf(

@@ -160,6 +160,16 @@ func (l *Limiter) Check(ctx context.Context, b *Batch) {
 	l.respond(ctx, b, snapshot, forwarded)
 }
 
+// Look is [Limiter.Check] for a batch of peeks that an operator's question needs. No metric, trace, log or observer
+// learns of them.
+func (l *Limiter) Look(ctx context.Context, b *Batch) {
+	b.unseen = true
+	defer func() { b.unseen = false }()
+	snapshot := l.policies()
+	l.choose(ctx, b, snapshot)
+	l.decide(ctx, b, snapshot)
+}
+
 // choose finds the limits of each request, and the charges for them.
 func (l *Limiter) choose(ctx context.Context, b *Batch, snapshot *policy.Snapshot) {
 	began := l.clock.Now()
@@ -168,7 +178,7 @@ func (l *Limiter) choose(ctx context.Context, b *Batch, snapshot *policy.Snapsho
 	}
 	b.begin(snapshot.Version, began)
 	b.facts, b.choice.Stopwatch = l.facts(began), l.now
-	b.facts.Digests = b.ByOperator
+	b.facts.Digests = b.unseen
 	b.choice.SetFacts(b.facts)
 	b.chooseAll(l, snapshot)
 	if b.load.counting || len(b.limits) > smallAnswer {
@@ -241,6 +251,22 @@ func (b *Batch) reserve() {
 	}
 }
 
+// reportChoice logs and counts what was irregular in the choice of a request's policies.
+func (b *Batch) reportChoice(l *Limiter, snapshot *policy.Snapshot, domain string) {
+	if !b.choice.Known || b.choice.OnlyGlobal {
+		l.unknownLog.unknown(domain, b.choice.OnlyGlobal, b.At)
+	}
+	if b.choice.Overridden != "" {
+		l.overriddenLog.overridden(domain, b.choice.Overridden, b.At)
+	}
+	if b.choice.Failed > 0 && !b.load.repeated {
+		l.metrics.unevaluated(snapshot, domain, b.choice.Failed)
+	}
+	if b.choice.Missed != nil && !b.load.repeated {
+		l.metrics.missed(&b.choice)
+	}
+}
+
 // choose sets the verdict of the i-th request as far as it is known before any bucket was
 // asked, and appends its charges: to the last item if join is set, else as a new one.
 func (b *Batch) choose(l *Limiter, snapshot *policy.Snapshot, i int, join bool) {
@@ -261,17 +287,9 @@ func (b *Batch) choose(l *Limiter, snapshot *policy.Snapshot, i int, join bool) 
 		} else {
 			snapshot.ChooseNext(r.Domain, r.Attributes, &b.choice)
 		}
-		if !b.choice.Known || b.choice.OnlyGlobal {
-			l.unknownLog.unknown(r.Domain, b.choice.OnlyGlobal, b.At)
-		}
-		if b.choice.Overridden != "" {
-			l.overriddenLog.overridden(r.Domain, b.choice.Overridden, b.At)
-		}
-		if b.choice.Failed > 0 && !b.load.repeated {
-			l.metrics.unevaluated(snapshot, r.Domain, b.choice.Failed)
-		}
-		if b.choice.Missed != nil && !b.load.repeated {
-			l.metrics.missed(&b.choice)
+		irregular := !b.choice.Known || b.choice.OnlyGlobal || b.choice.Overridden != "" || b.choice.Failed > 0 || b.choice.Missed != nil
+		if irregular && !b.unseen {
+			b.reportChoice(l, snapshot, r.Domain)
 		}
 		if len(b.choice.Trials) > 0 {
 			b.noteTrials(i)

@@ -24,13 +24,16 @@ import (
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/internal/watch/directory"
 	"github.com/weir-io/weir/internal/watch/label"
+	"github.com/weir-io/weir/ring"
 )
 
 // Config is what each part of watching is made of.
 type Config struct {
-	NodeID   string
-	Memory   int64 // the most bytes that this part may hold
-	Members  Members
+	NodeID  string
+	Memory  int64 // the most bytes that this part may hold
+	Members Members
+	// Table returns the members as the node knows them now. It is nil if they never change.
+	Table    func() []ring.Member
 	Namer    *label.Namer
 	Policies func() *policy.Snapshot // those in force
 	// Clients returns the records of a domain as they are now.

@@ -432,6 +432,18 @@ func (a *Admin) InspectKey(ctx context.Context, in *weirv1.InspectKeyRequest) (*
 	return out, nil
 }
 
+// BucketStatusOf returns the message, without its owner, for a limit that was inspected at a time.
+func BucketStatusOf(s *limiter.LimitStatus, at int64) (*weirv1.BucketStatus, error) {
+	out := &weirv1.BucketStatus{Status: &weirv1.LimitStatus{}, Partition: uint32(s.Hash.Partition())}
+	if err := proto.Unmarshal(codec.AppendLimitStatus(nil, s, at), out.Status); err != nil {
+		return nil, &limiter.Error{Code: limiter.Internal, Message: "encode the status of a bucket: " + err.Error()}
+	}
+	if s.Degraded == 0 {
+		out.Debt = uint64(s.Debt)
+	}
+	return out, nil
+}
+
 func (a *Admin) inspect(ctx context.Context, r limiter.Request, policyName string) (*weirv1.InspectKeyResponse, *limiter.Error) {
 	found, err := a.cfg.Limiter.Inspect(ctx, r, policyName)
 	if err != nil {
@@ -440,10 +452,9 @@ func (a *Admin) inspect(ctx context.Context, r limiter.Request, policyName strin
 	table := a.cfg.Table()
 	out := &weirv1.InspectKeyResponse{PolicyVersion: uint64(found.Version)}
 	for i := range found.Limits {
-		s := &found.Limits[i]
-		bucket := &weirv1.BucketStatus{Status: &weirv1.LimitStatus{}, Partition: uint32(s.Hash.Partition())}
-		if err := proto.Unmarshal(codec.AppendLimitStatus(nil, s, found.At), bucket.Status); err != nil {
-			return nil, &limiter.Error{Code: limiter.Internal, Message: "encode the status of a bucket: " + err.Error()}
+		bucket, err := BucketStatusOf(&found.Limits[i], found.At)
+		if err != nil {
+			return nil, problem.Of(err)
 		}
 		if owner := table.Rows[bucket.Partition].Owner; owner != ring.None && int(owner) < len(table.Members) {
 			bucket.Owner = table.Members[owner].ID

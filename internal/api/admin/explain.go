@@ -144,9 +144,7 @@ func (a *Admin) explain(ctx context.Context, q *question) (*policy.Explanation, 
 	frame := codec.NewFrame(codec.Check, nil)
 	defer frame.Release()
 	frame.Batch.Requests = append(frame.Batch.Requests, limiter.Request{Domain: q.domain, Attributes: q.attributes, Hits: q.hits, Peek: true})
-	frame.Batch.ByOperator = true
-	a.cfg.Limiter.Check(ctx, &frame.Batch)
-	frame.Batch.ByOperator = false // the frame is reused
+	a.cfg.Limiter.Look(ctx, &frame.Batch)
 	peek := &frame.Batch.Verdicts[0]
 	if bad := peek.Err; bad != nil && bad.Code == limiter.InvalidArgument && bad.Field != "attributes" {
 		return nil, nil, bad

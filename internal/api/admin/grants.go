@@ -93,7 +93,7 @@ func (a *Admin) balanceOf(ctx context.Context, domain, id, limit string) (left, 
 	key := []policy.Attribute{{Key: a.cfg.Snapshot().ClientAttribute(domain), Value: id}}
 	inspected, _ := a.cfg.Limiter.Inspect(ctx, limiter.Request{Domain: domain, Attributes: key}, name) // an error has no limits
 	for _, s := range inspected.Limits {
-		_, exact := keyusage.Of(s.Status.Limit, s.Remaining, s.Degraded != 0)
+		_, exact := keyusage.Of(s.Status.Limit, s.Remaining, s.Debt, s.Degraded != 0)
 		if exact && metermonth.Name(s.Policy.Spec().ID, s.Limit.Name) == limit {
 			name := spending.Bucket(s.Hash.Xor(s.Limit.Rule.Hash))
 			here, elsewhere := a.cfg.Policies.State().Spending.Spent(s.Hash.Partition(), name)
@@ -242,7 +242,7 @@ func (a *Admin) remaining(ctx context.Context, c *records.Client) (left map[stri
 	}
 	left, known = map[string]int64{}, true
 	for _, s := range found.Limits {
-		if _, exact := keyusage.Of(s.Status.Limit, s.Remaining, s.Degraded != 0); !exact {
+		if _, exact := keyusage.Of(s.Status.Limit, s.Remaining, s.Debt, s.Degraded != 0); !exact {
 			known = false
 			continue
 		}

@@ -62,13 +62,15 @@ type Bucket struct {
 	Limit
 	Partition uint32 `json:"partition"`
 	Owner     string `json:"owner"`
+	// Debt is what the key has used beyond the limit.
+	Debt uint64 `json:"debt,omitempty"`
 }
 
 // OfInspection returns the body of an inspection.
 func OfInspection(r *weirv1.InspectKeyResponse) Inspection {
 	out := Inspection{Buckets: make([]Bucket, 0, len(r.GetBuckets())), PolicyVersion: r.GetPolicyVersion()}
 	for _, b := range r.GetBuckets() {
-		out.Buckets = append(out.Buckets, Bucket{OfLimit(b.GetStatus()), b.GetPartition(), b.GetOwner()})
+		out.Buckets = append(out.Buckets, Bucket{OfLimit(b.GetStatus()), b.GetPartition(), b.GetOwner(), b.GetDebt()})
 	}
 	return out
 }

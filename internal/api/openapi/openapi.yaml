@@ -217,7 +217,7 @@ paths:
         - {name: window, in: query, schema: {type: string}, description: "1m, 10m, 1h or 24h, and by domain, policy or hour also 7d; empty for 10m, and by hour for 24h."}
         - {name: domain, in: query, schema: {type: string}, description: Only checks of this domain.}
         - {name: limit, in: query, schema: {type: integer, format: int64, minimum: 0}, description: "Maximum number of rows: up to 1000, 0 for 20. By hour, 0 is for all."}
-        - {name: format, in: query, schema: {type: string, enum: [json, csv]}, description: "With csv, the field Weir-Missing names members that did not answer."}
+        - {name: format, in: query, schema: {type: string, enum: [json, csv]}, description: "With csv, the field Weir-Missing names members that did not answer, and Weir-Gap and Weir-Since say which other checks are missing."}
       responses:
         "200": {description: The answer for the cluster., content: {application/json: {schema: {$ref: "#/components/schemas/UsageRows"}}, text/csv: {}}}
         default: {$ref: "#/components/responses/Problem"}
@@ -1225,6 +1225,7 @@ components:
         mode: {type: string, enum: [enforce, shadow]}
         partition: {type: integer, format: int64, minimum: 0}
         owner: {type: string}
+        debt: {type: integer, description: "The hits that the key has used beyond the limit. Absent if there are none, or if the response is degraded."}
     Reset:
       type: object
       required: [limits]
@@ -1349,15 +1350,16 @@ components:
         series: {type: array, items: {$ref: "#/components/schemas/CheckCounts"}, description: "A point for each step, the oldest first. The last one is still growing."}
         policies: {type: array, items: {$ref: "#/components/schemas/PolicyCounts"}, description: "The policies that applied to checks: the most denying first, then the busiest."}
         accuracy: {$ref: "#/components/schemas/Accuracy"}
-        gaps: {type: array, items: {$ref: "#/components/schemas/StatsGap"}, description: The spans within the window of which members have lost counts in a crash.}
+        gaps: {type: array, items: {$ref: "#/components/schemas/StatsGap"}, description: The checks within the window that are missing because a node has crashed or left.}
+        since: {type: string, format: date-time, description: "Set if a member without a data directory has started within the window. It has forgotten earlier checks."}
     StatsGap:
       description: A span of time of which a node has lost its counts of checks.
       type: object
-      required: [node_id, from, to]
+      required: [node_id, to]
       properties:
         node_id: {type: string}
-        from: {type: string, format: date-time, description: When the node last saved its counts before it crashed.}
-        to: {type: string, format: date-time, description: When it started again.}
+        from: {type: string, format: date-time, description: "When the node last saved its counts before it crashed. Absent if all its earlier counts are missing, because it has left the cluster or has lost its data directory."}
+        to: {type: string, format: date-time, description: "When it started again, or left."}
     Accuracy:
       description: "The accuracy of the checks of a few sampled keys, over all domains. Only callers with the scope * get it."
       type: object
@@ -1402,6 +1404,7 @@ components:
         looked_at: {type: number, description: "The share of checks that was looked at. Below 1, counts are scaled up from a sample."}
         keys: {type: array, items: {$ref: "#/components/schemas/TopKey"}, description: The keys.}
         since: {type: string, format: date-time, description: Set if a member has started within the window. It has forgotten the keys and values of earlier checks.}
+        gaps: {type: array, items: {$ref: "#/components/schemas/StatsGap"}, description: The checks within the window that are missing because a node has crashed or left.}
     TopKey:
       description: One key of one policy.
       type: object
@@ -1519,7 +1522,8 @@ components:
         looked_at: {type: number, description: "The share of checks that was looked at. Below 1, counts are scaled up from a sample."}
         rows: {type: array, items: {$ref: "#/components/schemas/UsageRow"}, description: The rows.}
         distinct: {type: integer, format: int64, minimum: 0, description: How many different values there were; an estimate for attributes.}
-        since: {type: string, format: date-time, description: Set if a member has started within the window. It has forgotten the keys and values of earlier checks.}
+        since: {type: string, format: date-time, description: "Set if a member has started within the window, and has forgotten earlier checks. By domain, policy or hour, only a member without a data directory does."}
+        gaps: {type: array, items: {$ref: "#/components/schemas/StatsGap"}, description: The checks within the window that are missing because a node has crashed or left.}
     UsageRow:
       description: The checks with one value.
       type: object
@@ -1538,6 +1542,8 @@ components:
         missing: {type: array, items: {type: string}, description: The members that did not; their denials are missing.}
         violations: {type: array, items: {$ref: "#/components/schemas/Violation"}, description: The newest first.}
         next_cursor: {type: string, description: "The cursor of the next page, empty after the last."}
+        since: {type: string, format: date-time, description: "Set if a member has started within the last 24h, and after the request's since. It has forgotten earlier denials."}
+        gaps: {type: array, items: {$ref: "#/components/schemas/StatsGap"}, description: The denials of that time that are missing because a node has left.}
     Violation:
       description: "An episode: a key that a policy denies, or would deny in shadow mode, from its first denial until a minute passes without one."
       type: object
@@ -1595,6 +1601,8 @@ components:
         never_matched: {type: array, items: {type: string}, description: "Policies that matched no check in the window, as DOMAIN/POLICY; at most 1000."}
         never_denied: {type: array, items: {type: string}, description: "Policies that matched checks and denied none, not even in shadow mode; at most 1000."}
         unsure: {type: boolean, description: "Set if some checks were not counted by policy, so that those lists may name too many."}
+        since: {type: string, format: date-time, description: "Set if a member has started within the window. It has forgotten its earlier costs."}
+        gaps: {type: array, items: {$ref: "#/components/schemas/StatsGap"}, description: The checks within the window that are missing because a node has crashed or left.}
     DomainCost:
       description: What one domain has used.
       type: object

@@ -20,8 +20,8 @@ func TestJSON(t *testing.T) {
 		in   proto.Message
 		want string
 	}{
-		{&weirv1.GetTopKeysResponse{}, `{"nodes":[],"missing":[],"looked_at":0,"keys":[]}`},
-		{&weirv1.GetUsageResponse{LookedAt: math.NaN()}, `{"nodes":[],"missing":[],"looked_at":null,"rows":[],"distinct":0}`},
+		{&weirv1.GetTopKeysResponse{}, `{"nodes":[],"missing":[],"looked_at":0,"keys":[],"gaps":[]}`},
+		{&weirv1.GetUsageResponse{LookedAt: math.NaN()}, `{"nodes":[],"missing":[],"looked_at":null,"rows":[],"distinct":0,"gaps":[]}`},
 		{&weirv1.ViolationEvent{Event: "dropped", Dropped: 1 << 60}, `{"id":"","event":"dropped","dropped":1152921504606846976}`},
 		{
 			&weirv1.Incident{Checks: 7},

@@ -95,7 +95,7 @@ func (s *Service) usageHTTP(w http.ResponseWriter, r *http.Request) {
 	WriteCSV(w, out)
 }
 
-// WriteCSV answers with usage as a file. The field Weir-Missing names the members that did not answer.
+// WriteCSV answers with usage as a file. Its name and the fields of the header say what it lacks.
 func WriteCSV(w http.ResponseWriter, usage *weirv1.GetUsageResponse) {
 	w.Header().Set("Content-Type", "text/csv; charset=utf-8")
 	name := "usage" // a browser keeps the name, and no header
@@ -108,7 +108,14 @@ func WriteCSV(w http.ResponseWriter, usage *weirv1.GetUsageResponse) {
 		w.Header().Set("Weir-Looked-At", strconv.FormatFloat(share, 'f', -1, 64))
 	}
 	if since := usage.GetSince(); since != nil {
+		name += "-since-" + since.AsTime().Format("20060102T150405Z")
 		w.Header().Set("Weir-Since", since.AsTime().Format(time.RFC3339))
+	}
+	if len(usage.GetMissing())+len(usage.GetGaps()) > 0 {
+		name += "-incomplete"
+	}
+	for _, gap := range render.Gaps(usage) {
+		w.Header().Add("Weir-Gap", gap)
 	}
 	w.Header().Set("Content-Disposition", `attachment; filename="`+name+`.csv"`)
 	if missing := usage.GetMissing(); len(missing) > 0 {

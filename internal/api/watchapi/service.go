@@ -133,10 +133,10 @@ func (s *Service) stats(ctx context.Context, in *weirv1.GetStatsRequest) (*weirv
 		return nil, err
 	}
 	var totals *weirv1.Accuracy
-	var gaps []*weirv1.StatsGap
+	var lost losses
 	var ofAllDomains *weirv1.GetStatsResponse
 	var asking sync.WaitGroup
-	asking.Go(func() { gaps = s.cfg.Stats.Gaps(ctx, window) })
+	asking.Go(func() { lost = s.historyLosses(ctx, window) })
 	if !auth.CallerOf(ctx).Limited() { // the figures count the checks of a few keys, which may be another domain's
 		asking.Go(func() { totals = s.cfg.Accuracy.Totals(ctx, window) })
 		if in.GetDomain() != "" {
@@ -152,7 +152,7 @@ func (s *Service) stats(ctx context.Context, in *weirv1.GetStatsRequest) (*weirv
 	if totals != nil {
 		totals.Degraded = cmp.Or(ofAllDomains, out).GetTotals().GetDegraded()
 	}
-	out.Accuracy, out.Gaps = totals, gaps
+	out.Accuracy, out.Gaps, out.Since = totals, lost.gaps, lost.since
 	return out, nil
 }
 
@@ -175,7 +175,7 @@ func (s *Service) GetUsage(ctx context.Context, in *weirv1.GetUsageRequest) (*we
 	by, part := cmp.Or(in.GetBy(), exact[0]), s.topValues
 	switch watched := s.Attributes(); {
 	case slices.Contains(exact, strings.ToLower(by)):
-		by, part = strings.ToLower(by), s.cfg.Stats.Usage
+		by, part = strings.ToLower(by), s.exactUsage
 	case slices.Contains(watched, by):
 	case slices.Contains(watched, "geo."+by):
 		by = "geo." + by
@@ -192,7 +192,7 @@ func (s *Service) ListViolations(ctx context.Context, in *weirv1.ListViolationsR
 	if err := validNames(in.GetDomain(), in.GetPolicy()); err != nil {
 		return nil, err
 	}
-	return answer(ctx, s, in, s.cfg.Violations.List)
+	return answer(ctx, s, in, s.violations)
 }
 
 // KeyHash is [violations.Tracker.KeyHash].
@@ -208,7 +208,7 @@ func (s *Service) GetCost(ctx context.Context, in *weirv1.GetCostRequest) (*weir
 	if err := validNames(in.GetDomain(), ""); err != nil {
 		return nil, err
 	}
-	return answer(ctx, s, in, s.cfg.Cost.Cost)
+	return answer(ctx, s, in, s.cost)
 }
 
 // ListAlerts returns every alert with its state.

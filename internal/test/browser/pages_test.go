@@ -111,6 +111,7 @@ func TestACustomerOnAPhone(t *testing.T) {
 	b.write("a launch")
 	b.follow(marked("save-override"))
 	b.want(shows(marked("customer-limit"), "$15.00 of $41.00"))
+	b.want(shows(marked("customer-limit"), "$26.00"))
 	b.run(`document.querySelectorAll("details").forEach((d) => (d.open = true))`)
 	b.wantAccessible("a customer with open forms")
 	b.wantNoProblems("a customer")

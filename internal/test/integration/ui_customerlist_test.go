@@ -85,8 +85,8 @@ func testTheListOfCustomers(t *testing.T) {
 	for _, key := range []string{"sk-inn", "sk-pre"} {
 		clock.visit("/v1/check", `{"domain":"shop","report":true,"attributes":{"api_key":"`+key+`","microusd":6000000}}`, http.StatusOK)
 	}
-	begins(s.page(list+"&by=used", nil, http.StatusOK, "over 100%", "more than $5.00 of $5.00"), "Inner &lt;Circle&gt;")
-	begins(s.page(list+"&by=left", nil, http.StatusOK, "in debt"), "Wallet")
+	begins(s.page(list+"&by=used", nil, http.StatusOK, " of $5.00"), "Inner &lt;Circle&gt;")
+	begins(s.page(list+"&by=left", nil, http.StatusOK, "owes $"), "Wallet")
 
 	clock.visit("/v1/keys/forget", `{"attribute":"api_key","value":"sk-109"}`, http.StatusOK)
 	if strings.Contains(s.page(second, nil, http.StatusOK, "Large 108"), "Large 109") {

@@ -115,9 +115,9 @@ func testPolicyPagesShow(t *testing.T) {
 		"/shop":                         {"&lt;b&gt;shop", `class="mark"`, `data-test="version-row"`, `data-test="edit"`, `!data-test="rollback"`},
 		"/shop?done=99":                 {`!data-test="done"`},
 		"/shop/edit":                    {"rate: 2/30d", "!a trial", "!rate: 1/30d", "&lt;script&gt;", "!<script>", "!\x1b", `class="mark"`},
-		"/shop/edit?rate=1/10m&window=": {"1 of the 2 busiest", ">4/10m<", ">3/10m<", "75%"},
-		"/shop/edit?rate=4/m&window=1m": {"0 of the 2 busiest"},
-		"/shop/edit?rate=1/month":       {"2 of the 2 busiest", "same pace"},
+		"/shop/edit?rate=1/10m&window=": {"1 of its 2 busiest", ">about 3<", "75%"},
+		"/shop/edit?rate=4/m&window=1m": {"No key would be denied more"},
+		"/shop/edit?rate=1/month":       {"1 of its 2 busiest", "longer than the 24h"},
 		"/shop/edit?rate=%3Cfast%3E":    {`id="bad-rate"`, "!<fast>"},
 		"/shop/~..":                     {"rate: 1/30d", "Would be denied"},
 		"/~./history":                   {"for all requests together"},
@@ -208,6 +208,11 @@ func testPolicyPagesInEmergencyAndRollout(t *testing.T) {
 	s.visit("/ui/policies/shop/~diff?to="+candidate, "", 200, "1 added (+), 0 removed")
 	s.visit("/ui/policies/shop/~rollback?to="+candidate, "", 400)
 	s.visit("/ui/policies/shop/~edit", "", 200, "!# emergency", "!fresh")
+	abort := &weirv1.MoveRolloutRequest{Domain: "shop", Move: weirv1.RolloutMove_ROLLOUT_MOVE_ABORT, ChangeReason: "no"}
+	if _, err := s.admin.MoveRollout(s.Context(), abort); err != nil {
+		t.Fatal(err)
+	}
+	s.visit("/ui/policies/shop", "", 200, ">start rollout<", ">abort rollout<")
 }
 
 func TestPolicyPagesStayLight(t *testing.T) { bubble.Run(t, testPolicyPagesStayLight) }

@@ -163,11 +163,19 @@ func (c *Clients) Link(record *records.Client) string { return record.Link(c.pol
 func (c *Clients) Labels(record *records.Client) map[string]string {
 	record = record.InForce(c.now)
 	shown := make(map[string]string, len(record.Labels)+1)
-	if record.Tier != "" {
-		shown[Tier] = c.Show(Tier, record.Tier)
-	}
 	for name, value := range record.Labels {
 		shown[name] = c.Show(name, value)
+	}
+	if record.Tier != "" { // it hides a label of the same name
+		shown[Tier] = c.Tier(record)
+	}
+	return shown
+}
+
+// Tier returns the tier of a record as it is shown, or "" if it has none. A label named tier is not the tier.
+func (c *Clients) Tier(record *records.Client) (shown string) {
+	if tier := record.InForce(c.now).Tier; tier != "" {
+		shown = c.Show(Tier, tier)
 	}
 	return shown
 }

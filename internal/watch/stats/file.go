@@ -63,16 +63,19 @@ func (f *file) close() error {
 
 // run reads the file, and then writes it until close.
 func (f *file) run() (err error) {
+	damaged := false
 	switch err := f.load(); {
 	case errors.As(err, new(*format.NewerError)), seal.LacksKey(err):
 		f.log.Warn("the statistics of checks are neither read nor saved", "err", err, condition.UntilRestart)
 		return nil
 	case err != nil:
+		damaged = true
 		f.log.Warn("the saved statistics of checks cannot be read: they start again from zero; limits are not affected", "err", err,
 			condition.Event)
 	}
 	gaps := &f.series.gaps
-	gaps.load(f.series.now())
+	savedUntil := f.series.now()
+	gaps.load(savedUntil, damaged)
 	tick := time.NewTicker(saveInterval)
 	defer tick.Stop()
 	for {
@@ -82,6 +85,8 @@ func (f *file) run() (err error) {
 				gaps.save(0)
 			}
 			return err
+		case <-gaps.changed:
+			gaps.save(savedUntil)
 		case <-tick.C:
 			began := f.series.now()
 			if err = f.save(err != nil); err != nil {
@@ -89,7 +94,8 @@ func (f *file) run() (err error) {
 					condition.Until(f), condition.Alert("DataDirUnusable"))
 			} else {
 				condition.End(f.log, f)
-				gaps.save(began)
+				savedUntil = began
+				gaps.save(savedUntil)
 			}
 		}
 	}

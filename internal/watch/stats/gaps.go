@@ -32,23 +32,37 @@ type savedGaps struct {
 	// Saved is the time until which the history on disk is complete. It is 0 after an orderly stop.
 	Saved int64 `json:"saved"`
 	Gaps  []gap `json:"gaps"` // the oldest first
+	// Began is when the history began. It is 0 if an earlier release began it.
+	Began      int64       `json:"began,omitempty"`
+	Departures []departure `json:"departures,omitempty"`
 }
 
 // gaps keeps the gaps of this node. They have a file of their own, so earlier releases can still read the history.
 type gaps struct {
-	file *statefile.File
+	file    *statefile.File
+	changed chan struct{} // tells the goroutine of the file that there is a new departure
 
-	mu  sync.Mutex
-	all []gap // guarded by mu, and never changed in place
+	mu         sync.Mutex  // guards the rest
+	all        []gap       // never changed in place
+	departures []departure // likewise; the oldest first
+	present    map[string]presence
+	began      int64 // as in savedGaps
+	inMemory   bool  // the history has no file, or its file was not read
 }
 
-// load reads the gaps, adds one if the last process has crashed, and records that this one runs.
-func (g *gaps) load(now int64) {
-	var last savedGaps
-	g.file.Load(func(content []byte) error { return json.Unmarshal(content, &last) })
+// load reads the gaps, adds one if the last process has crashed, and records that this one runs. lost says that the saved
+// history was damaged.
+func (g *gaps) load(now int64, lost bool) {
+	last := savedGaps{Began: now}
+	g.file.Load(func(content []byte) error {
+		last.Began = 0
+		return json.Unmarshal(content, &last)
+	})
 	oldest := now - int64(watch.Week.Length/time.Second)
 	all := slices.DeleteFunc(last.Gaps, func(old gap) bool { return old.To < oldest })
-	if last.Saved != 0 {
+	if lost {
+		all = []gap{{From: oldest, To: now}}
+	} else if last.Saved != 0 {
 		all = append(all, gap{From: min(last.Saved, now), To: now})
 	}
 	for len(all) > maxGaps {
@@ -56,7 +70,12 @@ func (g *gaps) load(now int64) {
 		all = all[1:]
 	}
 	g.mu.Lock()
-	g.all = all
+	g.all, g.began, g.inMemory = all, last.Began, false
+	sinceStart := g.departures
+	g.departures = last.Departures
+	for _, d := range sinceStart {
+		g.departLocked(d)
+	}
 	g.mu.Unlock()
 	g.save(now)
 }
@@ -69,7 +88,10 @@ func (g *gaps) list() []gap {
 
 // save records the time until which the history is saved, or 0 if it is saved for good.
 func (g *gaps) save(until int64) {
-	content, _ := json.Marshal(savedGaps{Saved: until, Gaps: g.list()}) // it has only numbers
+	g.mu.Lock()
+	saved := savedGaps{Saved: until, Gaps: g.all, Began: g.began, Departures: g.departures}
+	g.mu.Unlock()
+	content, _ := json.Marshal(saved) // it has only numbers and strings
 	g.file.Save(content)
 }
 
@@ -82,8 +104,8 @@ func (s *Series) answerGaps(context.Context, *weirv1.GetStatsRequest) (*weirv1.G
 	return out, nil
 }
 
-// Gaps returns the spans within a window of which members have lost their counts.
-func (s *Series) Gaps(ctx context.Context, w watch.Window) (found []*weirv1.StatsGap) {
+// Crashes returns the spans within a window of which members have lost their counts in a crash.
+func (s *Series) Crashes(ctx context.Context, w watch.Window) (found []*weirv1.StatsGap) {
 	answers, _ := watch.Ask(ctx, s.asker, gapsTopic, &weirv1.GetStatsRequest{}) // an empty message can be encoded
 	start := s.now() - int64(w.Length/time.Second)
 	for _, answer := range answers.Of {

@@ -22,7 +22,7 @@ func (w *world) crash(dir string) (copied string) {
 
 func (w *world) gapsIn(window watch.Window) (spans []string) {
 	synctest.Wait()
-	for _, g := range w.Gaps(w.t.Context(), window) {
+	for _, g := range w.Crashes(w.t.Context(), window) {
 		spans = append(spans, g.GetFrom().AsTime().Format(time.TimeOnly)+"-"+g.GetTo().AsTime().Format(time.TimeOnly))
 	}
 	return spans

@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/weir-io/weir/internal/base/clock"
 	"github.com/weir-io/weir/internal/base/fanout"
 	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/base/varint"
@@ -55,11 +56,14 @@ type Series struct {
 func New(cfg watch.Config, dir string, keys *seal.Keys) *Series {
 	s := &Series{cfg: cfg, rows: newRows(min(cfg.Memory/2, maxNameBytes)), behind: make(chan struct{}, 1)}
 	s.asker = fanout.NewAsker(cfg.Members, cfg.Logger)
+	s.gaps.changed, s.gaps.present = make(chan struct{}, 1), map[string]presence{}
+	s.gaps.began, s.gaps.inMemory = s.now(), true
 	if dir != "" {
 		s.file = newFile(s, filepath.Join(dir, seal.Stats), keys)
 		s.gaps.file = statefile.Dir{Path: dir, Keys: keys, Logger: cfg.Logger}.File("stats-gaps", format.StatsGaps)
 	}
 	gapsTopic.Handle(cfg.Members, s.answerGaps)
+	departuresTopic.Handle(cfg.Members, s.answerDepartures)
 	cfg.Members.Handle(topic, s.answer)
 	return s
 }
@@ -69,10 +73,14 @@ func (s *Series) Run(ctx context.Context) {
 	if s.file != nil {
 		s.file.start()
 	}
-	for {
+	s.readTable()
+	for beat := clock.Beat(tableInterval); ; {
 		select {
 		case <-ctx.Done():
 			return
+		case <-beat:
+			s.readTable()
+			beat = clock.Beat(tableInterval)
 		case <-s.behind:
 			s.mu.Lock()
 			s.settleLocked()

@@ -121,6 +121,9 @@ func countsOf(v *tap.View, denied bool) sketch.Counts {
 
 // countKeys counts a check once for each of its policies, and reports whether all have a group.
 func (c *Counter) countKeys(v *tap.View, check *tap.Check) (all bool) {
+	if check.Verdict.Reason == limiter.Blocked {
+		return c.countBlocked(v, check)
+	}
 	all = true
 	for rest := check.Verdict.Limits; len(rest) > 0; {
 		first, denied := &rest[0], false
@@ -135,6 +138,20 @@ func (c *Counter) countKeys(v *tap.View, check *tap.Check) (all bool) {
 		}
 	}
 	return all
+}
+
+// countBlocked counts a blocked check, and reports whether it has a group. As in violations, the list or the record that
+// has blocked it stands for the policy.
+func (c *Counter) countBlocked(v *tap.View, check *tap.Check) bool {
+	g := c.groupOf(momentOf(v), groupID{domain: check.Request.Domain, name: check.Verdict.By}, &c.recent[len(c.attributes)])
+	if g == nil {
+		return false
+	}
+	attribute, hash := check.Blocked()
+	if n := countsOf(v, true); !g.open.Bump(hash.Hi, n, false) {
+		c.insert(g, hash.Hi, n, false, check.KeyOf(attribute))
+	}
+	return true
 }
 
 // countValues counts a check for each watched attribute that it has, and reports whether all have a group.

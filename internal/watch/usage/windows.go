@@ -36,6 +36,12 @@ func (w window) start(now int64) int64 {
 	return from - (from%w.step+w.step)%w.step
 }
 
+// WindowStart returns when the counts of keys and values in a window begin, at a time. The window is at most a day.
+func WindowStart(w watch.Window, now time.Time) time.Time {
+	at := slices.IndexFunc(windows[:], func(o window) bool { return o.Window == w })
+	return time.Unix(0, windows[at].start(now.UnixNano()))
+}
+
 // A share says how much of some checks was looked at.
 type share struct {
 	checks, looked uint64

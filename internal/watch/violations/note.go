@@ -3,14 +3,8 @@ package violations
 import (
 	"time"
 
-	"github.com/zeebo/xxh3"
-
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/attribute/httpattr"
-	"github.com/weir-io/weir/internal/attribute/urlpath"
 	"github.com/weir-io/weir/internal/limiter"
-	"github.com/weir-io/weir/internal/policy"
-	"github.com/weir-io/weir/internal/watch/label"
 	"github.com/weir-io/weir/internal/watch/tap"
 )
 
@@ -80,7 +74,7 @@ func (t *Tracker) note(v *tap.View, c *tap.Check, weight uint64) {
 	d := denial{check: c, weight: weight}
 	d.last, d.version = v.Batch.At, uint64(v.Batch.VersionOf(c.Verdict))
 	if c.Verdict.Reason == limiter.Blocked {
-		d.block(v)
+		d.block()
 		t.store.note(&d)
 		return
 	}
@@ -105,40 +99,13 @@ func (d *denial) refuse(s *limiter.LimitStatus) {
 	d.limitName, d.limit, d.retryAfter, d.reason = s.Limit.Name, uint64(s.Limit.Rule.Limit.Count), s.RetryAfter, limiter.Limited
 }
 
-// values lets lists read a check.
-type values struct{ check *tap.Check }
-
-func (v values) Value(attribute string) string { return v.check.Raw(attribute) }
-
-// strippedValues lets lists read a check without the parameters of its path.
-type strippedValues values
-
-func (v strippedValues) Value(attribute string) string {
-	if attribute == httpattr.NamePath {
-		return urlpath.WithoutParameters(v.check.Raw(attribute))
-	}
-	return v.check.Raw(attribute)
-}
-
 // block makes d the denial by a list or a client's record. Its key is the attribute that decided.
-func (d *denial) block(v *tap.View) {
-	r, by := d.check.Request, d.check.Verdict.By
-	d.reason, d.retryAfter, d.attribute = limiter.Blocked, bucket.Never, clientIP
-	if !r.NoHits && !r.Free {
+func (d *denial) block() {
+	d.reason, d.retryAfter = limiter.Blocked, bucket.Never
+	if r := d.check.Request; !r.NoHits && !r.Free {
 		d.hits = uint64(max(r.Hits, 1))
 	}
-	if by == "client" {
-		d.attribute = v.Policies.ClientAttribute(r.Domain)
-	} else if v.Facts.Records != nil {
-		for _, request := range [...]policy.Values{values{d.check}, strippedValues{d.check}} {
-			if l := v.Facts.Records.ListAccess(r.Domain, request, v.Facts.Now); l != nil && l.By == by {
-				d.attribute = l.Attribute
-				break
-			}
-		}
-	}
-	h := xxh3.Hash128Seed(d.check.Value(d.attribute), xxh3.HashStringSeed(by, xxh3.HashString(r.Domain)))
-	d.hash = bucket.Hash{Hi: h.Hi, Lo: h.Lo}
+	d.attribute, d.hash = d.check.Blocked()
 }
 
 // describe replaces t by the text of the episode that d begins.
@@ -147,11 +114,7 @@ func (d *denial) describe(t text) text {
 	if s := d.status; s != nil {
 		t = t.begin(s.Policy.Domain, s.Policy.Name, c.Key(s))
 	} else {
-		var room [2 * (label.MaxValue + 1)]byte
-		key, from := label.Set(room[:0]).Begin(d.attribute)
-		key = append(key, c.Value(d.attribute)...)
-		key[from-1] = byte(len(key) - from)
-		t = t.begin(c.Request.Domain, c.Verdict.By, key)
+		t = t.begin(c.Request.Domain, c.Verdict.By, c.KeyOf(d.attribute))
 	}
 	if attributes := c.Attributes(); len(t)+len(attributes) <= maxText {
 		t = append(t, attributes...)

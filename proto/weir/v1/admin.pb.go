@@ -3154,7 +3154,9 @@ type BucketStatus struct {
 	// Partition it lies in, 0 to 1023.
 	Partition uint32 `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
 	// Node that owns the partition.
-	Owner         string `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"`
+	Owner string `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"`
+	// Hits that the key has used beyond the limit, so it has used limit - remaining + debt. 0 if the status is degraded.
+	Debt          uint64 `protobuf:"varint,4,opt,name=debt,proto3" json:"debt,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3208,6 +3210,13 @@ func (x *BucketStatus) GetOwner() string {
 		return x.Owner
 	}
 	return ""
+}
+
+func (x *BucketStatus) GetDebt() uint64 {
+	if x != nil {
+		return x.Debt
+	}
+	return 0
 }
 
 // A request to explain.
@@ -5283,11 +5292,12 @@ const file_weir_v1_admin_proto_rawDesc = "" +
 	"\x12InspectKeyResponse\x12/\n" +
 	"\abuckets\x18\x01 \x03(\v2\x15.weir.v1.BucketStatusR\abuckets\x12%\n" +
 	"\x0epolicy_version\x18\x02 \x01(\x04R\rpolicyVersion\x12\x1a\n" +
-	"\bcustomer\x18\x03 \x01(\tR\bcustomer\"p\n" +
+	"\bcustomer\x18\x03 \x01(\tR\bcustomer\"\x84\x01\n" +
 	"\fBucketStatus\x12,\n" +
 	"\x06status\x18\x01 \x01(\v2\x14.weir.v1.LimitStatusR\x06status\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x14\n" +
-	"\x05owner\x18\x03 \x01(\tR\x05owner\"\x83\x02\n" +
+	"\x05owner\x18\x03 \x01(\tR\x05owner\x12\x12\n" +
+	"\x04debt\x18\x04 \x01(\x04R\x04debt\"\x83\x02\n" +
 	"\x0eExplainRequest\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x122\n" +
 	"\n" +

@@ -114,8 +114,10 @@ type GetStatsResponse struct {
 	Policies []*PolicyCounts `protobuf:"bytes,7,rep,name=policies,proto3" json:"policies,omitempty"`
 	// How exact the decisions for sampled keys were, over all domains. Only callers with the scope * get it.
 	Accuracy *Accuracy `protobuf:"bytes,8,opt,name=accuracy,proto3" json:"accuracy,omitempty"`
-	// The spans within the window of which members have lost counts in a crash.
-	Gaps          []*StatsGap `protobuf:"bytes,9,rep,name=gaps,proto3" json:"gaps,omitempty"`
+	// The checks within the window that are missing because a node has crashed or left.
+	Gaps []*StatsGap `protobuf:"bytes,9,rep,name=gaps,proto3" json:"gaps,omitempty"`
+	// Set if a member without a data directory has started within the window. It has forgotten earlier checks.
+	Since         *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=since,proto3" json:"since,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -213,14 +215,22 @@ func (x *GetStatsResponse) GetGaps() []*StatsGap {
 	return nil
 }
 
+func (x *GetStatsResponse) GetSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
 // A span of time of which a node has lost its counts of checks.
 type StatsGap struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The node.
 	NodeId string `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
-	// When it last saved its counts before it crashed.
+	// When it last saved its counts before it crashed. Absent if all its earlier counts are missing, because it has left
+	// the cluster or has lost its data directory.
 	From *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
-	// When it started again.
+	// When it started again, or left.
 	To            *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -653,7 +663,9 @@ type GetTopKeysResponse struct {
 	// The keys.
 	Keys []*TopKey `protobuf:"bytes,4,rep,name=keys,proto3" json:"keys,omitempty"`
 	// Set if a member has started within the window. It has forgotten the keys and values of earlier checks.
-	Since         *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`
+	Since *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`
+	// The checks within the window that are missing because a node has crashed or left.
+	Gaps          []*StatsGap `protobuf:"bytes,6,rep,name=gaps,proto3" json:"gaps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -719,6 +731,13 @@ func (x *GetTopKeysResponse) GetKeys() []*TopKey {
 func (x *GetTopKeysResponse) GetSince() *timestamppb.Timestamp {
 	if x != nil {
 		return x.Since
+	}
+	return nil
+}
+
+func (x *GetTopKeysResponse) GetGaps() []*StatsGap {
+	if x != nil {
+		return x.Gaps
 	}
 	return nil
 }
@@ -918,8 +937,11 @@ type GetUsageResponse struct {
 	Rows []*UsageRow `protobuf:"bytes,4,rep,name=rows,proto3" json:"rows,omitempty"`
 	// How many different values there were; an estimate for attributes.
 	Distinct uint64 `protobuf:"varint,5,opt,name=distinct,proto3" json:"distinct,omitempty"`
-	// Set if a member has started within the window. It has forgotten the keys and values of earlier checks.
-	Since         *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=since,proto3" json:"since,omitempty"`
+	// Set if a member has started within the window, and has forgotten earlier checks. By domain, policy or hour, only a
+	// member without a data directory does.
+	Since *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=since,proto3" json:"since,omitempty"`
+	// The checks within the window that are missing because a node has crashed or left.
+	Gaps          []*StatsGap `protobuf:"bytes,7,rep,name=gaps,proto3" json:"gaps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -992,6 +1014,13 @@ func (x *GetUsageResponse) GetDistinct() uint64 {
 func (x *GetUsageResponse) GetSince() *timestamppb.Timestamp {
 	if x != nil {
 		return x.Since
+	}
+	return nil
+}
+
+func (x *GetUsageResponse) GetGaps() []*StatsGap {
+	if x != nil {
+		return x.Gaps
 	}
 	return nil
 }
@@ -1180,7 +1209,11 @@ type ListViolationsResponse struct {
 	// The newest first.
 	Violations []*Violation `protobuf:"bytes,3,rep,name=violations,proto3" json:"violations,omitempty"`
 	// The cursor of the next page, empty after the last.
-	NextCursor    string `protobuf:"bytes,4,opt,name=next_cursor,json=nextCursor,proto3" json:"next_cursor,omitempty"`
+	NextCursor string `protobuf:"bytes,4,opt,name=next_cursor,json=nextCursor,proto3" json:"next_cursor,omitempty"`
+	// Set if a member has started within the last 24h, and after the request's since. It has forgotten earlier denials.
+	Since *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=since,proto3" json:"since,omitempty"`
+	// The denials of that time that are missing because a node has left.
+	Gaps          []*StatsGap `protobuf:"bytes,6,rep,name=gaps,proto3" json:"gaps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1241,6 +1274,20 @@ func (x *ListViolationsResponse) GetNextCursor() string {
 		return x.NextCursor
 	}
 	return ""
+}
+
+func (x *ListViolationsResponse) GetSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
+func (x *ListViolationsResponse) GetGaps() []*StatsGap {
+	if x != nil {
+		return x.Gaps
+	}
+	return nil
 }
 
 // An episode: a key that a policy denies, or would deny as a shadow, from its first denial until a minute
@@ -1829,7 +1876,11 @@ type GetCostResponse struct {
 	// Policies that have met checks and denied none, as shadows too; at most 1000.
 	NeverDenied []string `protobuf:"bytes,8,rep,name=never_denied,json=neverDenied,proto3" json:"never_denied,omitempty"`
 	// Set if some checks were not counted by policy, so that those lists may name too many.
-	Unsure        bool `protobuf:"varint,9,opt,name=unsure,proto3" json:"unsure,omitempty"`
+	Unsure bool `protobuf:"varint,9,opt,name=unsure,proto3" json:"unsure,omitempty"`
+	// Set if a member has started within the window. It has forgotten its earlier costs.
+	Since *timestamppb.Timestamp `protobuf:"bytes,10,opt,name=since,proto3" json:"since,omitempty"`
+	// The checks within the window that are missing because a node has crashed or left.
+	Gaps          []*StatsGap `protobuf:"bytes,11,rep,name=gaps,proto3" json:"gaps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1925,6 +1976,20 @@ func (x *GetCostResponse) GetUnsure() bool {
 		return x.Unsure
 	}
 	return false
+}
+
+func (x *GetCostResponse) GetSince() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Since
+	}
+	return nil
+}
+
+func (x *GetCostResponse) GetGaps() []*StatsGap {
+	if x != nil {
+		return x.Gaps
+	}
+	return nil
 }
 
 // What one domain has used.
@@ -2338,7 +2403,7 @@ const file_weir_v1_watch_proto_rawDesc = "" +
 	"\x06window\x18\x01 \x01(\tR\x06window\x12\x16\n" +
 	"\x06domain\x18\x02 \x01(\tR\x06domain\x12\x16\n" +
 	"\x06policy\x18\x03 \x01(\tR\x06policy\x12\x14\n" +
-	"\x05limit\x18\x04 \x01(\rR\x05limit\"\xd3\x02\n" +
+	"\x05limit\x18\x04 \x01(\rR\x05limit\"\x85\x03\n" +
 	"\x10GetStatsResponse\x12\x14\n" +
 	"\x05nodes\x18\x01 \x03(\tR\x05nodes\x12\x18\n" +
 	"\amissing\x18\x02 \x03(\tR\amissing\x12\x16\n" +
@@ -2348,7 +2413,9 @@ const file_weir_v1_watch_proto_rawDesc = "" +
 	"\x06series\x18\x06 \x03(\v2\x14.weir.v1.CheckCountsR\x06series\x121\n" +
 	"\bpolicies\x18\a \x03(\v2\x15.weir.v1.PolicyCountsR\bpolicies\x12-\n" +
 	"\baccuracy\x18\b \x01(\v2\x11.weir.v1.AccuracyR\baccuracy\x12%\n" +
-	"\x04gaps\x18\t \x03(\v2\x11.weir.v1.StatsGapR\x04gaps\"\x7f\n" +
+	"\x04gaps\x18\t \x03(\v2\x11.weir.v1.StatsGapR\x04gaps\x120\n" +
+	"\x05since\x18\n" +
+	" \x01(\v2\x1a.google.protobuf.TimestampR\x05since\"\x7f\n" +
 	"\bStatsGap\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12.\n" +
 	"\x04from\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04from\x12*\n" +
@@ -2380,13 +2447,14 @@ const file_weir_v1_watch_proto_rawDesc = "" +
 	"\x06window\x18\x02 \x01(\tR\x06window\x12\x16\n" +
 	"\x06domain\x18\x03 \x01(\tR\x06domain\x12\x16\n" +
 	"\x06policy\x18\x04 \x01(\tR\x06policy\x12\x14\n" +
-	"\x05limit\x18\x05 \x01(\rR\x05limit\"\xb8\x01\n" +
+	"\x05limit\x18\x05 \x01(\rR\x05limit\"\xdf\x01\n" +
 	"\x12GetTopKeysResponse\x12\x14\n" +
 	"\x05nodes\x18\x01 \x03(\tR\x05nodes\x12\x18\n" +
 	"\amissing\x18\x02 \x03(\tR\amissing\x12\x1b\n" +
 	"\tlooked_at\x18\x03 \x01(\x01R\blookedAt\x12#\n" +
 	"\x04keys\x18\x04 \x03(\v2\x0f.weir.v1.TopKeyR\x04keys\x120\n" +
-	"\x05since\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\"\x92\x02\n" +
+	"\x05since\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12%\n" +
+	"\x04gaps\x18\x06 \x03(\v2\x11.weir.v1.StatsGapR\x04gaps\"\x92\x02\n" +
 	"\x06TopKey\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x16\n" +
 	"\x06policy\x18\x02 \x01(\tR\x06policy\x12*\n" +
@@ -2403,14 +2471,15 @@ const file_weir_v1_watch_proto_rawDesc = "" +
 	"\x02by\x18\x01 \x01(\tR\x02by\x12\x16\n" +
 	"\x06window\x18\x02 \x01(\tR\x06window\x12\x16\n" +
 	"\x06domain\x18\x03 \x01(\tR\x06domain\x12\x14\n" +
-	"\x05limit\x18\x04 \x01(\rR\x05limit\"\xd4\x01\n" +
+	"\x05limit\x18\x04 \x01(\rR\x05limit\"\xfb\x01\n" +
 	"\x10GetUsageResponse\x12\x14\n" +
 	"\x05nodes\x18\x01 \x03(\tR\x05nodes\x12\x18\n" +
 	"\amissing\x18\x02 \x03(\tR\amissing\x12\x1b\n" +
 	"\tlooked_at\x18\x03 \x01(\x01R\blookedAt\x12%\n" +
 	"\x04rows\x18\x04 \x03(\v2\x11.weir.v1.UsageRowR\x04rows\x12\x1a\n" +
 	"\bdistinct\x18\x05 \x01(\x04R\bdistinct\x120\n" +
-	"\x05since\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\"f\n" +
+	"\x05since\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12%\n" +
+	"\x04gaps\x18\a \x03(\v2\x11.weir.v1.StatsGapR\x04gaps\"f\n" +
 	"\bUsageRow\x12\x14\n" +
 	"\x05value\x18\x01 \x01(\tR\x05value\x12\x16\n" +
 	"\x06checks\x18\x02 \x01(\x04R\x06checks\x12\x16\n" +
@@ -2423,7 +2492,7 @@ const file_weir_v1_watch_proto_rawDesc = "" +
 	"\x05since\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x14\n" +
 	"\x05limit\x18\x05 \x01(\rR\x05limit\x12\x16\n" +
 	"\x06cursor\x18\x06 \x01(\tR\x06cursor\x12\x1a\n" +
-	"\bcustomer\x18\a \x01(\tR\bcustomer\"\x9d\x01\n" +
+	"\bcustomer\x18\a \x01(\tR\bcustomer\"\xf6\x01\n" +
 	"\x16ListViolationsResponse\x12\x14\n" +
 	"\x05nodes\x18\x01 \x03(\tR\x05nodes\x12\x18\n" +
 	"\amissing\x18\x02 \x03(\tR\amissing\x122\n" +
@@ -2431,7 +2500,9 @@ const file_weir_v1_watch_proto_rawDesc = "" +
 	"violations\x18\x03 \x03(\v2\x12.weir.v1.ViolationR\n" +
 	"violations\x12\x1f\n" +
 	"\vnext_cursor\x18\x04 \x01(\tR\n" +
-	"nextCursor\"\xca\x05\n" +
+	"nextCursor\x120\n" +
+	"\x05since\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12%\n" +
+	"\x04gaps\x18\x06 \x03(\v2\x11.weir.v1.StatsGapR\x04gaps\"\xca\x05\n" +
 	"\tViolation\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12.\n" +
@@ -2490,7 +2561,7 @@ const file_weir_v1_watch_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2\x10.weir.v1.BillingR\x05value:\x028\x01\"@\n" +
 	"\x0eGetCostRequest\x12\x16\n" +
 	"\x06window\x18\x01 \x01(\tR\x06window\x12\x16\n" +
-	"\x06domain\x18\x02 \x01(\tR\x06domain\"\xad\x02\n" +
+	"\x06domain\x18\x02 \x01(\tR\x06domain\"\x86\x03\n" +
 	"\x0fGetCostResponse\x12\x14\n" +
 	"\x05nodes\x18\x01 \x03(\tR\x05nodes\x12\x18\n" +
 	"\amissing\x18\x02 \x03(\tR\amissing\x12\x16\n" +
@@ -2500,7 +2571,10 @@ const file_weir_v1_watch_proto_rawDesc = "" +
 	"\adomains\x18\x06 \x03(\v2\x13.weir.v1.DomainCostR\adomains\x12#\n" +
 	"\rnever_matched\x18\a \x03(\tR\fneverMatched\x12!\n" +
 	"\fnever_denied\x18\b \x03(\tR\vneverDenied\x12\x16\n" +
-	"\x06unsure\x18\t \x01(\bR\x06unsure\"\xcc\x01\n" +
+	"\x06unsure\x18\t \x01(\bR\x06unsure\x120\n" +
+	"\x05since\x18\n" +
+	" \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12%\n" +
+	"\x04gaps\x18\v \x03(\v2\x11.weir.v1.StatsGapR\x04gaps\"\xcc\x01\n" +
 	"\n" +
 	"DomainCost\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x12 \n" +
@@ -2615,61 +2689,68 @@ var file_weir_v1_watch_proto_depIdxs = []int32{
 	5,  // 2: weir.v1.GetStatsResponse.policies:type_name -> weir.v1.PolicyCounts
 	3,  // 3: weir.v1.GetStatsResponse.accuracy:type_name -> weir.v1.Accuracy
 	2,  // 4: weir.v1.GetStatsResponse.gaps:type_name -> weir.v1.StatsGap
-	31, // 5: weir.v1.StatsGap.from:type_name -> google.protobuf.Timestamp
-	31, // 6: weir.v1.StatsGap.to:type_name -> google.protobuf.Timestamp
-	31, // 7: weir.v1.CheckCounts.time:type_name -> google.protobuf.Timestamp
-	8,  // 8: weir.v1.GetTopKeysResponse.keys:type_name -> weir.v1.TopKey
-	31, // 9: weir.v1.GetTopKeysResponse.since:type_name -> google.protobuf.Timestamp
-	26, // 10: weir.v1.TopKey.key:type_name -> weir.v1.TopKey.KeyEntry
-	11, // 11: weir.v1.GetUsageResponse.rows:type_name -> weir.v1.UsageRow
-	31, // 12: weir.v1.GetUsageResponse.since:type_name -> google.protobuf.Timestamp
-	31, // 13: weir.v1.ListViolationsRequest.since:type_name -> google.protobuf.Timestamp
-	14, // 14: weir.v1.ListViolationsResponse.violations:type_name -> weir.v1.Violation
-	31, // 15: weir.v1.Violation.since:type_name -> google.protobuf.Timestamp
-	31, // 16: weir.v1.Violation.last:type_name -> google.protobuf.Timestamp
-	27, // 17: weir.v1.Violation.key:type_name -> weir.v1.Violation.KeyEntry
-	28, // 18: weir.v1.Violation.attributes:type_name -> weir.v1.Violation.AttributesEntry
-	14, // 19: weir.v1.ViolationEvent.violation:type_name -> weir.v1.Violation
-	29, // 20: weir.v1.ForgetResponse.bills:type_name -> weir.v1.ForgetResponse.BillsEntry
-	21, // 21: weir.v1.GetCostResponse.totals:type_name -> weir.v1.DomainCost
-	21, // 22: weir.v1.GetCostResponse.domains:type_name -> weir.v1.DomainCost
-	31, // 23: weir.v1.ListAlertsResponse.judged:type_name -> google.protobuf.Timestamp
-	24, // 24: weir.v1.ListAlertsResponse.alerts:type_name -> weir.v1.Alert
-	25, // 25: weir.v1.ListAlertsResponse.receivers:type_name -> weir.v1.AlertReceiver
-	32, // 26: weir.v1.ListAlertsResponse.silences:type_name -> weir.v1.Silence
-	30, // 27: weir.v1.Alert.labels:type_name -> weir.v1.Alert.LabelsEntry
-	31, // 28: weir.v1.Alert.since:type_name -> google.protobuf.Timestamp
-	31, // 29: weir.v1.Alert.silenced_until:type_name -> google.protobuf.Timestamp
-	33, // 30: weir.v1.ForgetResponse.BillsEntry.value:type_name -> weir.v1.Billing
-	0,  // 31: weir.v1.Watch.GetStats:input_type -> weir.v1.GetStatsRequest
-	6,  // 32: weir.v1.Watch.GetTopKeys:input_type -> weir.v1.GetTopKeysRequest
-	9,  // 33: weir.v1.Watch.GetUsage:input_type -> weir.v1.GetUsageRequest
-	34, // 34: weir.v1.Watch.GetLedger:input_type -> weir.v1.GetLedgerRequest
-	35, // 35: weir.v1.Watch.PurgeLedger:input_type -> weir.v1.PurgeLedgerRequest
-	36, // 36: weir.v1.Watch.ListLosses:input_type -> weir.v1.ListLossesRequest
-	37, // 37: weir.v1.Watch.AcceptLosses:input_type -> weir.v1.AcceptLossesRequest
-	12, // 38: weir.v1.Watch.ListViolations:input_type -> weir.v1.ListViolationsRequest
-	15, // 39: weir.v1.Watch.StreamViolations:input_type -> weir.v1.StreamViolationsRequest
-	17, // 40: weir.v1.Watch.Forget:input_type -> weir.v1.ForgetRequest
-	19, // 41: weir.v1.Watch.GetCost:input_type -> weir.v1.GetCostRequest
-	22, // 42: weir.v1.Watch.ListAlerts:input_type -> weir.v1.ListAlertsRequest
-	1,  // 43: weir.v1.Watch.GetStats:output_type -> weir.v1.GetStatsResponse
-	7,  // 44: weir.v1.Watch.GetTopKeys:output_type -> weir.v1.GetTopKeysResponse
-	10, // 45: weir.v1.Watch.GetUsage:output_type -> weir.v1.GetUsageResponse
-	38, // 46: weir.v1.Watch.GetLedger:output_type -> weir.v1.GetLedgerResponse
-	39, // 47: weir.v1.Watch.PurgeLedger:output_type -> weir.v1.PurgeLedgerResponse
-	40, // 48: weir.v1.Watch.ListLosses:output_type -> weir.v1.Losses
-	40, // 49: weir.v1.Watch.AcceptLosses:output_type -> weir.v1.Losses
-	13, // 50: weir.v1.Watch.ListViolations:output_type -> weir.v1.ListViolationsResponse
-	16, // 51: weir.v1.Watch.StreamViolations:output_type -> weir.v1.ViolationEvent
-	18, // 52: weir.v1.Watch.Forget:output_type -> weir.v1.ForgetResponse
-	20, // 53: weir.v1.Watch.GetCost:output_type -> weir.v1.GetCostResponse
-	23, // 54: weir.v1.Watch.ListAlerts:output_type -> weir.v1.ListAlertsResponse
-	43, // [43:55] is the sub-list for method output_type
-	31, // [31:43] is the sub-list for method input_type
-	31, // [31:31] is the sub-list for extension type_name
-	31, // [31:31] is the sub-list for extension extendee
-	0,  // [0:31] is the sub-list for field type_name
+	31, // 5: weir.v1.GetStatsResponse.since:type_name -> google.protobuf.Timestamp
+	31, // 6: weir.v1.StatsGap.from:type_name -> google.protobuf.Timestamp
+	31, // 7: weir.v1.StatsGap.to:type_name -> google.protobuf.Timestamp
+	31, // 8: weir.v1.CheckCounts.time:type_name -> google.protobuf.Timestamp
+	8,  // 9: weir.v1.GetTopKeysResponse.keys:type_name -> weir.v1.TopKey
+	31, // 10: weir.v1.GetTopKeysResponse.since:type_name -> google.protobuf.Timestamp
+	2,  // 11: weir.v1.GetTopKeysResponse.gaps:type_name -> weir.v1.StatsGap
+	26, // 12: weir.v1.TopKey.key:type_name -> weir.v1.TopKey.KeyEntry
+	11, // 13: weir.v1.GetUsageResponse.rows:type_name -> weir.v1.UsageRow
+	31, // 14: weir.v1.GetUsageResponse.since:type_name -> google.protobuf.Timestamp
+	2,  // 15: weir.v1.GetUsageResponse.gaps:type_name -> weir.v1.StatsGap
+	31, // 16: weir.v1.ListViolationsRequest.since:type_name -> google.protobuf.Timestamp
+	14, // 17: weir.v1.ListViolationsResponse.violations:type_name -> weir.v1.Violation
+	31, // 18: weir.v1.ListViolationsResponse.since:type_name -> google.protobuf.Timestamp
+	2,  // 19: weir.v1.ListViolationsResponse.gaps:type_name -> weir.v1.StatsGap
+	31, // 20: weir.v1.Violation.since:type_name -> google.protobuf.Timestamp
+	31, // 21: weir.v1.Violation.last:type_name -> google.protobuf.Timestamp
+	27, // 22: weir.v1.Violation.key:type_name -> weir.v1.Violation.KeyEntry
+	28, // 23: weir.v1.Violation.attributes:type_name -> weir.v1.Violation.AttributesEntry
+	14, // 24: weir.v1.ViolationEvent.violation:type_name -> weir.v1.Violation
+	29, // 25: weir.v1.ForgetResponse.bills:type_name -> weir.v1.ForgetResponse.BillsEntry
+	21, // 26: weir.v1.GetCostResponse.totals:type_name -> weir.v1.DomainCost
+	21, // 27: weir.v1.GetCostResponse.domains:type_name -> weir.v1.DomainCost
+	31, // 28: weir.v1.GetCostResponse.since:type_name -> google.protobuf.Timestamp
+	2,  // 29: weir.v1.GetCostResponse.gaps:type_name -> weir.v1.StatsGap
+	31, // 30: weir.v1.ListAlertsResponse.judged:type_name -> google.protobuf.Timestamp
+	24, // 31: weir.v1.ListAlertsResponse.alerts:type_name -> weir.v1.Alert
+	25, // 32: weir.v1.ListAlertsResponse.receivers:type_name -> weir.v1.AlertReceiver
+	32, // 33: weir.v1.ListAlertsResponse.silences:type_name -> weir.v1.Silence
+	30, // 34: weir.v1.Alert.labels:type_name -> weir.v1.Alert.LabelsEntry
+	31, // 35: weir.v1.Alert.since:type_name -> google.protobuf.Timestamp
+	31, // 36: weir.v1.Alert.silenced_until:type_name -> google.protobuf.Timestamp
+	33, // 37: weir.v1.ForgetResponse.BillsEntry.value:type_name -> weir.v1.Billing
+	0,  // 38: weir.v1.Watch.GetStats:input_type -> weir.v1.GetStatsRequest
+	6,  // 39: weir.v1.Watch.GetTopKeys:input_type -> weir.v1.GetTopKeysRequest
+	9,  // 40: weir.v1.Watch.GetUsage:input_type -> weir.v1.GetUsageRequest
+	34, // 41: weir.v1.Watch.GetLedger:input_type -> weir.v1.GetLedgerRequest
+	35, // 42: weir.v1.Watch.PurgeLedger:input_type -> weir.v1.PurgeLedgerRequest
+	36, // 43: weir.v1.Watch.ListLosses:input_type -> weir.v1.ListLossesRequest
+	37, // 44: weir.v1.Watch.AcceptLosses:input_type -> weir.v1.AcceptLossesRequest
+	12, // 45: weir.v1.Watch.ListViolations:input_type -> weir.v1.ListViolationsRequest
+	15, // 46: weir.v1.Watch.StreamViolations:input_type -> weir.v1.StreamViolationsRequest
+	17, // 47: weir.v1.Watch.Forget:input_type -> weir.v1.ForgetRequest
+	19, // 48: weir.v1.Watch.GetCost:input_type -> weir.v1.GetCostRequest
+	22, // 49: weir.v1.Watch.ListAlerts:input_type -> weir.v1.ListAlertsRequest
+	1,  // 50: weir.v1.Watch.GetStats:output_type -> weir.v1.GetStatsResponse
+	7,  // 51: weir.v1.Watch.GetTopKeys:output_type -> weir.v1.GetTopKeysResponse
+	10, // 52: weir.v1.Watch.GetUsage:output_type -> weir.v1.GetUsageResponse
+	38, // 53: weir.v1.Watch.GetLedger:output_type -> weir.v1.GetLedgerResponse
+	39, // 54: weir.v1.Watch.PurgeLedger:output_type -> weir.v1.PurgeLedgerResponse
+	40, // 55: weir.v1.Watch.ListLosses:output_type -> weir.v1.Losses
+	40, // 56: weir.v1.Watch.AcceptLosses:output_type -> weir.v1.Losses
+	13, // 57: weir.v1.Watch.ListViolations:output_type -> weir.v1.ListViolationsResponse
+	16, // 58: weir.v1.Watch.StreamViolations:output_type -> weir.v1.ViolationEvent
+	18, // 59: weir.v1.Watch.Forget:output_type -> weir.v1.ForgetResponse
+	20, // 60: weir.v1.Watch.GetCost:output_type -> weir.v1.GetCostResponse
+	23, // 61: weir.v1.Watch.ListAlerts:output_type -> weir.v1.ListAlertsResponse
+	50, // [50:62] is the sub-list for method output_type
+	38, // [38:50] is the sub-list for method input_type
+	38, // [38:38] is the sub-list for extension type_name
+	38, // [38:38] is the sub-list for extension extendee
+	0,  // [0:38] is the sub-list for field type_name
 }
 
 func init() { file_weir_v1_watch_proto_init() }

@@ -162,7 +162,7 @@ func PrintVerdict(s *console.Streams, r *weirv1.CheckResponse) {
 
 // usageCells returns the cells of the columns REMAINING and RESET.
 func usageCells(l limitFields) (left, fullAgain string) {
-	if _, known := keyusage.Of(l.GetLimit(), l.GetRemaining(), l.GetDegraded()); !known {
+	if _, known := keyusage.Of(l.GetLimit(), l.GetRemaining(), 0, l.GetDegraded()); !known {
 		return "unknown", "unknown"
 	}
 	return console.Grouped(l.GetRemaining()), console.Seconds(l.GetReset_())

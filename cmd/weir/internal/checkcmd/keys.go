@@ -76,6 +76,11 @@ func (c *inspectCmd) Run(ctx context.Context, s *console.Streams) error {
 		}
 	} else if len(buckets) > 0 {
 		t.Print(s.Out, "")
+		for _, j := range buckets {
+			if j.Debt > 0 {
+				s.Printf("%s/%s is in debt: the key has used %s more than the limit\n", j.Policy, j.LimitName, console.Grouped(j.Debt))
+			}
+		}
 		if len(degraded) > 0 {
 			s.Printf("\nthe usage is unknown because the response is degraded (%s): see weir doctor\n", strings.Join(degraded, ", "))
 		}

@@ -37,7 +37,7 @@ func (c *Cost) Run(ctx context.Context, s *console.Streams) error {
 	if err != nil {
 		return err
 	}
-	warnMissing(s, r.GetMissing())
+	warnIncomplete(s, r)
 	if s.JSON {
 		return printJSON(s, r)
 	}

@@ -47,7 +47,7 @@ func (c *topCmd) Run(ctx context.Context, s *console.Streams) error {
 	if err != nil {
 		return err
 	}
-	warnMissing(s, r.GetMissing())
+	warnIncomplete(s, r)
 	warnSampled(s, r.GetLookedAt())
 	if s.JSON {
 		return printJSON(s, r)
@@ -61,7 +61,6 @@ func (c *topCmd) Run(ctx context.Context, s *console.Streams) error {
 			what, cmp.Or(c.Window, "10m"), filtered("domain", c.Domain, "policy", c.Policy))
 		return nil
 	}
-	noteSince(s, r.GetSince())
 	t := console.Table{Head: []string{"POLICY", "MODE", "CHECKS", "DENIED", "MARGIN", "KEY"}}
 	for _, k := range r.GetKeys() {
 		t.Add(k.GetDomain()+"/"+k.GetPolicy(), k.GetMode(), console.Grouped(k.GetChecks()), console.Grouped(k.GetDenied()),

@@ -20,7 +20,7 @@ type Stats struct {
 
 // Help is shown by --help.
 func (Stats) Help() string {
-	return `Prints the counts of the checks of all nodes, in total and by policy. They are not sampled. A warning names a node that does not respond, or has lost counts in a crash. SHADOW counts the checks that a shadow policy would have denied. ACCURACY covers a few sampled keys of all domains, and needs the scope *: OVER counts checks that were allowed wrongly, and UNDER those that were denied wrongly.
+	return `Prints the counts of the checks of all nodes, in total and by policy. They are not sampled. A warning names a node that does not respond, has left, or has lost counts in a crash. SHADOW counts the checks that a shadow policy would have denied. ACCURACY covers a few sampled keys of all domains, and needs the scope *: OVER counts checks that were allowed wrongly, and UNDER those that were denied wrongly.
 
 Examples:
 
@@ -36,10 +36,7 @@ func (c *Stats) Run(ctx context.Context, s *console.Streams) error {
 	if err != nil {
 		return err
 	}
-	warnMissing(s, r.GetMissing())
-	for _, gap := range r.GetGaps() {
-		s.Warn("%s has crashed: the checks received there from %s to %s are left out", gap.GetNodeId(), timeText(gap.GetFrom()), timeText(gap.GetTo()))
-	}
+	warnIncomplete(s, r)
 	if s.JSON {
 		return printJSON(s, r)
 	}

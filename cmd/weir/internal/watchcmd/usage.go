@@ -67,7 +67,7 @@ func (c *Usage) Run(ctx context.Context, s *console.Streams) error {
 	if err != nil {
 		return err
 	}
-	warnMissing(s, r.GetMissing())
+	warnIncomplete(s, r)
 	warnSampled(s, r.GetLookedAt())
 	if s.JSON {
 		return printJSON(s, r)
@@ -79,7 +79,6 @@ func (c *Usage) Run(ctx context.Context, s *console.Streams) error {
 	if r.GetDistinct() > uint64(len(rows)) {
 		defer s.Note("%d of about %s different values: --limit shows more", len(rows), console.Grouped(r.GetDistinct()))
 	}
-	noteSince(s, r.GetSince())
 	if c.Format == "csv" {
 		return render.UsageCSV(s.Out, r)
 	}

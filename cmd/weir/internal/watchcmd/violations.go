@@ -61,7 +61,7 @@ func (c *Violations) Run(ctx context.Context, s *console.Streams) error {
 	if err != nil {
 		return err
 	}
-	warnMissing(s, r.GetMissing())
+	warnIncomplete(s, r)
 	switch {
 	case s.JSON:
 		return printJSON(s, r)
@@ -113,6 +113,7 @@ func list(ctx context.Context, f *nodes.Flags, in *weirv1.ListViolationsRequest)
 		}
 		all.Violations, all.NextCursor = append(all.Violations, page.GetViolations()...), page.GetNextCursor()
 		all.Nodes, all.Missing = union(all.Nodes, page.GetNodes()), union(all.Missing, page.GetMissing())
+		all.Gaps, all.Since = page.GetGaps(), page.GetSince()
 		if left -= max(len(page.GetViolations()), 1); all.GetNextCursor() == "" {
 			break
 		}

@@ -53,8 +53,13 @@ func warnSampled(s *console.Streams, lookedAt float64) {
 	}
 }
 
-func noteSince(s *console.Streams, since *timestamppb.Timestamp) {
-	if since != nil {
+// warnIncomplete says which counts a response lacks. JSON has the time since which it is complete.
+func warnIncomplete(s *console.Streams, r render.Counts) {
+	warnMissing(s, r.GetMissing())
+	for _, gap := range render.Gaps(r) {
+		s.Warn("%s", gap)
+	}
+	if since := r.GetSince(); since != nil && !s.JSON {
 		s.Note("counts are complete only since %s, when a node started", timeText(since))
 	}
 }

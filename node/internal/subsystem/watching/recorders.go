@@ -24,6 +24,7 @@ import (
 	"github.com/weir-io/weir/internal/watch/usage"
 	"github.com/weir-io/weir/internal/watch/violations"
 	"github.com/weir-io/weir/policystore"
+	"github.com/weir-io/weir/ring"
 )
 
 // The shares of Config.Memory, in hundredths.
@@ -81,6 +82,7 @@ func (w *Watching) partConfig(share int64) watch.Config {
 	return watch.Config{
 		NodeID: w.cfg.NodeID, Memory: w.cfg.Memory / 100 * share, Members: w.member.Cluster, Namer: w.names,
 		Policies: w.member.Store.Policies, Clock: w.cfg.Clock, Metrics: w.cfg.Metrics, Logger: w.cfg.Log, Shed: w.cfg.Shed,
+		Table: func() []ring.Member { return w.member.Cluster.Table().Members },
 		Clients: func(domain string) *directory.Clients {
 			return w.Customers.Of(w.member.Store.Policies(), w.member.Store.Records(), domain, w.cfg.Clock.Now())
 		},
