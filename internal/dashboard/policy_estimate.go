@@ -48,7 +48,7 @@ type policyTraffic struct {
 	// most bounds the checks of any key, and denied is set if the policy has denied a check, or would have as a shadow.
 	most   uint64
 	denied bool
-	// partial is set if checks are missing.
+	// partial is set if checks may be missing.
 	partial bool
 }
 
@@ -63,7 +63,11 @@ func trafficOf(ctx context.Context, q *request, name string) *policyTraffic {
 	for i, w := range upToADay {
 		questions = append(questions, ask(&busiest[i], "checks", w))
 	}
+	// The statistics come first, so that checks which arrive meanwhile do not seem to be missing from the keys.
+	stats, err := q.cfg.Watch.GetStats(ctx, &weirv1.GetStatsRequest{Window: watch.Day.Name, Domain: q.PathDomain(), Policy: name, Limit: 1})
+	q.optional(err)
 	q.together(questions...)
+	t.partial = len(stats.GetGaps()) > 0 || mayHaveForgotten(busiest[len(busiest)-1], stats.GetTotals().GetChecks())
 	for i, top := range append(busiest, mostDenied) {
 		t.partial = t.partial || top == nil || len(top.GetMissing())+len(top.GetGaps()) > 0
 		for _, k := range top.GetKeys() {
@@ -79,6 +83,15 @@ func trafficOf(ctx context.Context, q *request, name string) *policyTraffic {
 		}
 	}
 	return t
+}
+
+// mayHaveForgotten reports whether a node has started within the window of some keys, and they lack some of its checks.
+func mayHaveForgotten(top *weirv1.GetTopKeysResponse, checks uint64) bool {
+	counted := uint64(0)
+	for _, k := range top.GetKeys() {
+		counted += k.GetChecks()
+	}
+	return top.GetSince() != nil && counted < checks
 }
 
 // estimateOf holds the traffic of a policy against limits on rates. old is the present policy, or nil if there is none.
@@ -120,7 +133,7 @@ func (t *policyTraffic) doubt(limits []document.Limit, denies bool) string {
 	}
 	switch {
 	case t.partial:
-		return "Some checks were not counted, so more may be denied."
+		return "The counts of keys may be incomplete, so more may be denied."
 	case len(t.keys) == 0:
 		return "No checks of this policy were counted in the last 24h."
 	case has(outlastsADay):

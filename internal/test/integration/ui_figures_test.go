@@ -325,6 +325,29 @@ func TestThePlanAgreesWithAReplay(t *testing.T) {
 	})
 }
 
+func TestThePlanKnowsThatARestartForgetsKeys(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		const document = "{domain: shop, policies: [{name: p, key: [client], limits: [{rate: 100/h}]}]}"
+		c := nodetest.Start(t, 1)
+		c.Apply(c.Nodes[0], document)
+		s := keysSite{t, c.Nodes[0]}
+		plan := func(want string) {
+			const edit = "/ui/policies/shop/~edit"
+			text := url.Values{"text": {strings.Replace(document, "100/h", "50/h", 1)}}
+			form, _ := url.ParseQuery(policyForm(s.page(edit, nil, http.StatusOK), text))
+			s.page(edit, form, http.StatusOK, want)
+		}
+		for range 90 {
+			s.next(keysOK, "client=ann")
+		}
+		plan("about 40 of its 90 checks")
+		restartInOrder(t, c, s.node)
+		s.node = c.Running()[0]
+		s.next(keysOK, "client=ann")
+		plan("may be incomplete")
+	})
+}
+
 // changeClient changes some fields of a record in the domain shop.
 func (s keysSite) changeClient(fields string) {
 	s.Helper()
