@@ -56,7 +56,7 @@ func (l *Limiter) findHash(ctx context.Context, b *Batch, p *policy.CompiledPoli
 	snapshot := l.policies()
 	b.begin(snapshot.Version, l.clock.Now())
 	var own policy.Choice
-	if like != nil && byName(snapshot, l.facts(b.At), &Request{Domain: p.Domain, Attributes: like}, p.Name, &own) == nil {
+	if like != nil && byName(snapshot, l.operatorFacts(b.At), &Request{Domain: p.Domain, Attributes: like}, p.Name, &own) == nil {
 		p, limits = own.Winners[0].Policy, own.Winners[0].Limits
 	}
 	b.choice.Winners = []policy.Winner{{Policy: p, Limits: limits, Hash: key, Shadow: p.Mode == document.Shadow}}

@@ -208,7 +208,6 @@ func (w *Watching) Observed(cfg limiter.Config) limiter.Config {
 func (w *Watching) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	wg.Go(func() { w.alerts.Run(ctx) })
-	wg.Go(func() { w.notePlainIDs(ctx) })
 	wg.Go(func() { w.ledger.Announce(ctx, w.alerts.Listeners) })
 	for _, r := range w.all() {
 		wg.Go(func() { r.Run(ctx) })
