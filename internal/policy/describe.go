@@ -2,6 +2,8 @@ package policy
 
 import (
 	"slices"
+	"strconv"
+	"strings"
 	"sync"
 
 	"github.com/weir-io/weir/bucket"
@@ -45,7 +47,7 @@ func (s *Snapshot) Describe(domain string, attributes []Attribute, c *Choice) *a
 	}
 	place := 0
 	for i := range c.Winners {
-		if w := &c.Winners[i]; !w.Shadow {
+		if w := &c.Winners[i]; !w.Shadow && !w.hasOtherSegments() {
 			p := w.Policy.describe(client, attributes)
 			for j := range w.Limits { // an import has only some of the policy's limits
 				stated := slices.IndexFunc(w.Policy.Limits, func(l CompiledLimit) bool { return l.Name == w.Limits[j].Name })
@@ -56,6 +58,12 @@ func (s *Snapshot) Describe(domain string, attributes []Attribute, c *Choice) *a
 		place += len(c.Winners[i].Limits)
 	}
 	return out
+}
+
+// hasOtherSegments reports whether a winner's key has segments of another reading than the attribute path. A client knows
+// only that reading, and would keep the count under the wrong key.
+func (w *Winner) hasOtherSegments() bool {
+	return w.reading > 0 && slices.ContainsFunc(w.Policy.spec.Key, func(k document.KeyPart) bool { return k.Segment > 0 })
 }
 
 // describe returns the description of a policy without its limits. client is the attribute that names the client.
@@ -88,7 +96,7 @@ func (s *Snapshot) KeySources(domain string, p *CompiledPolicy, attributes []Att
 		return 0
 	}
 	for i := range p.spec.Key {
-		name := p.spec.Key[i].Attribute
+		name := p.spec.Key[i].Source()
 		if valueOf(attributes, name) == "" {
 			name = sourceOf(name, s.domains[domain].clientAttribute())
 		}
@@ -102,7 +110,12 @@ func (s *Snapshot) KeySources(domain string, p *CompiledPolicy, attributes []Att
 // describeSpec describes the key and the conditions of a policy. Derived attributes keep their names.
 func describeSpec(spec *document.Policy) applied.Policy {
 	p := applied.Policy{Name: spec.Name, Match: map[string]string{}, Steps: map[string]string{}}
+	var segments []string
 	for _, part := range spec.Key {
+		if part.Segment > 0 {
+			p.Normalized, segments = true, append(segments, "segment/"+strconv.Itoa(part.Segment))
+			continue
+		}
 		derived := reserved.Name(part.Attribute) && part.Attribute != document.DomainAttribute
 		p.Key, p.Normalized = append(p.Key, part.Attribute), p.Normalized || derived || !part.Canon.None()
 		if !part.Canon.None() {
@@ -114,6 +127,9 @@ func describeSpec(spec *document.Policy) applied.Policy {
 		if derived { // the policy applies only if the attribute has a value
 			p.DependsOn = append(p.DependsOn, part.Attribute)
 		}
+	}
+	if segments != nil && !slices.Contains(p.Key, httpattr.NamePath) { // the whole path has its segments
+		p.Key, p.Steps[httpattr.NamePath] = append(p.Key, httpattr.NamePath), "lower, "+strings.Join(segments, ", ")
 	}
 	for i := range spec.Match {
 		c := &spec.Match[i]

@@ -172,9 +172,9 @@ func (e *Explanation) charge(w *Winner, sc *choiceScratch, hits int64) {
 	key := map[string]string{}
 	for i := range w.Policy.spec.Key {
 		k := &w.Policy.spec.Key[i]
-		key[k.Attribute] = k.Spell(sc.Value(k.Attribute))
-		if k.Attribute == httpattr.NamePath && w.reading > 0 {
-			key[k.Attribute] = k.Spell(w.pathOf(sc.attributes))
+		key[k.Attribute] = k.SpellSource(sc.Value(k.Source()))
+		if k.Source() == httpattr.NamePath && w.reading > 0 {
+			key[k.Attribute] = k.SpellSource(w.pathOf(sc.attributes))
 		}
 	}
 	for i := range w.Limits {

@@ -92,6 +92,8 @@ type keyPart struct {
 	// hasTemplates is set if a template stands for the value. It sees an escaped slash within its segment.
 	hasTemplates bool
 	folded       bool // see [document.KeyPart.Folded]
+	// segment is nil unless the part is a segment of the path. attribute is then the number of path.
+	segment *document.KeyPart
 }
 
 func newKeyer(secret sipKey, domain string, p *document.Policy, number func(string) int32) keyer {
@@ -99,8 +101,11 @@ func newKeyer(secret sipKey, domain string, p *document.Policy, number func(stri
 	k.head = appendText(appendText([]byte{hashKey}, domain), p.ID)
 	k.head = binary.AppendUvarint(k.head, uint64(len(p.Key)))
 	for i := range p.Key {
-		part, name := keyPart{attribute: number(p.Key[i].Attribute)}, p.Key[i].Attribute
+		part, name := keyPart{attribute: number(p.Key[i].Source())}, p.Key[i].Attribute
 		part.isPath, part.folded = name == httpattr.NamePath, p.Key[i].Folded
+		if p.Key[i].Segment > 0 {
+			part.segment = &p.Key[i]
+		}
 		if c := &p.Key[i].Canon; !c.None() {
 			part.canon, part.vanishes, part.hasTemplates = c, c.MayVanish(), c.Templates() != nil
 		}

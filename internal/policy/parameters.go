@@ -157,6 +157,9 @@ func (sc *choiceScratch) strippedAccess(s *Snapshot, d *domainPolicies) (access 
 
 // keyValue returns the value of a part of a key, before the steps that normalise it.
 func (sc *choiceScratch) keyValue(p *keyPart) string {
+	if p.segment != nil {
+		return sc.segmentValue(p)
+	}
 	if !p.isPath {
 		return sc.values[p.attribute]
 	}
@@ -171,4 +174,13 @@ func (sc *choiceScratch) keyValue(p *keyPart) string {
 		return urlpath.Fold(urlpath.WithSlashes(path))
 	}
 	return urlpath.WithSlashes(path)
+}
+
+// segmentValue is keyValue for a segment of the path. A request without a path matches no route, so its own value counts
+// only in [Snapshot.ByName].
+func (sc *choiceScratch) segmentValue(p *keyPart) string {
+	if sc.values[p.attribute] == "" {
+		return urlpath.Fold(sc.sent(p.segment.Attribute))
+	}
+	return urlpath.Segment(sc.folded.stripped, p.segment.Segment)
 }

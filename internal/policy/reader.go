@@ -49,17 +49,23 @@ func (r *Reader) Impostor() bool { return r.sc.ofAgent(reserved.AgentVerified) =
 
 // AppendPart appends the value of one part of a policy's key, spelt as it is counted.
 func (r *Reader) AppendPart(b []byte, part *document.KeyPart) []byte {
-	value := r.Value(part.Attribute)
-	if part.Attribute == httpattr.NamePath && r.path != "" {
-		return append(b, part.Spell(r.path)...)
+	value, ofPath := r.Value(part.Source()), part.Source() == httpattr.NamePath
+	if ofPath && r.path != "" {
+		return append(b, part.SpellSource(r.path)...)
 	}
-	if part.Attribute == httpattr.NamePath && urlpath.HasParameters(value) {
+	if part.Segment > 0 && value == "" { // as in [Snapshot.ByName]
+		return append(b, part.Spell(r.Value(part.Attribute))...)
+	}
+	if ofPath && urlpath.HasParameters(value) {
 		r.sc.stripPath(value)
 		value = r.sc.path.value
 	}
 	if part.Folded {
 		r.sc.folded.buffer = r.sc.folded.buffer[:0]
 		value = r.sc.folded.fold(value)
+	}
+	if part.Segment > 0 {
+		value = urlpath.Segment(value, part.Segment)
 	}
 	if part.Canon.None() {
 		return append(b, value...)

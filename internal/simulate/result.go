@@ -104,7 +104,7 @@ func keyName(p *document.Policy, domain string, attributes []policy.Attribute) s
 			b.WriteByte(' ')
 		}
 		k := &p.Key[i]
-		b.WriteString(k.Attribute + "=" + k.Spell(valueOf(k.Attribute, domain, attributes)))
+		b.WriteString(k.Attribute + "=" + k.SpellSource(valueOf(k.Source(), domain, attributes)))
 	}
 	if b.Len() <= maxKeyName {
 		return b.String()

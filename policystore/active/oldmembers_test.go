@@ -14,6 +14,7 @@ func TestNewerYAMLWaitsForTheUpgrade(t *testing.T) {
 	const head = "domain: shop\npolicies:\n- {name: a, key: [], limits: [{rate: 1/s}], match: {tier: free"
 	const plain, wrapped = head + " plan}}\n", head + "\n    plan}}\n"
 	const policy = "domain: shop\npolicies:\n- {name: a, key: [], limits: [{rate: 1/s}], "
+	const bySegment = "domain: shop\npolicies:\n- {name: a, routes: ['/u/{id}'], key: [route.id], limits: [{rate: 1/s}]}\n"
 	for _, tt := range []struct {
 		name, stored, text string
 		protocol           uint32
@@ -28,6 +29,8 @@ func TestNewerYAMLWaitsForTheUpgrade(t *testing.T) {
 		{"a host, mixed", "", policy + "match: {host: A.example}}\n", format.StandardYAML - 1, true},
 		{"a star, mixed", "", policy + "routes: ['post /u/*']}\n", format.StandardYAML - 1, false},
 		{"a parameter, upgraded", "", policy + "routes: ['/u/{id}']}\n", format.StandardYAML, false},
+		{"a segment in a key, mixed", "", bySegment, format.StandardYAML - 1, true},
+		{"a segment in a key, upgraded", "", bySegment, format.StandardYAML, false},
 		{"the stored text, mixed", wrapped, wrapped, format.StandardYAML - 1, false},
 	} {
 		cp, set := founded(t, Config{Protocol: func() uint32 { return tt.protocol }})

@@ -16,6 +16,9 @@ const (
 	AgentVerified = "agent.verified"
 )
 
+// RoutePrefix and the name of a segment of a policy's routes make a name that only that policy's key can have.
+const RoutePrefix = "route."
+
 // BotListPrefix and a value of agent.bot make the name of the list that has the bot's addresses.
 const BotListPrefix = "bot:"
 

@@ -6,7 +6,9 @@ package route
 
 import (
 	"errors"
+	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/weir-io/weir/internal/attribute/urlpath"
@@ -59,6 +61,25 @@ func (r *Route) String() string { return strings.TrimSpace(r.Method + " " + r.Wr
 
 // HasParameters reports whether the route has a segment {name} or :name that matches any segment.
 func (r *Route) HasParameters() bool { return r.Written != r.Path.Values[0] }
+
+// Position returns the position of the segment {name} or :name in the paths that the route matches. The first is 1.
+// The error completes a sentence about the route.
+func (r *Route) Position(name string) (int, error) {
+	segments := strings.Split(r.Written, "/")
+	isNamed := func(segment string) bool {
+		return namedSegment.MatchString(segment) && (segment == "{"+name+"}" || segment == ":"+name)
+	}
+	at := slices.IndexFunc(segments, isNamed)
+	switch {
+	case at < 0 || !r.HasParameters():
+		return 0, fmt.Errorf("has no segment {%s}: name it in each route, or give this route a policy of its own", name)
+	case slices.ContainsFunc(segments[at+1:], isNamed):
+		return 0, fmt.Errorf("has the segment {%s} twice: rename one", name)
+	case strings.Contains(strings.Join(segments[:at], "/"), "**"):
+		return 0, fmt.Errorf("has ** before {%s}, whose position then varies: write * for each segment before it", name)
+	}
+	return at, nil
+}
 
 // Methods returns the methods of the route, or nil if it has all.
 func (r *Route) Methods() []string {

@@ -15,6 +15,7 @@ const maxNotedNames = 10
 // applies if the writer took it for a derived one. It also notes those that come from user_agent, which proxies
 // send only if they are told to.
 func (r *reader) adviseName(at *strictyaml.Node, path, name string) {
+	r.refuseSegment(at, path, name)
 	var note string
 	switch {
 	case name == reserved.AgentClass:

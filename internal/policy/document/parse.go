@@ -249,7 +249,7 @@ func (r *reader) policy(d *Document, n *strictyaml.Node, path string) {
 	if f := fields["key"]; f == nil {
 		r.Report(n, path+".key", "missing: name the attributes that get a bucket each, as [client], or [] for one bucket for all")
 	} else if !strictyaml.Blank(f.Value) {
-		p.Key = r.key(f, p.Routes != nil)
+		p.Key = r.key(f, p.Routes)
 	}
 	if f := fields["limits"]; f == nil {
 		r.Report(n, path+".limits", "missing: write at least one limit, or \"limits: unlimited\"")

@@ -20,8 +20,26 @@ import (
 type KeyPart struct {
 	Attribute string
 	Canon     canon.Canon
-	// Folded is set for the path of a policy with routes. Its letter case and a final slash then do not count.
+	// Folded is set for the path of a policy with routes, and for its segments. Letter case and a final slash then do not count.
 	Folded bool
+	// Segment is the position of the path's segment that an attribute such as route.owner names. It is 0 for any other.
+	Segment int
+}
+
+// Source returns the attribute of a request that has the part's value.
+func (k *KeyPart) Source() string {
+	if k.Segment > 0 {
+		return httpattr.NamePath
+	}
+	return k.Attribute
+}
+
+// SpellSource is [KeyPart.Spell] for a value of [KeyPart.Source].
+func (k *KeyPart) SpellSource(value string) string {
+	if k.Segment > 0 {
+		value = urlpath.Segment(urlpath.WithoutParameters(value), k.Segment)
+	}
+	return k.Spell(value)
 }
 
 // String returns the part as documents write it.
@@ -52,9 +70,9 @@ func (k *KeyPart) Spell(value string) string {
 	return string(k.Canon.Apply(value, &ip, &buf))
 }
 
-// key reads the attributes of a key, sorted by name. routed is set if the policy has routes.
-func (r *reader) key(f *strictyaml.Field, routed bool) []KeyPart {
-	list := f.Value
+// key reads the attributes of a key, sorted by name. routes are those of its policy.
+func (r *reader) key(f *strictyaml.Field, routes []route.Route) []KeyPart {
+	list, routed := f.Value, routes != nil
 	if !list.Is(strictyaml.List) {
 		r.Report(f.Value, f.Path, "want a list of attribute names, not %s: write [client]", strictyaml.KindOf(f.Value))
 		return nil
@@ -70,7 +88,8 @@ func (r *reader) key(f *strictyaml.Field, routed bool) []KeyPart {
 		if !ok {
 			continue
 		}
-		part.Folded = routed && part.Attribute == httpattr.NamePath
+		part.Segment = r.segmentOf(v, path, part.Attribute, routes)
+		part.Folded = routed && part.Source() == httpattr.NamePath
 		if slices.ContainsFunc(parts, func(o KeyPart) bool { return o.Attribute == part.Attribute }) {
 			r.Report(v, path, "repeated: %q is in the key already; keep one", part.Attribute)
 			continue
@@ -126,6 +145,8 @@ func (r *reader) keyPart(n *strictyaml.Node, path string, routed bool) (part Key
 		r.Report(at, path,
 			"%s may be a name, or a name and a step: quote it, or put a space after the colon",
 			strictyaml.Clip(part.Attribute))
+	case strings.HasPrefix(part.Attribute, reserved.RoutePrefix):
+		return part, true
 	default:
 		r.adviseName(at, path, part.Attribute)
 		return part, true
@@ -184,6 +205,7 @@ func (r *reader) clients(f *strictyaml.Field) string {
 		return ""
 	}
 	name := r.NameOf(fields["attribute"], "")
+	r.refuseSegment(fields["attribute"].Value, f.Path+".attribute", name)
 	if reserved.OfClient(name) {
 		r.refuseChange(fields["attribute"].Value, f.Path+".attribute",
 			"%s comes from a client's record, so no record is found by it: name an attribute that requests send",

@@ -265,7 +265,7 @@ func (r *reader) adviseAttributes(at *strictyaml.Node, path string, p *Policy) {
 		need(p.Match[i].Attribute)
 	}
 	for i := range p.Key {
-		need(p.Key[i].Attribute)
+		need(p.Key[i].Source())
 	}
 	if len(sent) > bounds.MaxAttributes {
 		r.refuseChange(at, path, "the policy never applies: match and key need %d attributes, and a request has at most %d; name fewer",

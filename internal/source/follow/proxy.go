@@ -179,7 +179,7 @@ func (f *Follower) warnProxy() {
 // attributesOf returns the attributes in a policy's key and conditions.
 func attributesOf(p *document.Policy) (names []string) {
 	for _, part := range p.Key {
-		names = append(names, part.Attribute)
+		names = append(names, part.Source())
 	}
 	for i := range p.Match {
 		names = append(names, p.Match[i].Attribute)

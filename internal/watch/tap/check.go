@@ -68,7 +68,7 @@ func (c *Check) Key(s *limiter.LimitStatus) label.Set {
 	}
 	for i := range spec.Key {
 		part := &spec.Key[i]
-		if part.Attribute == httpattr.NamePath {
+		if part.Source() == httpattr.NamePath {
 			c.read().SelectReading(s.Policy, s.Hash)
 		}
 		open, from := c.text.Begin(part.Attribute)
