@@ -171,6 +171,9 @@ func blocksIn(list *records.List, attribute, value string, now int64) (blocks []
 // whyUnblockable says why an entry for one attribute of a key would block too little or too much, or would change
 // what others have written. It returns "" if none of that is so.
 func whyUnblockable(s *subject, attribute string, table *records.Table, now int64) string {
+	if s.part(attribute).Segment > 0 {
+		return attribute + " is a segment of a route, which lists cannot have. Write a policy with a rate of 0 for that route."
+	}
 	value, steps, name := s.value(attribute), s.part(attribute).Canon.String(), blockList(s.In, attribute)
 	normal, invalid := records.NormalValue(attribute, value)
 	_, noNetwork := netip.ParsePrefix(value)
