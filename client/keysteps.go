@@ -11,6 +11,8 @@ type keySteps struct {
 	lower bool
 	// ipv4 and ipv6 are the lengths of networks, or 0.
 	ipv4, ipv6 int
+	// segments are the positions of the only segments of a path that count, or nil.
+	segments []int
 }
 
 // parseSteps reads the steps of a description, and ignores those that only nodes apply.
@@ -19,15 +21,17 @@ func parseSteps(described map[string]string) map[string]keySteps {
 	for name, words := range described {
 		var s keySteps
 		for word := range strings.SplitSeq(words, ", ") {
-			step, length, _ := strings.Cut(word, "/")
-			bits, _ := strconv.Atoi(length) // it is 0 for a step without a length
+			step, digits, _ := strings.Cut(word, "/")
+			number, _ := strconv.Atoi(digits) // it is 0 for a step without one
 			switch step {
 			case "lower":
 				s.lower = true
 			case "ipv4":
-				s.ipv4 = bits
+				s.ipv4 = number
 			case "ipv6":
-				s.ipv6 = bits
+				s.ipv6 = number
+			case "segment":
+				s.segments = append(s.segments, number)
 			}
 		}
 		all[name] = s
@@ -37,6 +41,9 @@ func parseSteps(described map[string]string) map[string]keySteps {
 
 // apply returns a string that is the same for all values that the steps make equal.
 func (s keySteps) apply(value string) string {
+	if s.segments != nil {
+		value = s.segmentsOf(value)
+	}
 	if s.lower {
 		return strings.ToLower(value)
 	}
@@ -53,4 +60,16 @@ func (s keySteps) apply(value string) string {
 		return value
 	}
 	return netip.PrefixFrom(address, bits).Masked().String()
+}
+
+// segmentsOf joins the segments of a path that count.
+func (s keySteps) segmentsOf(path string) (joined string) {
+	all := strings.Split(path, "/")
+	for _, position := range s.segments {
+		joined += "/"
+		if position >= 0 && position < len(all) {
+			joined += all[position]
+		}
+	}
+	return joined
 }

@@ -49,3 +49,4 @@ policies:
   - {name: hosts, match: {path: /hosts, host: shop.example}, key: [client], limits: [{rate: 2/h}]}
   - {name: shop, group: shop, routes: [/shop/**, /shop/orders/new], key: [client], limits: [{algorithm: token_bucket, rate: 6/h}]}
   - {name: shop-orders, group: shop, routes: [/shop/orders/*], key: [client], limits: [{algorithm: token_bucket, rate: 2/h}]}
+  - {name: repos, routes: ["/git/{owner}/x/{repo}/**"], key: [client, route.owner, route.repo], limits: [{algorithm: token_bucket, rate: 5/h}]}

@@ -37,8 +37,17 @@ function bitsOf(address: string): string {
   return groups.map((group) => parseInt(group, 16).toString(2).padStart(16, "0")).join("");
 }
 
-/** Applies the steps of a key that all clients can follow: lower, letter by letter as on a node, and the networks. */
-function normalised(value: string, steps: string[]): string {
+/** Returns the segments of a path that steps such as "segment/2" name. Without such steps, it returns the value. */
+function segmentsOf(value: string, steps: string[]): string {
+  const positions = steps.filter((step) => step.startsWith("segment/")).map((step) => Number(step.split("/")[1]));
+  if (positions.length === 0) return value;
+  const segments = withoutParameters(value).split("/");
+  return positions.map((position) => segments[position] ?? "").join("/");
+}
+
+/** Applies the steps of a key that all clients can follow: segments, lower, letter by letter as on a node, and networks. */
+function normalised(whole: string, steps: string[]): string {
+  const value = segmentsOf(whole, steps);
   if (steps.includes("lower")) return Array.from(value, (letter) => [...letter.toLowerCase()][0]).join("");
   const address = steps.some((step) => step.startsWith("ipv")) ? addressOf(value) : "";
   const network = address && steps.find((step) => step.startsWith(address.includes(":") ? "ipv6/" : "ipv4/"));

@@ -45,7 +45,11 @@ def without_parameters(path: str) -> str:
 
 
 def normalised(value: str, steps: Sequence[str]) -> str:
-    """Applies the steps of a key that all clients can follow: lower, and the networks."""
+    """Applies the steps of a key that all clients can follow: the segments of a path, lower, and the networks."""
+    positions = [int(step.removeprefix("segment/")) for step in steps if step.startswith("segment/")]
+    if positions:
+        segments = dict(enumerate(without_parameters(value).split("/")))
+        value = "/".join(segments.get(position, "") for position in positions)
     if "lower" in steps:
         return "".join(letter.lower()[0] for letter in value)  # letter by letter, as on a node
     for step in (step for step in steps if step.startswith("ipv")):

@@ -23,6 +23,8 @@ final class KnownPolicy {
     /** Matches the parameters of a path. A segment that has only parameters leaves no doubled slash. */
     private static final Pattern PARAMETERS = Pattern.compile("/;[^/]*+(?=/)|;[^/]*");
 
+    private static final Pattern SEGMENT_STEP = Pattern.compile("segment/(\\d{1,4})");
+
     final String id;
     final String name;
     final String group;
@@ -222,8 +224,20 @@ final class KnownPolicy {
         return asSent && (stripped || namesSemicolon);
     }
 
-    /** Applies the steps that all clients can follow: "lower", letter by letter as on a node, and the networks. */
-    private static String normalise(String value, String steps) {
+    /** Returns the segments of a path that steps such as "segment/2" name. */
+    private static String segmentsOf(String path, String steps) {
+        String[] segments = path.split("/", -1);
+        StringBuilder named = new StringBuilder();
+        for (Matcher step = SEGMENT_STEP.matcher(steps); step.find(); ) {
+            int position = Integer.parseInt(step.group(1));
+            named.append('/').append(position < segments.length ? segments[position] : "");
+        }
+        return named.toString();
+    }
+
+    /** Applies the steps that all clients can follow: segments, "lower", letter by letter, and the networks. */
+    private static String normalise(String whole, String steps) {
+        String value = steps.contains("segment/") ? segmentsOf(whole, steps) : whole;
         if (steps.contains("lower")) {
             int[] letters = value.codePoints().map(Character::toLowerCase).toArray();
             return new String(letters, 0, letters.length);
