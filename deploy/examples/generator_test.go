@@ -50,6 +50,7 @@ func generate(seed uint64, n int) (all []spelling) {
 		add(spelling{"GET", target, "a", keyField})
 	}
 	add(sharedSpellings(orders)...)
+	add(segmentSpellings()...)
 	for _, b := range []byte(`/\;.#*_`) { // a short run has only these bytes, and some random spellings
 		add(withByte(b)...)
 	}

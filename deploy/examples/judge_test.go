@@ -47,12 +47,13 @@ func newJudge(t *testing.T, s *site, node string) *judge {
 }
 
 // If a router serves a handler with a key, every policy for the handler's usual request must have counted that key.
+// Spellings that it serves as one project must share a count.
 // And no proxy refuses a request for its path, unless that is in the list of [mayBeRefused].
 func TestServedSpellingsAreCounted(t *testing.T) {
 	if *spellingCount == 0 {
 		t.Skip("make spellings runs this test")
 	}
-	s := newSite(t, 1, guidesPolicies(t))
+	s := newSite(t, 1, guidesPolicies(t)+segmentPolicy)
 	j := newJudge(t, s, s.cluster.Nodes[0].Addresses().GRPC)
 	for name := range handlers {
 		if len(j.uncounted(name, "never-sent")) < 2 {
@@ -180,6 +181,7 @@ var servedField, longRun = regexp.MustCompile(`(?i)\nX-Served: (\w+)=(\w+)`), re
 // wantCounted checks the heads of a router's responses. With servesUsual, it must have served the usual spellings.
 func (j *judge) wantCounted(t *testing.T, responses []string, servesUsual bool) {
 	reportUncounted(t, j.servedUncounted(t, responses, servesUsual))
+	reportUncounted(t, j.segmentsUncounted(t, responses, servesUsual))
 }
 
 func reportUncounted(t *testing.T, faults []string) {
@@ -222,7 +224,7 @@ func (j *judge) uncounted(handler, key string) (policies []string) {
 		{Key: "method", Value: handlers[handler].method}, {Key: "path", Value: handlers[handler].target}, {Key: "api_key", Value: key},
 	}}))
 	for _, limit := range append(v.Others, v.LimitStatus) {
-		if limit.Allowed {
+		if limit.Allowed && limit.Policy != bySegment { // that one has a count for each project
 			policies = append(policies, limit.Policy)
 		}
 	}

@@ -18,7 +18,7 @@ import (
 
 // A router runs one application in a framework. The application has the four handlers, and each of them responds with
 // "X-Served: NAME=KEY", where KEY is the X-Api-Key that it has read, in hexadecimal. In a framework with wildcards,
-// orders also serves the paths below its own.
+// orders also serves the paths below its own. export also responds with X-Project, which is its named segment in hexadecimal.
 //
 // The command runs in testdata/routers, and listens on $PORT. $LIMITER is empty, or names the middleware that asks $NODE_URL.
 type router struct {
@@ -86,6 +86,7 @@ func startGoRouter(t *testing.T, weir *client.Client, limiter string) string {
 	} {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("X-Served", fmt.Sprintf("%s=%x", name, r.Header.Get("X-Api-Key")))
+			w.Header().Set("X-Project", fmt.Sprintf("%x", r.PathValue("project")))
 		})
 	}
 	var handler http.Handler = mux

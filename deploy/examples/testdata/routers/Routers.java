@@ -7,6 +7,7 @@ import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.http.ResponseEntity;
 import org.springframework.web.bind.annotation.GetMapping;
+import org.springframework.web.bind.annotation.PathVariable;
 import org.springframework.web.bind.annotation.PostMapping;
 import org.springframework.web.bind.annotation.RequestHeader;
 import org.springframework.web.bind.annotation.RestController;
@@ -45,8 +46,11 @@ public class Routers {
     }
 
     @GetMapping("/projects/{project}/export")
-    ResponseEntity<Void> export(@RequestHeader("X-Api-Key") String key) {
-        return served("export", key);
+    ResponseEntity<Void> export(@RequestHeader("X-Api-Key") String key, @PathVariable("project") String project) {
+        return ResponseEntity.ok()
+                .headers(served("export", key).getHeaders())
+                .header("X-Project", HexFormat.of().formatHex(project.getBytes(UTF_8)))
+                .build();
     }
 
     private static ResponseEntity<Void> served(String handler, String key) {

@@ -2,12 +2,14 @@
 require 'sinatra/base'
 
 class Routers < Sinatra::Base
-  def served(handler) = [200, { 'X-Served' => "#{handler}=#{env['HTTP_X_API_KEY'].to_s.unpack1('H*')}" }, []]
+  def served(handler, project = '')
+    [200, { 'X-Served' => "#{handler}=#{env['HTTP_X_API_KEY'].to_s.unpack1('H*')}", 'X-Project' => project.unpack1('H*') }, []]
+  end
 
   get('/') { served('home') }
   get('/v1/orders') { served('orders') }
   get('/v1/orders/*') { served('orders') }
-  get('/projects/:project/export') { served('export') }
+  get('/projects/:project/export') { |project| served('export', project) }
   post('/login') { served('login') }
 end
 

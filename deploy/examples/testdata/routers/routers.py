@@ -19,8 +19,9 @@ def _attributes(request: Any) -> dict[str, Any]:
     return {"api_key": request.headers.get("X-Api-Key")}
 
 
-def _served(handler: str, request: Any) -> dict[str, str]:
-    return {"X-Served": f"{handler}={request.headers.get('X-Api-Key', '').encode().hex()}"}
+def _served(handler: str, request: Any, parameters: dict[str, str]) -> dict[str, str]:
+    return {"X-Served": f"{handler}={request.headers.get('X-Api-Key', '').encode().hex()}",
+            "X-Project": parameters.get("project", "").encode().hex()}
 
 
 def fastapi() -> Any:
@@ -30,7 +31,7 @@ def fastapi() -> Any:
 
     def view(name: str) -> Any:
         async def handle(request: Request) -> Response:
-            return Response(headers=_served(name, request))
+            return Response(headers=_served(name, request, request.path_params))
         return handle
 
     weir = AsyncClient(**CLUSTER)
@@ -54,7 +55,8 @@ def flask() -> Any:
 
     app = Flask(__name__)
     for method, path, name in ROUTES:
-        app.add_url_rule(path, path, partial(lambda name, **_: ("", _served(name, request)), name), methods=[method])
+        view = partial(lambda name, **parameters: ("", _served(name, request, parameters)), name)
+        app.add_url_rule(path, path, view, methods=[method])
     if LIMITER == "wsgi":
         return wsgi.Limiter(Client(**CLUSTER), attributes=of_environ)(app)
     if LIMITER == "copied":
@@ -73,7 +75,7 @@ def django() -> Any:
     from weir_client.django import Limiter
 
     def handle(view: Any, request: Any, **parameters: str) -> HttpResponse:
-        return HttpResponse(headers=_served(type(view).__name__, request))
+        return HttpResponse(headers=_served(type(view).__name__, request, parameters))
 
     global django_limiter
     settings.configure(SECRET_KEY="test", ALLOWED_HOSTS=["*"], ROOT_URLCONF=__name__,
