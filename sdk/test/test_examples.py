@@ -18,7 +18,7 @@ FOLDER = Path("testdata/examples")
 # Each example is known by a word that no earlier one of its page has.
 PYTHON = {"fastapi": "current_user_id", "flask": "load_user", "django": "HttpRequest"}
 NODE = {"limits": "// limits.ts", "express": "middleware(", "fastify": "fastifyLimit", "hono": "honoLimit",
-        "next": "const GET", "koa": "koaLimit", "nest": "nestLimit", "worker": "cloudflare:workers",
+        "next": "const GET", "koa": "koaLimit", "nest": "nestLimit", "worker": "weir-client/web",
         "unlimited": "UnlimitedClient"}
 BY_USER = [200] * 5 + [429, 200]  # six requests of one user, and one of another
 

@@ -15,7 +15,7 @@ import httpx
 import pytest
 import trio
 from servers import MODULES, TOOLS, serving, workerd_command
-from stage import eventually, free_address, get, opened
+from stage import eventually, free_address, get, opened, three_nodes
 from weir_client import AsyncClient, Client, Limit
 
 
@@ -82,7 +82,7 @@ def test_the_error_under_trio_names_asyncio(node):
 
 @pytest.fixture(params=["waitUntil", "close"])
 def worker(request, relay, tmp_path):
-    """A Worker that gives its client waitUntil, or one that calls close after each request."""
+    """A Worker whose client has the runtime's waitUntil by default, or one that calls close after each request."""
     address = free_address()
     with started(workerd_command("edge.mjs", address, tmp_path, {"NODES": relay.url, "FORM": request.param}), address):
         yield address
@@ -145,3 +145,15 @@ def test_next_statuses_that_are_thrown(next_js, user):
 def test_next_proxy_keeps_the_hit_and_warns(next_js, user):
     assert [get(next_js[0], f"/guarded?user={user}").status for _ in range(4)] == [404] * 3 + [429]
     assert "the limiter does not see the response" in next_js[1].read_text()
+
+
+def test_the_store_counts_while_an_owner_is_unreachable(tmp_path_factory):
+    program = """const { Client, RateLimitStore } = require("weir-client");
+const store = new RateLimitStore(new Client({ nodes: process.argv[1], domain: "site", timeout: 5000 }), { anchor: "first_hit" });
+const third = async (key) => (await store.increment(key), await store.increment(key), await store.increment(key)).totalHits;
+Promise.all([...Array(30).keys()].map(third)).then((counts) => console.log(Math.min(...counts), Math.max(...counts)));"""
+    with three_nodes(tmp_path_factory, "") as cluster:
+        for node in cluster.nodes[1:]:  # no majority is left to move their keys
+            node.kill()
+        counts = subprocess.check_output(["node", "-e", program, cluster.urls.split(",")[0]], text=True)
+    assert counts.split() == ["3", "3"]

@@ -76,8 +76,9 @@ export class RateLimitStore {
 
   private count({ policy, limit, remaining, reset, reason, degradedReason }: Verdict): Count {
     if (reason === "exempt") return { totalHits: 0, resetTime: new Date(Date.now() + this.windowMs) };
-    // Without the key's owner, remaining is a node's share of the limit and says nothing about the count.
-    if (policy && !CUT_OFF.has(degradedReason) && degradedReason !== "memory") {
+    // Without the key's owner, a node counts against the whole limit. One of v0.10.0 has a share, which is at most half.
+    const standsIn = this.client.failOpen && degradedReason !== "open" && remaining > MAX_HITS * 0.75;
+    if (policy && (!CUT_OFF.has(degradedReason) || standsIn) && degradedReason !== "memory") {
       return { totalHits: limit - remaining, resetTime: new Date(Date.now() + reset * 1000) };
     }
     const error = new Unavailable(`the store does not know a count: ${degradedReason}`);

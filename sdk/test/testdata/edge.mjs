@@ -5,7 +5,7 @@ import { admissionOf, Client, honoLimit, withLimit } from "weir-client";
 
 const closes = process.env.FORM === "close";
 const weir = new Client({
-  nodes: process.env.NODES, domain: "site", timeout: 1000, noAnswer: "local", waitUntil: closes ? undefined : waitUntil,
+  nodes: process.env.NODES, domain: "site", timeout: 1000, noAnswer: "local", ...closes && { waitUntil: undefined },
 });
 const sleep = (time) => new Promise((resolve) => setTimeout(resolve, time));
 const userOf = (request) => new URL(request.url).searchParams.get("user");

@@ -1,6 +1,6 @@
 // What "weir-client" is in Cloudflare's workerd, whose sockets cannot serve the client for Node.js.
 
-export * from "./web.js";
+export * from "./workerd-web.mjs";
 export { middleware } from "./express.js";
 export type { MiddlewareOptions } from "./express.js";
 export { fastifyLimit } from "./fastify.js";
