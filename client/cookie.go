@@ -9,8 +9,10 @@ import (
 
 // FromCookie extracts an attribute from a cookie. Of several with that name it takes the one that
 // [http.Request.Cookie] gives the handler. If that finds no value, it takes the first of any bytes, since other
-// servers accept those. Long values and those that are not UTF-8 count by their hash.
+// servers accept those. Long values and those that are not UTF-8 count by their hash. Nodes show only a hash
+// of any value.
 func FromCookie(attribute, name string) Extractor {
+	secret := secretNames(attribute, true)
 	return func(r *http.Request) []Attribute {
 		var value string
 		if cookie, err := r.Cookie(name); err == nil && cookie.Value != "" {
@@ -18,7 +20,7 @@ func FromCookie(attribute, name string) Extractor {
 		} else if value = rawCookie(r, name); value == "" {
 			return nil
 		}
-		return appendEnds([]Attribute{{attribute, httpattr.Value(value)}}, attribute, value)
+		return append(appendEnds([]Attribute{{attribute, httpattr.Value(value)}}, attribute, value), secret...)
 	}
 }
 

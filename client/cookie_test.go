@@ -26,6 +26,9 @@ func TestFromCookie(t *testing.T) {
 		for _, a := range client.FromCookie("s", "sid")(&http.Request{Header: http.Header{"Cookie": strings.Split(cookie, "\n")}}) {
 			got = append(got, a.Key+"="+a.Value)
 		}
+		if want != "" {
+			want += " weir.secret=s"
+		}
 		if strings.Join(got, " ") != want {
 			t.Errorf("%.60q: %q, want %q", cookie, got, want)
 		}

@@ -170,6 +170,7 @@ func (m *middleware) serve(w http.ResponseWriter, r *http.Request, next http.Han
 		return
 	}
 	request := m.request(r)
+	request.Attributes = joinSecrets(request.Attributes)
 	name, cause := ambiguous(r, request.Attributes)
 	if cause == "" {
 		name = httpattr.NamePath
@@ -466,26 +467,6 @@ func FromHTTP(proxies Proxies) Extractor {
 // requests of these proxies. If one of their requests has no address in it, that is logged too.
 func FromHTTPBehind(proxies Proxies, field string) Extractor {
 	return fromHTTP(proxies, field)
-}
-
-// FromHeader extracts an attribute from a header field. A value that is too long or not UTF-8 counts by its hash. A
-// repeated field yields the attribute twice, which [Middleware] and nodes refuse: a client
-// could otherwise get a new key by adding a value that the handler ignores.
-//
-// Like a Go handler, it does not read X_Api_Key as X-Api-Key. A handler that forwards requests
-// to PHP, Rack or a CGI program must remove such fields.
-func FromHeader(attribute, field string) Extractor {
-	return func(r *http.Request) []Attribute {
-		values := r.Header.Values(field)
-		if strings.EqualFold(field, "Host") && r.Host != "" { // net/http keeps it apart
-			values = []string{r.Host}
-		}
-		value, _ := httpattr.Field(values) // long values and those that are not UTF-8 count by their hash
-		if len(values) > 1 {
-			return []Attribute{{attribute, value}, {attribute, value}}
-		}
-		return appendEnds([]Attribute{{attribute, value}}, attribute, strings.Join(values, ""))
-	}
 }
 
 // HTTPAttributes returns what is known of an HTTP request as attributes: client_ip, method,

@@ -1,10 +1,12 @@
 package client_test
 
 import (
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -91,5 +93,29 @@ func TestFromHeaderHost(t *testing.T) {
 	got := client.FromHeader("tenant", "host")(httptest.NewRequest(http.MethodGet, "http://a.example/", nil))
 	if len(got) != 1 || got[0].Value != "a.example" {
 		t.Errorf("got %v, want a.example", got)
+	}
+}
+
+func TestPartsOfAuthorization(t *testing.T) {
+	basic := client.FromBasicAuth("user")
+	signed := client.FromHeaderRegexp("user", "Authorization", regexp.MustCompile(`Credential=([^/]+)/`))
+	const ann, absent, refused = "[{user ann} {weir.secret user}]", "[{user }]", "[{user ?} {user ?}]"
+	for _, c := range []struct {
+		extract client.Extractor
+		values  []string
+		want    string
+	}{
+		{basic, []string{"Basic YW5uOnB3"}, ann},
+		{basic, []string{"Bearer ann"}, absent},
+		{basic, nil, absent},
+		{basic, []string{"Basic YW5u!OnB3"}, refused},
+		{basic, []string{"Basic YW5uOnB3", "Bearer ann"}, refused},
+		{signed, []string{"AWS4-HMAC-SHA256 Credential=ann/20270105/eu/s3, Signature=0f"}, ann},
+		{signed, []string{"AWS4-HMAC-SHA256 Credential=ann/, Credential=bob/"}, refused},
+		{signed, []string{"Basic YW5uOnB3"}, absent},
+	} {
+		if got := fmt.Sprint(c.extract(&http.Request{Header: http.Header{"Authorization": c.values}})); got != c.want {
+			t.Errorf("%q: got %s, want %s", c.values, got, c.want)
+		}
 	}
 }

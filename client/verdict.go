@@ -177,7 +177,7 @@ func (r *Request) fill(m *checkMessage) {
 	if n := len(r.Attributes); len(m.attributes) < n {
 		m.attributes, pointers = make([]weirv1.Attribute, n), make([]*weirv1.Attribute, 0, n)
 	}
-	for i, a := range r.Attributes {
+	for i, a := range joinSecrets(r.Attributes) {
 		if a.Value != "" {
 			m.attributes[i].Key, m.attributes[i].Value = a.Key, a.Value
 			pointers = append(pointers, &m.attributes[i])

@@ -11,6 +11,8 @@ import (
 	"io"
 	"io/fs"
 	"net/http"
+	"net/http/httptest"
+	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -25,6 +27,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
@@ -46,6 +49,7 @@ policies:
   - {name: clients, group: b, key: [client], meter: {notify: [100%]}, limits: [{algorithm: fixed_window, rate: 1/month}]}
   - {name: visitors, group: c, key: [visitor], limits: [{rate: 1/h}]}
   - {name: pins, group: d, key: [pin], limits: [{rate: 1/h}]}
+  - {name: logins, group: f, key: [login], meter: true, limits: [{algorithm: fixed_window, rate: 1/month}]}
   - {name: users, group: e, key: [user], limits: [{rate: 1/h}]}
 `
 
@@ -82,7 +86,8 @@ func startLeakSearch(t *testing.T) *leakSearch {
 		done <- weirIn(ctx, "", "proxy", "--listen", leakProxy, "--status-listen", leakStatus, "--upstream", upstream, "--addr", s.node.grpc,
 			"--domain", "shop", "--api", "llm", "--access-log", s.path("access"), "--log-usage",
 			"--attribute", "api_key=header:X-Api-Key", "--attribute", "client=bearer:Authorization", "--attribute", "client=query:key",
-			"--attribute", "visitor=cookie:sid", "--attribute", "user=header:X-User")
+			"--attribute", "visitor=cookie:sid", "--attribute", "user=header:X-User",
+			"--attribute", "login=basic:X-Login", "--attribute", "login=header:X-Auth:Credential=([^/]+)/")
 	}()
 	t.Cleanup(stop)
 	s.stopProxy = func() {
@@ -104,9 +109,9 @@ func startLeakSearch(t *testing.T) *leakSearch {
 func (s *leakSearch) path(name string) string { return filepath.Join(s.dir, name) }
 
 // request returns the status and the body of a response. fields are names and values.
-func (s *leakSearch) request(method, url, body string, fields ...string) (status int, text string) {
+func (s *leakSearch) request(method, address, body string, fields ...string) (status int, text string) {
 	s.t.Helper()
-	r, err := http.NewRequestWithContext(s.t.Context(), method, "http://"+url, strings.NewReader(body))
+	r, err := http.NewRequestWithContext(s.t.Context(), method, "http://"+address, strings.NewReader(body))
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -141,6 +146,7 @@ func (s *leakSearch) send() {
 	s.request("GET", leakProxy+"/", "", "Cookie", "sid="+marked("cookie"))
 	s.request("GET", leakProxy+"/", "", "X-User", "an-ordinary-id-of-more-than-24-bytes")
 	s.request("GET", node+"/v1/decide?domain=shop&bearer.client=Authorization", "", "Authorization", "Bearer "+marked("decide"))
+	s.sendLogins()
 	s.request("POST", node+"/v1/check", fmt.Sprintf(`{"domain":"shop","attributes":{"client":%q,"weir.secret":"x, client"}}`, marked("http")))
 	s.request("POST", node+"/v1/GetRateLimits",
 		fmt.Sprintf(`{"requests":[{"name":"n","unique_key":%q,"hits":1,"limit":1,"duration":3600000}]}`, marked("gubernator")))
@@ -175,6 +181,41 @@ func (s *leakSearch) send() {
 		call := &rlsv3.RateLimitRequest{Domain: "shop", Descriptors: []*ratelimitv3.RateLimitDescriptor{d}}
 		if _, err := rlsv3.NewRateLimitServiceClient(conn).ShouldRateLimit(t.Context(), call); err != nil {
 			t.Fatal(err)
+		}
+	}
+}
+
+// sendLogins sends a user of HTTP Basic and an access key through the proxy, /v1/decide and Go's middleware.
+func (s *leakSearch) sendLogins() {
+	const accessKey = "Credential=([^/]+)/"
+	basic := func(through string) string {
+		return "Basic " + base64.StdEncoding.EncodeToString([]byte(marked(through)+":"+marked("password")))
+	}
+	signed := func(through string) string {
+		return "AWS4-HMAC-SHA256 Credential=" + marked(through) + "/20270105/eu/s3, Signature=0f"
+	}
+	s.request("GET", leakProxy+"/", "", "X-Login", basic("proxy"))
+	s.request("GET", leakProxy+"/", "", "X-Auth", signed("proxy-s3"))
+	decide := s.node.http + "/v1/decide?domain=shop&"
+	s.request("GET", decide+"basic.login=Authorization", "", "Authorization", basic("decide"))
+	s.request("GET", decide+"header.login="+url.QueryEscape("Authorization:"+accessKey), "", "Authorization", signed("decide-s3"))
+
+	c, err := client.Dial(s.node.grpc)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	defer func() { _ = c.Close() }()
+	for authorization, login := range map[string]client.Extractor{
+		basic("go"):     client.FromBasicAuth("login"),
+		signed("go-s3"): client.FromHeaderRegexp("login", "Authorization", regexp.MustCompile(accessKey)),
+		marked("whole"): client.FromHeader("login", "Authorization"),
+	} {
+		r := httptest.NewRequestWithContext(s.t.Context(), "GET", "/", nil)
+		r.Header = http.Header{"Authorization": {authorization}, "Cookie": {"sid=" + marked(authorization[:3])}}
+		describe := client.HTTPRequest("shop", login, client.FromCookie("visitor", "sid"))
+		client.Middleware(c, describe, client.MiddlewareOptions{})(http.NotFoundHandler()).ServeHTTP(httptest.NewRecorder(), r)
+		if _, err := c.Check(s.t.Context(), describe(r)); err != nil {
+			s.t.Errorf("a check with two credentials: %v", err)
 		}
 	}
 }
@@ -292,7 +333,8 @@ func TestNothingHoldsACredential(t *testing.T) {
 		}
 		violations := s.found["/v1/violations"]
 		for text, want := range map[string]int{
-			`"policy":"keys"`: 3, `"policy":"clients"`: 5, `"policy":"visitors"`: 1, `"policy":"pins"`: 1, `"policy":"_inline"`: 7,
+			`"policy":"keys"`: 3, `"policy":"clients"`: 5, `"policy":"visitors"`: 4, `"policy":"pins"`: 1, `"policy":"_inline"`: 7,
+			`"policy":"logins"`: 7,
 		} {
 			if got := strings.Count(violations, text); got != want {
 				t.Errorf("%d violations have %s, want %d: %s", got, text, want, violations)

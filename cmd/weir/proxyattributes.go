@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/weir-io/weir/cmd/weir/internal/console"
+	"github.com/weir-io/weir/internal/attribute/httpsource"
 	"github.com/weir-io/weir/internal/base/bounds"
 	"github.com/weir-io/weir/internal/proxy"
 )
@@ -33,7 +34,13 @@ func proxyAttributes(args []string, log *slog.Logger) ([]proxy.Attribute, error)
 					"write %s=header:FIELD, or %[2]s=value:%s for a constant", arg, name, value)
 			}
 		case source == "header":
-			a.Header = http.CanonicalHeaderKey(strings.TrimSpace(rest))
+			s, err := httpsource.ParseHeader(name, rest)
+			if err != nil {
+				return nil, console.Usage("--attribute: %q: %v", arg, err)
+			}
+			a = proxy.Attribute(s)
+		case source == "basic":
+			a = proxy.Attribute(httpsource.BasicIn(name, rest))
 		case source == "bearer" && hasSource:
 			a.Header, a.Bearer = http.CanonicalHeaderKey(cmp.Or(strings.TrimSpace(rest), "Authorization")), true
 		case source == "query":
@@ -49,8 +56,8 @@ func proxyAttributes(args []string, log *slog.Logger) ([]proxy.Attribute, error)
 		case source == "value":
 			a.Value = rest
 		case slices.Contains(unknownSources, source):
-			return nil, console.Usage("--attribute: %q has the unknown source %s: use header:, bearer:, query:, cookie:, jwt:, "+
-				"form: or json:, or write %s=value:%s for a constant", arg, source, name, value)
+			return nil, console.Usage("--attribute: %q has the unknown source %s: use header:, bearer:, basic:, query:, cookie:, "+
+				"jwt:, form: or json:, or write %s=value:%s for a constant", arg, source, name, value)
 		default:
 			a.Value = value
 			log.Warn("an attribute is the same constant for all requests; if that is meant, put value: before it",

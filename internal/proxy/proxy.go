@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/http/httputil"
 	"net/url"
+	"regexp"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -98,6 +99,10 @@ type Attribute struct {
 	JSON   string // the JSON pointer to the value in the body
 	// Bearer says that Header has a key, and that the value is that key without a scheme such as "Bearer".
 	Bearer bool
+	// Basic says that Header has the credentials of HTTP Basic, and that the value is their user.
+	Basic bool
+	// Pattern, unless it is nil, finds the value in Header. The value is its first group.
+	Pattern *regexp.Regexp
 }
 
 // A Proxy is a reverse proxy with limits.

@@ -35,7 +35,7 @@ type question struct {
 	readsToken, requiresToken bool
 }
 
-const parameters = "domain, hits, deny, legacy, token, header.NAME, bearer.NAME, jwt.NAME and attr.NAME"
+const parameters = "domain, hits, deny, legacy, token, header.NAME, bearer.NAME, basic.NAME, jwt.NAME and attr.NAME"
 
 // questions keeps recent questions by the hashes of their queries, since a proxy repeats a few.
 type questions [64]atomic.Pointer[question]
@@ -94,7 +94,13 @@ func parse(query string, caller *auth.Caller) (*question, *limiter.Error) {
 		case name == checkIDParameter && value != "":
 			q.idField = http.CanonicalHeaderKey(value)
 		case named && kind == "header" && value != "":
-			q.sources = append(q.sources, httpsource.Source{Name: attribute, Header: http.CanonicalHeaderKey(value)})
+			source, err := httpsource.ParseHeader(attribute, value)
+			if err != nil {
+				return nil, bad(name, "%v", err)
+			}
+			q.sources = append(q.sources, source)
+		case named && kind == "basic":
+			q.sources = append(q.sources, httpsource.BasicIn(attribute, value))
 		case named && kind == "bearer":
 			for field := range strings.SplitSeq(value, ",") {
 				q.sources = append(q.sources, httpsource.Source{Name: attribute, Header: http.CanonicalHeaderKey(field), Bearer: true})
@@ -120,17 +126,24 @@ func parse(query string, caller *auth.Caller) (*question, *limiter.Error) {
 		return nil, bad("domain", "%.80q is not a name: use %s", q.domain, bounds.NameRule)
 	}
 	if at, err := httpsource.Check(q.sources); err != nil {
-		kind := "attr."
-		if q.sources[at].Bearer {
-			kind = "bearer."
-		} else if q.sources[at].Header != "" {
-			kind = "header."
-		} else if q.sources[at].InToken() {
-			kind = "jwt."
-		}
-		return nil, bad(kind+q.sources[at].Name, "%v", err)
+		return nil, bad(parameterOf(q.sources[at]), "%v", err)
 	}
 	return q, nil
+}
+
+// parameterOf returns the name of the parameter that gives a source.
+func parameterOf(s httpsource.Source) string {
+	switch {
+	case s.Bearer:
+		return "bearer." + s.Name
+	case s.Basic:
+		return "basic." + s.Name
+	case s.Header != "":
+		return "header." + s.Name
+	case s.InToken():
+		return "jwt." + s.Name
+	}
+	return "attr." + s.Name
 }
 
 func bad(field, format string, args ...any) *limiter.Error {

@@ -95,7 +95,7 @@ paths:
         default: {$ref: "#/components/responses/Problem"}
 
   /v1/decide:
-    description: "For proxies. The query may also have header.NAME=Header, bearer.NAME=Header, jwt.NAME=claim and attr.NAME=value, which set the attribute NAME."
+    description: "For proxies. The query may also have header.NAME=Header or Header:REGEXP, bearer.NAME=Header, basic.NAME=Header, jwt.NAME=claim and attr.NAME=value, which set the attribute NAME."
     parameters:
       - {name: domain, in: query, required: true, schema: {type: string}}
       - {name: hits, in: query, schema: {type: integer, format: int64, minimum: 0}, description: The cost of the request; 1 if absent.}

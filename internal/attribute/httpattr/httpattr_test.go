@@ -169,21 +169,6 @@ func TestValue(t *testing.T) {
 	}
 }
 
-func TestField(t *testing.T) {
-	for _, c := range []struct {
-		values []string
-		want   string
-		ok     bool
-	}{
-		{nil, "", true}, {[]string{"k1"}, "k1", true}, {[]string{""}, "", true}, {[]string{"k1", "k2"}, "k1, k2", false},
-		{[]string{"\xff"}, httpattr.Value("\xff"), false},
-	} {
-		if got, ok := httpattr.Field(c.values); got != c.want || ok != c.ok {
-			t.Errorf("Field(%q) = %q, %v, want %q, %v", c.values, got, ok, c.want, c.ok)
-		}
-	}
-}
-
 func TestAttributes(t *testing.T) {
 	r := httpattr.Request{Client: netip.MustParseAddr("203.0.113.7"), Method: "GET", Target: "/a/../b?c", Host: "Shop.example:80"}
 	got := ""

@@ -44,21 +44,6 @@ func (r Request) Attributes() iter.Seq2[string, string] {
 	}
 }
 
-// Field returns the attribute value of a header field, given all values that the request
-// has of it; "" if it has none, or an empty one. ok is false if the value is not the field's text: the field is
-// there more than once, or its text became a hash. Only a repeated field is a reason to refuse a
-// request, since servers disagree on which of its values counts.
-func Field(values []string) (value string, ok bool) {
-	switch {
-	case len(values) == 0, len(values) == 1 && values[0] == "":
-		return "", true
-	case len(values) == 1:
-		value = Value(values[0])
-		return value, value == values[0]
-	}
-	return Value(strings.Join(values, ", ")), false
-}
-
 // Host returns a host as policies see it: in lower case, without port, brackets and the
 // dot at the end of a complete name.
 func Host(s string) string {

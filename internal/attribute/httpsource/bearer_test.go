@@ -27,8 +27,7 @@ func TestEverySpellingOfABearerKey(t *testing.T) {
 			r, got := &http.Request{Header: http.Header{"Authorization": {first}, "X-Api-Key": {second}}}, map[string]string{}
 			odd := Parsed{}.Read(r, httpattr.Request{Target: "/"}, sources, nil, func(name, value string) { got[name] = value })
 			wantOdd := a == refused || b == refused || (a != "" && b != "" && a != b)
-			whole, _ := httpattr.Field([]string{first})
-			right := got["api_key"] == max(a, b) && got["whole"] == whole
+			right := got["api_key"] == max(a, b) && got["whole"] == first
 			if (odd != "") != wantOdd || (!wantOdd && !right) {
 				t.Errorf("%q and %q: got %q, ambiguous: %q", first, second, got, odd)
 			}

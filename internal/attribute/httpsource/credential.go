@@ -9,7 +9,7 @@ import (
 
 // needsNaming reports whether the values of s are credentials, and nodes cannot tell that from the name of its attribute.
 func (s Source) needsNaming() bool {
-	isCredential := s.Bearer || s.Cookie != "" || credential.InField(cmp.Or(s.Header, s.Query, s.Form, s.JSON))
+	isCredential := s.Bearer || s.Basic || s.Cookie != "" || credential.InField(cmp.Or(s.Header, s.Query, s.Form, s.JSON))
 	return isCredential && !s.Replaces() && !credential.KnownByName(s.Name)
 }
 

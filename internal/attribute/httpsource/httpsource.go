@@ -13,6 +13,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -39,6 +40,10 @@ type Source struct {
 	JSON   string // the JSON pointer to the value in the body
 	// Bearer says that Header has a key, and that the value is that key without a scheme such as "Bearer".
 	Bearer bool
+	// Basic says that Header has the credentials of HTTP Basic, and that the value is their user.
+	Basic bool
+	// Pattern, unless it is nil, finds the value in Header. The value is its first group.
+	Pattern *regexp.Regexp
 }
 
 // usual are the attributes that every request has.
@@ -106,6 +111,8 @@ func (s Source) check() error {
 		return fmt.Errorf("%.80q is not the name of a header field: write one as X-Api-Key", s.Header)
 	case s.Bearer && (s.Header == "" || s.Replaces()):
 		return errors.New("a bearer key needs a header field and an attribute of its own, such as Authorization and api_key")
+	case s.selects() && (s.Header == "" || s.Replaces()):
+		return errors.New("a part of a header needs a field and an attribute of its own, such as Authorization and user")
 	case s.isParameter():
 		return s.checkParameter()
 	case s.Header == "" && s.Name == httpattr.NameClientIP:
@@ -120,7 +127,8 @@ func (s Source) check() error {
 // client could name another user there.
 func (s Source) conflicts(other Source) bool {
 	alone := s.isConstant() || other.isConstant() || s.Replaces() || s.InToken() || other.InToken()
-	return s.Name == other.Name && (alone || strings.EqualFold(s.place(), other.place()))
+	isRepeated := strings.EqualFold(s.place(), other.place()) && !s.readsOtherForm(other)
+	return s.Name == other.Name && (alone || isRepeated)
 }
 
 // HidesPath reports whether a host has a character that ends the host of a URL. A service that joins the host and the

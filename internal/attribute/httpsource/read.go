@@ -116,17 +116,14 @@ func (p Parsed) readSource(r *http.Request, s Source, sources []Source) (text st
 		return "", false, s.cause("is repeated")
 	case s.hasAlias(r.Header, values, sources):
 		return "", false, s.cause("is sent with other punctuation in its name")
-	}
-	if s.Bearer {
-		values, ok = bearerKeys(values)
-	}
-	switch {
-	case !ok:
-		return "", false, s.cause("is not one key, alone or after a scheme such as Bearer")
-	case len(values) == 0 || values[0] == "": // otherwise all callers with an empty key would share a bucket
+	case len(values) == 0:
 		return "", false, ""
 	}
-	return values[0], true, ""
+	text, fault := s.extract(values[0])
+	if fault != "" {
+		return "", false, s.cause(fault)
+	}
+	return text, text != "", "" // otherwise all callers with an empty key would share a bucket
 }
 
 // cause returns a sentence about the part of a request that s reads.

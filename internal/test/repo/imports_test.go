@@ -47,7 +47,7 @@ var apart = []struct {
 		"proto", "internal/base/bounds", "internal/attribute/httpattr", "internal/api/httpverdict", "internal/base/errreason",
 		"internal/attribute/urlpath", "internal/base/loopback", "internal/base/netstack", "internal/security/usertoken",
 		"internal/base/await", "internal/base/socket", "internal/base/inprocess",
-		"internal/base/ratetext", "internal/file/filetext", "bucket/limit",
+		"internal/base/ratetext", "internal/file/filetext", "bucket/limit", "internal/attribute/credential",
 	}, "the client stands apart: it imports the protocol and leaf packages alone"},
 	{"internal/watch/oracle", "", nil, "the oracle shares no code with what it judges"},
 }
