@@ -16,7 +16,7 @@ from ._batch import decide
 from ._client import BaseClient
 from ._errors import BadRequest, WeirError
 from ._key import resolved
-from ._request import Attributes, Limit, Subject, Value, encode, parse_rate, to_bytes
+from ._request import Attributes, Limit, Secret, Subject, Value, digest, encode, parse_rate, to_bytes
 from ._verdict import Verdict
 from ._watch import KeyWatch
 
@@ -295,7 +295,8 @@ class Gate(Generic[R]):
     async def subjects(self, request: R, visit: Visit, seen: Seen, route: str) -> Sequence[Subject]:
         if self.rate:
             rates = read_rates(await resolved(self.rate(request)) if callable(self.rate) else self.rate)
-            key = to_bytes("the key", await resolved(self.key(request)) if self.key else None)
+            caller = await resolved(self.key(request)) if self.key else None
+            key = digest(caller.encode()) if isinstance(caller, Secret) else to_bytes("the key", caller)
             if self.key:
                 self.keys.see({"key": key}, "they were counted by address")
             by_address = not key
@@ -315,6 +316,9 @@ class Gate(Generic[R]):
         if self.attributes:
             self.keys.see(given, "the policies that need it did not apply")
         own = {name: value for name, value in given.items() if value not in (None, "", b"")}
+        secrets = [name for name, value in own.items() if isinstance(value, Secret)]
+        if secrets:
+            own["weir.secret"] = ",".join([*secrets, str(own.get("weir.secret", ""))]).rstrip(",")
         if "client_ip" in own:
             seen = seen._replace(address=to_bytes("client_ip", own["client_ip"]).decode("latin-1"), forwarded_for="")
         host = without_port(seen.host).lower().removesuffix(".")

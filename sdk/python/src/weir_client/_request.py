@@ -26,8 +26,21 @@ MILLISECONDS |= {"sec": 1000, "min": 60_000, "hr": 3_600_000}
 RATE = re.compile(r"(\d+(?:_\d+)*)/(?:(second|minute|hour|day|week|sec|min|hr|[smhdw])"
                   r"|((?:\d+(?:ms|sec|min|hr|[smhdw]))+))", re.ASCII)
 COST = re.compile(r"([0-9]{1,40}(\.[0-9]{0,40})?|\.[0-9]{1,40})([eE][-+]?[0-9]{1,3})?")
+CREDENTIAL_WORDS = re.compile("apikey|token|session|password|authorization|cookie|secret")
 
 to_json = json.JSONEncoder(separators=(",", ":"), allow_nan=False).encode
+
+
+class Secret(str):
+    """The value of a header that holds a credential. Middleware has nodes show only its hash."""
+
+    __slots__ = ()
+
+
+def holds_credential(header: str) -> bool:
+    """Reports whether a header's name is that of a credential, by the rule of weir proxy."""
+    name = header.lower()
+    return name.endswith(("key", "auth")) or bool(CREDENTIAL_WORDS.search(re.sub("[-_.:]", "", name)))
 
 
 @dataclass

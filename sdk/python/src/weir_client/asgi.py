@@ -8,6 +8,7 @@ from typing import Any
 
 from ._admission import VISIT, Visit
 from ._gate import Gate, Seen
+from ._request import Secret, holds_credential
 
 Scope = MutableMapping[str, Any]
 Message = MutableMapping[str, Any]
@@ -21,9 +22,13 @@ _STATE_USED = "weir.used"  # the key that marks the state of a request
 
 
 def header(scope: Scope, name: str) -> str:
-    """Returns the first value of a request header, as Starlette does, or ""."""
+    """Returns the first value of a request header, as Starlette does, or "".
+
+    If the header has the name of a credential, nodes show only a hash of the attribute or key that is this value.
+    """
     wanted = name.lower().encode()
-    return next((str(value, "latin-1") for field, value in scope["headers"] if field.lower() == wanted), "")
+    text = next((str(value, "latin-1") for field, value in scope["headers"] if field.lower() == wanted), "")
+    return Secret(text) if text and holds_credential(name) else text
 
 
 def _seen(scope: Scope) -> Seen:

@@ -22,12 +22,17 @@ final class PolicySubjects implements Subjects {
 
     private final Weir weir;
     private final Map<String, Hook> hooks;
+
+    /** The attributes whose values are credentials. */
+    private final List<String> secrets;
+
     private final Set<String> compared = ConcurrentHashMap.newKeySet();
     private volatile long comparedSince = System.nanoTime();
 
-    PolicySubjects(Weir weir, Map<String, Hook> hooks) {
+    PolicySubjects(Weir weir, Map<String, Hook> hooks, List<String> secrets) {
         this.weir = weir;
         this.hooks = hooks;
+        this.secrets = secrets;
     }
 
     @Override
@@ -56,6 +61,11 @@ final class PolicySubjects implements Subjects {
     private Map<String, @Nullable Object> attributesOf(HttpServletRequest request) {
         Map<String, @Nullable Object> attributes = new HashMap<>();
         hooks.forEach((name, hook) -> attributes.put(name, hook.valueOf(request)));
+        for (String name : secrets) {
+            if (attributes.get(name) != null) {
+                attributes.merge("weir.secret", name, (others, own) -> others + "," + own);
+            }
+        }
         attributes.putIfAbsent("method", request.getMethod());
         if (attributes.putIfAbsent("path", RequestAttributes.path(request)) == null) {
             attributes.put("weir.raw_path", RequestAttributes.rawPath(request));

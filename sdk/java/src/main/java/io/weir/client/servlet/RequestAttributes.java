@@ -139,6 +139,15 @@ final class RequestAttributes {
         return decoded.indexOf(0xfffd) < 0 ? decoded : value;
     }
 
+    /** Reports whether a header's name is that of a credential, by the rule of weir proxy. */
+    static boolean holdsCredential(String header) {
+        String name = header.toLowerCase(Locale.ROOT);
+        return name.endsWith("key")
+                || name.endsWith("auth")
+                || name.replaceAll("[-_.:]", "")
+                        .matches(".*(apikey|token|session|password|authorization|cookie|secret).*");
+    }
+
     /** A browser sends a preflight without cookies and without a body. */
     static boolean isPreflight(HttpServletRequest request) {
         return request.getMethod().equals("OPTIONS")

@@ -7,6 +7,7 @@ import io.weir.client.Reservation;
 import io.weir.client.Verdict;
 import io.weir.client.Weir;
 import io.weir.client.WeirException;
+import io.weir.client.internal.Digest;
 import io.weir.client.internal.Json;
 import io.weir.client.servlet.Admission.Caller;
 import jakarta.servlet.DispatcherType;
@@ -21,8 +22,10 @@ import java.io.IOException;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.function.Function;
 import java.util.function.IntPredicate;
 import java.util.function.Predicate;
@@ -239,6 +242,7 @@ public final class WeirFilter implements Filter {
     public static final class Builder {
         private final Weir weir;
         private final Map<String, Hook> attributes = new LinkedHashMap<>();
+        private final Set<String> secrets = new LinkedHashSet<>();
         private final Map<String, String> costFields = new HashMap<>();
         private String name = "";
         private @Nullable Function<String, List<Check>> rates;
@@ -260,8 +264,14 @@ public final class WeirFilter implements Filter {
             return this;
         }
 
-        /** Gives policies the first value of a header as an attribute. */
+        /**
+         * Gives policies the first value of a header as an attribute. If the header has the name of a credential, nodes
+         * show only a hash of the value.
+         */
         public Builder header(String attribute, String header) {
+            if (RequestAttributes.holdsCredential(header)) {
+                secrets.add(attribute);
+            }
             return attribute(attribute, request -> RequestAttributes.header(request, header));
         }
 
@@ -281,12 +291,19 @@ public final class WeirFilter implements Filter {
             return this;
         }
 
-        /** Has a rate count by the first value of a header. A request without it counts by the client's address. */
+        /**
+         * Has a rate count by the first value of a header. A request without it counts by the client's address. If the
+         * header has the name of a credential, the key is "sha256:" and the value's hash.
+         */
         public Builder keyHeader(String header) {
             if (!header.matches("[\\w!#$%&'*+.^`|~-]+")) {
                 throw new IllegalArgumentException(Json.quote(header) + " is not the name of a header");
             }
-            return key(request -> RequestAttributes.header(request, header));
+            boolean isSecret = RequestAttributes.holdsCredential(header);
+            return key(request -> {
+                String value = RequestAttributes.header(request, header);
+                return isSecret && value != null && !value.isEmpty() ? Digest.of(value) : value;
+            });
         }
 
         /** Exempts requests. A second call replaces the first, and warns. */
@@ -336,7 +353,8 @@ public final class WeirFilter implements Filter {
          */
         public WeirFilter build() {
             if (rates == null && key == null) {
-                return new WeirFilter(this, new PolicySubjects(weir, new LinkedHashMap<>(attributes)));
+                return new WeirFilter(
+                        this, new PolicySubjects(weir, new LinkedHashMap<>(attributes), List.copyOf(secrets)));
             } else if (rates == null || !attributes.isEmpty()) {
                 throw new IllegalArgumentException("give a key only with a rate, and attributes only without one");
             }

@@ -4,6 +4,7 @@ import static io.weir.client.testing.Nodes.eventually;
 import static io.weir.client.testing.Nodes.newKey;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.weir.client.Check;
@@ -138,6 +139,10 @@ class WeirFilterTest {
             filters.put(
                     "/code/" + name, WeirFilter.builder(weir).rate(name, "1/h").key(user));
         }
+        filters.put("/secret/key", WeirFilter.builder(weir).rate("s", "1/h").keyHeader("X-Api-Key"));
+        filters.put(
+                "/secret/attribute",
+                WeirFilter.builder(weir).header("user", "Authorization").attribute("path", request -> "/two"));
         filters.put("/code/principal", WeirFilter.builder(weir).rate("principal", "1/h"));
         filters.put(
                 "/code/login",
@@ -383,6 +388,21 @@ class WeirFilterTest {
                     cost.getValue(),
                     () -> weir.peek(Check.limit(user, "100/day").name("export")).remaining());
         }
+    }
+
+    @Test
+    void nodesShowNoCredentialOfAHeader() throws Exception {
+        for (int i = 0; i < 3; i++) {
+            Http.get(port, "/secret/key", "X-Api-Key: sk-marked");
+            Http.get(port, "/secret/attribute", "Authorization: sk-marked");
+        }
+        int nodePort = URI.create(node.url()).getPort();
+        for (String hashed : List.of("\"key\":\"sha256:", "\"user\":\"#")) {
+            eventually(
+                    true,
+                    () -> Http.get(nodePort, "/v1/violations?limit=1000").body().contains(hashed));
+        }
+        assertFalse(Http.get(nodePort, "/v1/violations?limit=1000").body().contains("sk-marked"));
     }
 
     @Test
