@@ -15,6 +15,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/weir-io/weir/client"
+	"github.com/weir-io/weir/internal/attribute/urlpath"
 )
 
 const (
@@ -66,12 +67,9 @@ func (j *judge) segmentsUncounted(t *testing.T, responses []string, servesUsual 
 
 // hasCounted reports whether a request for a project, in its usual spelling, finds the count of a key used.
 func (j *judge) hasCounted(key, project string) bool {
-	project = strings.ToLower(project)
-	attributes := client.HTTPAttributes(&http.Request{Method: "GET", RequestURI: "/projects/" + url.PathEscape(project) + "/export"}, nil)
-	attributes = append(attributes, client.Attr("api_key", key))
-	if strings.Contains(project, "/") {
-		attributes = append(attributes, client.Attr("weir.raw_path", "/projects/"+url.PathEscape(project)+"/export"))
-	}
+	project = strings.ReplaceAll(strings.ToLower(project), "/", urlpath.KeptSlash)
+	usual := &http.Request{Method: "GET", RequestURI: "/projects/" + url.PathEscape(project) + "/export"}
+	attributes := append(client.HTTPAttributes(usual, nil), client.Attr("api_key", key))
 	v := must(j.weir.Check(context.Background(), client.Request{Domain: "site", Peek: true, Attributes: attributes}))
 	return slices.ContainsFunc(append(v.Others, v.LimitStatus), func(l client.LimitStatus) bool { return l.Policy == bySegment && !l.Allowed })
 }
