@@ -149,11 +149,13 @@ def test_next_proxy_keeps_the_hit_and_warns(next_js, user):
 
 def test_the_store_counts_while_an_owner_is_unreachable(tmp_path_factory):
     program = """const { Client, RateLimitStore } = require("weir-client");
-const store = new RateLimitStore(new Client({ nodes: process.argv[1], domain: "site", timeout: 5000 }), { anchor: "first_hit" });
-const third = async (key) => (await store.increment(key), await store.increment(key), await store.increment(key)).totalHits;
-Promise.all([...Array(30).keys()].map(third)).then((counts) => console.log(Math.min(...counts), Math.max(...counts)));"""
+const client = new Client({ nodes: process.argv[1], domain: "site", timeout: 5000 });
+const store = new RateLimitStore(client, { anchor: "first_hit" });
+const third = async (key) => (await store.increment(key), await store.increment(key), store.increment(key));
+Promise.all([...Array(30).keys()].map(third))
+  .then((counts) => console.log(...new Set(counts.map((count) => count.totalHits))));"""
     with three_nodes(tmp_path_factory, "") as cluster:
         for node in cluster.nodes[1:]:  # no majority is left to move their keys
             node.kill()
         counts = subprocess.check_output(["node", "-e", program, cluster.urls.split(",")[0]], text=True)
-    assert counts.split() == ["3", "3"]
+    assert counts.split() == ["3"]
