@@ -22,7 +22,8 @@ const attributes = (req) => ({ api_key: req.headers["x-api-key"] });
 const hex = (text) => Buffer.from(text).toString("hex");
 
 /** @param {string} handler @param {string} [key] @param {string} [project] */
-const served = (handler, key = "", project = "") => ({ "X-Served": `${handler}=${hex(key)}`, "X-Project": hex(project) });
+const served = (handler, key = "", project = "") =>
+  ({ "X-Served": `${handler}=${hex(key)}`, "X-Project": hex(project) });
 
 /** @returns {(req: http.IncomingMessage, res: http.ServerResponse, next: () => void) => unknown} */
 function middleware() {
@@ -35,7 +36,8 @@ const frameworks = {
   express() {
     const app = require("express")().use(middleware());
     for (const [method, path, name] of ROUTES) {
-      app[method](path.replace("*", "*rest"), (req, res) => res.set(served(name, req.get("X-Api-Key"), req.params.project)).end());
+      app[method](path.replace("*", "*rest"), (req, res) =>
+        res.set(served(name, req.get("X-Api-Key"), req.params.project)).end());
     }
     app.listen(address);
   },
@@ -44,7 +46,8 @@ const frameworks = {
     const app = require("fastify")();
     if (LIMITER) app.addHook("onRequest", sdk.fastifyLimit(weir, { attributes }));
     for (const [method, path, name] of ROUTES) {
-      app[method](path, (req, reply) => reply.headers(served(name, req.headers["x-api-key"], req.params.project)).send());
+      app[method](path, (req, reply) =>
+        reply.headers(served(name, req.headers["x-api-key"], req.params.project)).send());
     }
     app.listen(address);
   },
@@ -53,7 +56,8 @@ const frameworks = {
     const app = new (require("hono").Hono)();
     if (LIMITER) app.use(sdk.honoLimit(weir, { attributes: (c) => ({ api_key: c.req.header("X-Api-Key") }) }));
     for (const [method, path, name] of ROUTES) {
-      app[method](path, (c) => c.body(null, 200, served(name, c.req.header("X-Api-Key"), c.req.param("project"))));
+      app[method](path, (c) =>
+        c.body(null, 200, served(name, c.req.header("X-Api-Key"), c.req.param("project"))));
     }
     require("@hono/node-server").createAdaptorServer(app).listen(address);
   },
