@@ -11,6 +11,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/weir-io/weir/internal/attribute/reserved"
 	"github.com/weir-io/weir/internal/billing/terms"
 	"github.com/weir-io/weir/internal/file/filetext"
 	"github.com/weir-io/weir/internal/file/strictjson"
@@ -139,6 +140,10 @@ func NormalList(text []byte) (*List, []byte, error) {
 	l.Action = strings.ToLower(l.Action)
 	if err := l.check(); err != nil { // it has no entries yet
 		return nil, nil, err
+	}
+	if strings.HasPrefix(l.Attribute, reserved.RoutePrefix) {
+		return nil, nil, fmt.Errorf("attribute: %s is a segment of a route, which only a policy's key can name: "+
+			"write the values into the routes of a policy", l.Attribute)
 	}
 	places := map[string]int{}
 	for i := range in.Entries {
