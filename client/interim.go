@@ -1,8 +1,10 @@
 package client
 
 import (
+	"bufio"
 	"io"
 	"maps"
+	"net"
 	"net/http"
 	"net/http/httputil"
 	"reflect"
@@ -22,9 +24,34 @@ func keepFields(next http.Handler) http.Handler {
 				defer k.restore() // the handler may return without writing
 			}
 		}
+		if forwards && r.Header["Upgrade"] != nil {
+			w = upgrading{w}
+		}
 		next.ServeHTTP(w, r)
 	})
 }
+
+// upgrading is the writer of an httputil.ReverseProxy, which hijacks a connection only after a successful upgrade.
+type upgrading struct{ http.ResponseWriter }
+
+// Hijack tells the keepers of the success, since the status 101 bypasses them.
+func (u upgrading) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+	conn, buffered, err := http.NewResponseController(u.ResponseWriter).Hijack()
+	for w := u.ResponseWriter; err == nil; {
+		if k, ok := w.(interface{ begin(status int) }); ok {
+			k.begin(http.StatusOK)
+		}
+		wrapper, ok := w.(interface{ Unwrap() http.ResponseWriter })
+		if !ok {
+			break
+		}
+		w = wrapper.Unwrap()
+	}
+	return conn, buffered, err
+}
+
+// Unwrap lets http.ResponseController reach the server's writer.
+func (u upgrading) Unwrap() http.ResponseWriter { return u.ResponseWriter }
 
 // withKeeper returns a writer with the optional interfaces of w, and its keeper. A writer that is not the server's
 // own is wrapped only if always is set, since handlers may assert its type; the keeper is nil then.
@@ -109,6 +136,8 @@ type keeper struct {
 	status  int  // of the final answer; 0 until it begins
 	// frames follows the body of a response that has its real status at the end. It is nil for other responses.
 	frames *frameReader
+	// onStatus are called before the head of the final answer is sent, unless its real status comes at the end.
+	onStatus []func(status int)
 }
 
 // quotaFields are the fields that [tell] sets for a request that is allowed, as keys of an http.Header.
@@ -128,8 +157,16 @@ func (w *keeper) restore() {
 // begin records the status of the final answer, unless that has begun already.
 func (w *keeper) begin(status int) {
 	w.restore()
-	if w.status == 0 {
-		w.status, w.frames = status, frameReaderFor(w.ResponseWriter.Header())
+	if w.status != 0 {
+		return
+	}
+	header := w.ResponseWriter.Header()
+	w.status, w.frames = status, frameReaderFor(header)
+	if len(w.onStatus) == 0 || (status == http.StatusOK && hasRPCStatus(header)) {
+		return
+	}
+	for _, tell := range slices.Backward(w.onStatus) {
+		tell(status)
 	}
 }
 

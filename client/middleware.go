@@ -6,6 +6,7 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -71,7 +72,8 @@ type MiddlewareOptions struct {
 	// reserved first, and given back if it does not count. A panic is status 500, but stays counted if
 	// no 2xx status counts. A request whose handler writes nothing stays counted, and that is logged.
 	// A failure of gRPC, gRPC-Web or Connect has the HTTP status of its code, such as 401 for Unauthenticated.
-	// Limits with a fixed cost always count.
+	// Limits with a fixed cost always count. Other responses are given back as soon as they have their status.
+	// An upgrade by an httputil.ReverseProxy has the status 200.
 	Counts func(status int) bool
 	// CostFields names the headers or trailers in which the handler reports what a request cost. Its keys are cost
 	// attributes, or "" for the request's hits. Without the field, the cost stays as it was checked, except that
@@ -384,7 +386,7 @@ func (m *middleware) undecided(w http.ResponseWriter, r *http.Request, next http
 		write(w, http.StatusInternalServerError, []byte(mistakeProblem))
 	case code == codes.InvalidArgument, code == codes.ResourceExhausted: // malformed, or too large a message
 		refuse(r)
-		write(w, httpverdict.StatusMalformed, httpverdict.Malformed(httpverdict.StatusMalformed, "value of an attribute"))
+		write(w, httpverdict.StatusMalformed, malformedProblem(err))
 	case passes && settles:
 		m.serveReserved(w, r, next, &admission{request: request, verdict: Verdict{from: lost.client}, unanswered: true})
 	case passes:
@@ -393,6 +395,18 @@ func (m *middleware) undecided(w http.ResponseWriter, r *http.Request, next http
 		refuse(r)
 		unavailable(w)
 	}
+}
+
+// costBound finds the largest cost in a node's refusal of a cost.
+var costBound = regexp.MustCompile(`the request costs limit .*(?:from 0 to|more than) ([0-9]+)`)
+
+// malformedProblem returns the response to a check that a node has refused. It does not repeat the node's message, which
+// names attributes and limits.
+func malformedProblem(err error) []byte {
+	if bound := costBound.FindStringSubmatch(err.Error()); bound != nil {
+		return httpverdict.Refusal(httpverdict.StatusMalformed, "the size or cost of the request must be a number from 0 to "+bound[1])
+	}
+	return httpverdict.Malformed(httpverdict.StatusMalformed, "value of an attribute")
 }
 
 // release gives permits back. The request's context may have ended with its connection.

@@ -71,8 +71,20 @@ func (m *middleware) serveReserved(w http.ResponseWriter, r *http.Request, next 
 		r = r.WithContext(context.WithValue(r.Context(), refusedKey{}, refused))
 	}
 	w, k := withKeeper(w, true)
-	returned := false
+	returned, refunded, outer := false, false, len(k.onStatus)
+	if m.opts.Counts != nil && !a.unanswered {
+		k.onStatus = append(k.onStatus, func(status int) { // a long response must not hold a hit that does not count
+			refunded = !m.opts.Counts(status)
+			if refunded {
+				m.settle(r, a, map[string]float64{"": 0})
+			}
+		})
+	}
 	defer func() {
+		k.onStatus = k.onStatus[:outer]
+		if refunded {
+			return
+		}
 		fields := k.finalFields()
 		status, known := k.finalStatus(fields)
 		mayBeHijacked := r.Method == http.MethodConnect || r.Header.Get("Upgrade") != ""

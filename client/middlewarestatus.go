@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -50,6 +51,13 @@ func (w *keeper) finalStatus(fields http.Header) (status int, known bool) {
 		}
 	}
 	return 0, false
+}
+
+// hasRPCStatus reports whether a response with this head has a code of gRPC or Connect, now or at its end.
+func hasRPCStatus(header http.Header) bool {
+	announces := func(names string) bool { return strings.Contains(strings.ToLower(names), "grpc-status") }
+	return strings.HasPrefix(header.Get("Content-Type"), "application/grpc") || frameReaderFor(header) != nil ||
+		lastValue(header, "Grpc-Status") != "" || slices.ContainsFunc(header["Trailer"], announces)
 }
 
 // frameworkStatus returns the status that a handler has given to a writer such as gin's, or 0.

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/weir-io/weir/internal/base/bounds"
+	"github.com/weir-io/weir/internal/policy"
 	"github.com/weir-io/weir/internal/policy/document"
 )
 
@@ -61,8 +62,8 @@ func (c *taken) source() string {
 
 func (c *taken) shadow() bool { return c.flags&costShadow != 0 }
 
-// finalCosts returns the hits that each charge has in the end.
-func finalCosts(charges []taken, given map[string]float64) ([]int64, *Error) {
+// finalCosts returns the hits that each charge has in the end. policies tell a misspelt name from the cost of another policy.
+func finalCosts(charges []taken, given map[string]float64, policies *policy.Snapshot) ([]int64, *Error) {
 	if cost, named := given[asReserved]; named && cost == 0 && len(given) == 1 {
 		final := make([]int64, len(charges))
 		for i := range charges {
@@ -104,12 +105,22 @@ func finalCosts(charges []taken, given map[string]float64) ([]int64, *Error) {
 	}
 	// A cost that no limit counts is usual, since policies differ by client. Beside a missing one it may be a typo.
 	for name := range costs {
-		if unnamed != "" && name != ownHits && !slices.ContainsFunc(charges, func(c taken) bool { return c.counts(name) }) {
+		isUnused := unnamed != "" && name != ownHits && !slices.ContainsFunc(charges, func(c taken) bool { return c.counts(name) })
+		if isUnused && !isCost(policies, name) {
 			return nil, badCosts("no limit of the reservation counts %q, and %q is missing: correct the name, or give both",
 				name, unnamed)
 		}
 	}
 	return final, nil
+}
+
+// isCost reports whether a limit of any policy counts an attribute.
+func isCost(policies *policy.Snapshot, name string) bool {
+	counts := func(l policy.CompiledLimit) bool {
+		isTerm := func(w document.Weight) bool { return w.Attribute == name }
+		return l.Cost.Attribute == name || (l.Cost.Weights != nil && slices.ContainsFunc(*l.Cost.Weights, isTerm))
+	}
+	return slices.ContainsFunc(policies.Policies, func(p *policy.CompiledPolicy) bool { return slices.ContainsFunc(p.Limits, counts) })
 }
 
 // oneCost is finalCosts for one number. It is an error if the number cannot be meant for all enforcing limits.

@@ -64,7 +64,7 @@ func (l *Limiter) SettleBill(ctx context.Context, reservation []byte, bill Bill)
 	if bad := l.checkAge(charges); bad != nil {
 		return nil, bad
 	}
-	final, bad := finalCosts(charges, bill.Costs)
+	final, bad := finalCosts(charges, bill.Costs, l.policies())
 	if bad != nil {
 		return nil, bad
 	}
@@ -105,7 +105,7 @@ const youngReservation = 45 * time.Second
 // first correction repeats it for the owners that recognise a repetition. Those that track the reservation do so at any
 // time. One without an estimate is not tracked, so its bill is repeated only while it is young.
 func (l *Limiter) revise(ctx context.Context, charges []taken, bill *Bill) error {
-	counted, bad := finalCosts(charges, bill.Previous)
+	counted, bad := finalCosts(charges, bill.Previous, l.policies())
 	if bad != nil {
 		return bad
 	}

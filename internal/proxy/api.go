@@ -126,8 +126,10 @@ func (p *Proxy) refuseMessage(m modelapi.Message, a ownAnswer) ownAnswer {
 }
 
 // isGRPC reports whether a request is a call that the proxy refuses as gRPC does.
-func (p *Proxy) isGRPC(r *http.Request) bool {
-	return p.servesGRPC() && strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc")
+func (p *Proxy) isGRPC(r *http.Request) bool { return p.servesGRPC() && hasGRPCType(r) }
+
+func hasGRPCType(r *http.Request) bool {
+	return strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc")
 }
 
 func (p *Proxy) servesGRPC() bool { return p.cfg.API == apiGRPC || p.cfg.Upstream.Scheme == "h2c" }

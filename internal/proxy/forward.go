@@ -1,9 +1,12 @@
 package proxy
 
 import (
+	"bufio"
+	"context"
 	"crypto/tls"
 	"errors"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httputil"
 	"net/url"
@@ -106,6 +109,7 @@ func (x *exchange) sendHead(status int) {
 		delete(header, "Content-Type")
 		delete(header, "Content-Length")
 	}
+	lowerS3Metadata(header)
 	if x.upload != nil && !x.upload.ended.Load() {
 		// The service may never read the rest of the body, which must not become the next request.
 		header.Set("Connection", "close")
@@ -113,7 +117,28 @@ func (x *exchange) sendHead(status int) {
 	x.ResponseWriter.WriteHeader(status)
 }
 
-// Unwrap lets http.ResponseController flush and hijack.
+// lowerS3Metadata restores the names of S3's metadata, which the transport has capitalised. S3 sends them in lower case,
+// and its clients pass that spelling on to their programs.
+func lowerS3Metadata(header http.Header) {
+	for name, values := range header {
+		if strings.HasPrefix(name, "X-Amz-Meta-") {
+			delete(header, name)
+			header[strings.ToLower(name)] = values
+		}
+	}
+}
+
+// Hijack takes the client's connection over for an upgrade, and closes it when the request ends. After the service has
+// closed its side, ReverseProxy would wait for the client without a deadline.
+func (x *exchange) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+	conn, buffered, err := http.NewResponseController(x.ResponseWriter).Hijack()
+	if err == nil {
+		context.AfterFunc(x.request.Context(), func() { _ = conn.Close() })
+	}
+	return conn, buffered, err
+}
+
+// Unwrap lets http.ResponseController reach the server's writer.
 func (x *exchange) Unwrap() http.ResponseWriter { return x.ResponseWriter }
 
 // An upload is the body of a request on its way to the service.
@@ -131,7 +156,7 @@ func (u *upload) Read(p []byte) (int, error) {
 }
 
 // newTransport returns the transport to the service.
-func (p *Proxy) newTransport() *http.Transport {
+func (p *Proxy) newTransport() http.RoundTripper {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.Proxy = nil               // the service is named, whatever the environment says
 	transport.DisableCompression = true // answers pass as they are
@@ -140,11 +165,26 @@ func (p *Proxy) newTransport() *http.Transport {
 	if p.cfg.RootCAs != nil {
 		transport.TLSClientConfig = &tls.Config{RootCAs: p.cfg.RootCAs}
 	}
-	if p.servesGRPC() && p.cfg.Upstream.Scheme != "https" {
-		transport.Protocols = new(http.Protocols)
-		transport.Protocols.SetUnencryptedHTTP2(true)
+	if !p.servesGRPC() || p.cfg.Upstream.Scheme == "https" {
+		return transport
 	}
-	return transport
+	h2c := transport.Clone()
+	h2c.Protocols = new(http.Protocols)
+	h2c.Protocols.SetUnencryptedHTTP2(true)
+	if p.cfg.Upstream.Scheme == "h2c" {
+		return h2c
+	}
+	return byProtocol{grpc: h2c, other: transport}
+}
+
+// byProtocol sends only gRPC calls in HTTP/2. A service such as etcd serves other requests on that port only in HTTP/1.
+type byProtocol struct{ grpc, other http.RoundTripper }
+
+func (t byProtocol) RoundTrip(r *http.Request) (*http.Response, error) {
+	if hasGRPCType(r) {
+		return t.grpc.RoundTrip(r)
+	}
+	return t.other.RoundTrip(r)
 }
 
 // rewrite makes the request to the service.

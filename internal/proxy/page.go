@@ -21,15 +21,12 @@ const pageFormat = `<!doctype html>
 `
 
 // isNavigation reports whether a browser will show the response as a page. Browsers send Sec-Fetch-Mode only to HTTPS and
-// localhost. Accept alone is not enough, because Java's HttpURLConnection asks for HTML too.
+// localhost, and a service worker may change it. Accept alone is not enough, because Java's HttpURLConnection asks for HTML too.
 func isNavigation(r *http.Request) bool {
 	if !strings.HasPrefix(r.Header.Get("Accept"), "text/html") {
 		return false
 	}
-	if mode := r.Header.Get("Sec-Fetch-Mode"); mode != "" {
-		return mode == "navigate"
-	}
-	return r.Header.Get("Upgrade-Insecure-Requests") == "1"
+	return r.Header.Get("Sec-Fetch-Mode") == "navigate" || r.Header.Get("Upgrade-Insecure-Requests") == "1"
 }
 
 // asPage returns a problem document as a page for people, and sets the page's fields. It leaves any other body as it is.
