@@ -94,17 +94,30 @@ func (t *Tracker) keeps(name string) bool {
 	return slices.Contains(t.cfg.Namer.Attributes(), name) || slices.ContainsFunc(t.cfg.Policies().Policies, inKey)
 }
 
-// appendLabels appends the labels that a value may stand for: its own, itself, and that of an address as weir spells it.
+// appendLabels appends the labels that a value may stand for: its own, itself, that of an address in normal form, and
+// those of the keys that policies make of it.
 func (t *Tracker) appendLabels(labels []pair, name, value string) []pair {
 	policies := t.cfg.Policies()
-	for _, form := range t.cfg.Namer.Forms(policies, name, value) {
-		labels = append(labels, pair{Name: name, Label: form})
+	values := []string{value}
+	if ip, err := netip.ParseAddr(value); err == nil && name == clientIP {
+		values = append(values, ip.Unmap().String())
+	}
+	normal := values[len(values)-1]
+	for _, p := range policies.Policies {
+		for _, part := range p.Spec().Key {
+			if part.Attribute == name {
+				values = append(values, part.Spell(normal))
+			}
+		}
+	}
+	slices.Sort(values)
+	for _, value := range slices.Compact(values) {
+		for _, form := range t.cfg.Namer.Forms(policies, name, value) {
+			labels = append(labels, pair{Name: name, Label: form})
+		}
 	}
 	if strings.HasPrefix(value, "#") && len(value) <= label.MaxValue {
 		labels = append(labels, pair{Name: name, Label: value})
-	}
-	if ip, err := netip.ParseAddr(value); err == nil && name == clientIP {
-		labels = append(labels, pair{Name: name, Label: t.cfg.Namer.Value(policies, name, ip.Unmap().String())})
 	}
 	return labels
 }

@@ -184,3 +184,15 @@ func TestListNamesMembersThatHangOrTalkNonsense(t *testing.T) {
 		}
 	})
 }
+
+func TestListFindsAValueByItsKey(t *testing.T) { synctest.Test(t, testListFindsAValueByItsKey) }
+
+func testListFindsAValueByItsKey(t *testing.T) {
+	a := newRig(t, 1<<20).start("a")
+	a.check(request("login", "account=Ann"), request("login", "client_ip=2001:db8::17"))
+	for attribute, want := range map[string]int{"account:Ann": 1, "account:Bob": 0, "client_ip:2001:db8::18": 1, "client_ip:2001:db9::17": 0} {
+		if got := a.list(&listRequest{Attribute: attribute}); len(got) != want {
+			t.Errorf("%s: got %v, want %d", attribute, got, want)
+		}
+	}
+}

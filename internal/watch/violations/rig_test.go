@@ -38,6 +38,11 @@ domain: blog
 policies:
   - {name: keys, key: ["header:api_key"], mode: shadow, limits: [{algorithm: fixed_window, rate: 1/day}]}
   - {name: user, key: [user], limits: [{algorithm: fixed_window, rate: 1/day}]}
+`, `
+domain: login
+policies:
+  - {name: account, key: [{account: [nfkc, trim, lower]}], limits: [{algorithm: fixed_window, rate: 1/day}]}
+  - {name: network, key: [{client_ip: ipv6/64}], limits: [{algorithm: fixed_window, rate: 1/day}]}
 `}
 
 // A rig is trackers behind real limiters, whose questions to each other are calls. Its time is that of package
