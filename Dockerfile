@@ -14,6 +14,8 @@ VOLUME /data
 # only with TLS and credentials, or if its user waives them. The addresses for other nodes stay on
 # loopback until they are set, as docker-compose.yml does.
 ENV WEIR_DATA_DIR=/data WEIR_GRPC_ADDR=:7070 WEIR_HTTP_ADDR=:7072
+# The running command tells the health check of its state, whatever its flags are.
+ENV WEIR_CONTAINER=true
 # gRPC, peers, HTTP, gossip
 EXPOSE 7070 7071 7072 7946/tcp 7946/udp
 STOPSIGNAL SIGTERM

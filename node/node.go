@@ -110,6 +110,9 @@ func (n *Node) Ready() error {
 	return n.current.Load().Ready()
 }
 
+// Warning returns what is wrong with a node that is ready, such as an expired certificate, or nil.
+func (n *Node) Warning() error { return n.current.Load().warning() }
+
 // Seeded returns nil once the cluster has taken or refused the documents that were to
 // seed it. With PoliciesFollow, a cluster that never had a document waits for those of the files.
 func (n *Node) Seeded() error { return n.current.Load().sources.Seeded() }

@@ -124,6 +124,8 @@ func runLine(ctx context.Context, s *console.Streams, args []string) (err error)
 	}
 	var c cli
 	file, env := &settings.File{}, &environment{}
+	ctx, stopHealth := serveHealth(ctx, args[0])
+	defer stopHealth()
 	parser, err := newParser(ctx, &c, s, file, env, withoutOtherCommands(args))
 	if err == nil && len(settings.UnknownVariables(os.Environ(), parser.Model.Node)) > 0 {
 		parser, err = newParser(ctx, &c, s, file, env) // the variable may belong to a command that was left out

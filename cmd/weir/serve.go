@@ -199,6 +199,12 @@ func (c *serveCmd) Run(ctx context.Context, s *console.Streams, env *environment
 	if err := c.announce(s, n.Addresses(), n.Dashboard()); err != nil {
 		return errors.Join(err, stop(n))
 	}
+	setHealth(ctx, func() (notReady, warning error) {
+		if err := n.Ready(); err != nil {
+			return err, nil
+		}
+		return nil, n.Warning()
+	})
 	var telling sync.WaitGroup
 	defer telling.Wait()
 	telling.Go(func() { tellSystemd(ctx, n, logger) })
