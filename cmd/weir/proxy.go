@@ -40,7 +40,9 @@ type proxyCmd struct {
 	Timeout        time.Duration    `default:"500ms" placeholder:"TIME" help:"How long to wait for a verdict (default ${default})."`
 	Attribute      []string         `sep:"none" placeholder:"NAME=VALUE" help:"An extra attribute: NAME=header:FIELD, NAME=header:FIELD:REGEXP (its first group), NAME=bearer:FIELD (a key without its scheme), NAME=basic: (the user of HTTP Basic), NAME=query:PARAMETER, NAME=cookie:COOKIE, NAME=jwt:CLAIM, NAME=form:FIELD or NAME=json:POINTER from the request, or NAME=VALUE for all requests. With client_ip=header:FIELD, trusted proxies name the client in that field. Repeatable."`
 	ReadBody       []string         `sep:"none" placeholder:"ROUTE" help:"Read attributes of form: and json: from the bodies of this route, such as 'POST /login'. A whole segment {name} or :name matches any segment. Repeatable."`
-	TrustedProxies httpattr.Proxies `placeholder:"CIDR,…" help:"Proxies that are trusted to name the client in X-Forwarded-For, and whose forwarding fields reach the service; default: none."`
+	TrustedProxies httpattr.Proxies `placeholder:"CIDR,…" help:"Proxies that are trusted to name the client in X-Forwarded-For, and whose forwarding fields reach the service. Default: loopback if --listen is on loopback or a socket. Elsewhere it is required without --public-cert, unless nothing in --policies uses the address. --trusted-proxies= trusts nobody."`
+	ProxyProtocol  bool             `help:"Require the PROXY protocol, version 1 or 2, from trusted proxies, and take the client's address from it, as behind a TCP load balancer."`
+	DryRun         bool             `help:"Refuse nothing, except for --require-token: count as in shadow mode, and log what would be refused and why."`
 	NoAnswer       string           `enum:"open,closed,local" default:"local" placeholder:"MODE" help:"While no node responds, serve requests (open), refuse them (closed), or go on limiting by the last verdicts and count them later (local) (default ${default})."`
 	Async          bool             `help:"Let a request wait for a node only near its limit, and count the others afterwards. With several proxies, a client can slightly exceed its limit."`
 	DenyBody       string           `placeholder:"FILE" help:"File with the body of denials; its extension, such as .html, sets the content type. Default: an RFC 9457 problem document, or a small page for a browser."`
@@ -66,6 +68,7 @@ type proxyCmd struct {
 	nodes.Security `group:"TLS and key"`
 
 	notes          *proxyNotes
+	noAddress      string   // why the clients' addresses are not known; "" if they are
 	bodyAttributes []string // the attributes that have no other source than a body
 }
 
@@ -87,7 +90,7 @@ Examples:
 
   weir proxy --policies policies/ --upstream http://127.0.0.1:8080
   weir proxy --upstream http://127.0.0.1:8080 --domain site --no-answer closed
-  weir proxy --listen :80 --upstream http://127.0.0.1:8080 --domain site --addr dns:///weir.internal:7070 --attribute api_key=header:X-Api-Key
+  weir proxy --listen :80 --trusted-proxies 10.0.0.0/24 --upstream http://127.0.0.1:8080 --domain site --addr dns:///weir.internal:7070 --attribute api_key=header:X-Api-Key
   weir proxy --upstream http://127.0.0.1:8080 --domain llm --api llm
   weir proxy --listen :443 --public-cert fullchain.pem --public-key privkey.pem --upstream http://127.0.0.1:8080 --domain site`
 }
@@ -95,6 +98,9 @@ Examples:
 // Run runs the proxy until it is told to stop.
 func (c *proxyCmd) Run(ctx context.Context, s *console.Streams, parsed *kong.Context, file *settings.File) (err error) {
 	if err := c.checkOwnNode(parsed); err != nil {
+		return err
+	}
+	if err := c.chooseTrust(parsed); err != nil {
 		return err
 	}
 	log, err := serverlog.Open(s.Out, s.Err, "info", c.LogFormat)
@@ -140,8 +146,11 @@ func (c *proxyCmd) Run(ctx context.Context, s *console.Streams, parsed *kong.Con
 		return err
 	}
 	defer func() { err = errors.Join(err, weir.Close()) }()
+	if err := c.checkLists(ctx, weir.Conn()); err != nil {
+		return err
+	}
 	cfg.Checker = weir
-	if c.Async {
+	if c.Async && !c.DryRun { // a dry run needs each request's own verdict for its log
 		async := client.NewAsync(weir, client.AsyncOptions{OnError: func(err error) { repeated.Warn("requests were served and not counted", "error", err) }})
 		defer func() { err = errors.Join(async.Close(), err) }()
 		cfg.Checker = async
@@ -160,7 +169,7 @@ var failModes = map[string]client.FailMode{"open": client.FailOpen, "closed": cl
 // config checks the flags, and returns the settings that they give the proxy.
 func (c *proxyCmd) config(logger *slog.Logger) (cfg proxy.Config, err error) {
 	c.notes = &proxyNotes{began: time.Now()}
-	cfg = proxy.Config{Domain: c.Domain, Proxies: c.TrustedProxies, Logger: logger, AccessLog: c.AccessLog}
+	cfg = proxy.Config{Domain: c.Domain, Proxies: c.TrustedProxies, ProxyProtocol: c.ProxyProtocol, DryRun: c.DryRun, Logger: logger, AccessLog: c.AccessLog}
 	if cfg.Upstream, err = url.Parse(c.Upstream); err != nil || cfg.Upstream.Host == "" ||
 		!slices.Contains([]string{"http", "https", "h2c"}, cfg.Upstream.Scheme) {
 		return cfg, console.Usage("--upstream: %q is not a URL: write one as http://127.0.0.1:8080", printable.URL(c.Upstream))
@@ -253,6 +262,9 @@ func (c *proxyCmd) serve(ctx context.Context, cfg proxy.Config, status *proxySta
 	if c.Edge.PublicCert != "" {
 		started = append(started, "certificate", c.Edge.PublicCert)
 	}
+	if c.DryRun {
+		started = append(started, "dry_run", true)
+	}
 	if c.StatusListen != "" {
 		l, leaveStatus, err := c.Restart.listen(c.StatusListen)
 		if err != nil {
@@ -266,6 +278,7 @@ func (c *proxyCmd) serve(ctx context.Context, cfg proxy.Config, status *proxySta
 		started = append(started, "status", listen.Addr(l))
 	}
 	cfg.Logger.Info("proxy started", started...)
+	setHealth(ctx, func() (notReady, warning error) { return status.joined(), nil })
 	defer tellSystemdOfProxy(ctx, cfg.Logger)()
 	limited := listen.LimitFunc(socket.Listener(listener), c.MaxConnections, status.refused.Inc)
 	return p.Serve(ctx, netstack.Layered{Listener: limited, Secure: secure, Leave: leave}, c.Restart.Grace)

@@ -121,7 +121,7 @@ func TestProxyUsage(t *testing.T) {
 		{[]string{"--upstream", "127.0.0.1:8080"}, []string{"--upstream", "http://127.0.0.1:8080"}},
 		{[]string{"--domain", "eg/http"}, []string{"--domain"}},
 		{[]string{"--attribute", "plan"}, []string{"--attribute", "NAME=VALUE"}},
-		{[]string{"--attribute", "client_ip=header:X-Real-IP"}, []string{"--trusted-proxies", "X-Real-Ip"}},
+		{[]string{"--trusted-proxies=", "--attribute", "client_ip=header:X-Real-IP"}, []string{"--trusted-proxies", "X-Real-Ip"}},
 		{[]string{"--attribute", "key=header:X Key"}, []string{"--attribute", "X Key"}},
 		{[]string{"--attribute", "key=param:key"}, []string{"unknown source", "value:param:key"}},
 		{[]string{"--attribute", "key=query:"}, []string{"NAME=VALUE"}},

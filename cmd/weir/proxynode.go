@@ -155,6 +155,7 @@ func (c *proxyCmd) nodeConfig(parsed *kong.Context, file *settings.File, log *sl
 	cfg.Logger, cfg.Version, cfg.InProcess = log, version(), &inprocess.Options{Link: new(inprocess.Link)}
 	cfg.InProcess.Attributes, cfg.InProcess.Notes = c.attributeNames(), c.notes.all
 	cfg.InProcess.BodyAttributes, cfg.InProcess.BodyRoutes = c.bodyAttributes, c.ReadBody
+	cfg.InProcess.NoAddress = c.noAddress
 	c.notes.warnOfSettings(log, parsed, given)
 	if c.Node.hasDomain {
 		cfg.InProcess.Domain = c.Domain
@@ -172,6 +173,7 @@ func (c *proxyCmd) nodeConfig(parsed *kong.Context, file *settings.File, log *sl
 	}
 	sent := follow.Proxy{
 		Domain: cfg.InProcess.Domain, Attributes: cfg.InProcess.Attributes, BodyAttributes: c.bodyAttributes, BodyRoutes: c.ReadBody,
+		NoAddress: c.noAddress,
 	}
 	if err := sent.Validate(c.Node.Policies); err != nil {
 		return cfg, console.Usage("--policies: %w", err)

@@ -31,13 +31,19 @@ func (n *proxyNotes) warn(log *slog.Logger, message, key, value string) {
 
 // all is safe for concurrent use once the node starts.
 func (n *proxyNotes) all() []inprocess.Note {
-	if p := n.proxy.Load(); p == nil || !p.BehindUntrustedProxy() {
+	p := n.proxy.Load()
+	if p == nil {
 		return n.ofStart
 	}
-	return append(slices.Clone(n.ofStart), inprocess.Note{
-		Message: "most requests come through another proxy that is not trusted, so all its clients share one limit: add it to --trusted-proxies",
-		Since:   n.began,
-	})
+	notice := p.Notice()
+	if notice == nil {
+		return n.ofStart
+	}
+	details := "peer=" + notice.Peer.String()
+	if notice.Field != "" {
+		details += " field=" + notice.Field
+	}
+	return append(slices.Clone(n.ofStart), inprocess.Note{Message: notice.Message, Details: details, Since: notice.Since})
 }
 
 // settingsOfBoth are the settings of a node for which the proxy has a flag of its own with the same name.

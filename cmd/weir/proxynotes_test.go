@@ -101,32 +101,6 @@ func TestOnlyRefusedFindingsFailValidate(t *testing.T) {
 	weir(t, "policy", "validate", file(t, "shop.yaml", shopWith(twoPerDay)+uselessExemption)).want(t, exitError, "exempts nothing")
 }
 
-func TestDoctorNoticesALoadBalancer(t *testing.T) {
-	for flags, want := range map[string]bool{"": true, "--trusted-proxies loopback": false} {
-		bubble.Subtest(t, flags, func(t *testing.T) {
-			args := []string{"--policies", file(t, "shop.yaml", shopWith(twoPerDay))}
-			probe := runProxy(t, "127.0.0.1:8000", append(args, strings.Fields(flags)...)...)
-			noted := func() bool {
-				return strings.Contains(weir(t, "doctor", "--addr", "127.0.0.1:7070").out, "--trusted-proxies")
-			}
-			for range 10 {
-				probe()
-				probe()
-				getBody(t, "http://127.0.0.1:8000/", http.Header{"X-Real-Ip": {"192.0.2.1"}})
-			}
-			if noted() != want {
-				t.Errorf("the doctor names the flag: want %t", want)
-			}
-			for range 10 {
-				getBody(t, "http://127.0.0.1:8000/", http.Header{"User-Agent": {"curl"}})
-			}
-			if noted() {
-				t.Error("the doctor names the flag although half of the requests come directly")
-			}
-		})
-	}
-}
-
 // The listener asks for no key, and may be reachable from further away than the node.
 func TestStatusListenerHasOnlyOpenMetricsOfTheNode(t *testing.T) {
 	for name, c := range map[string]struct {

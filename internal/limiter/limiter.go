@@ -287,6 +287,9 @@ func (b *Batch) choose(l *Limiter, snapshot *policy.Snapshot, i int, join bool) 
 		} else {
 			snapshot.ChooseNext(r.Domain, r.Attributes, &b.choice)
 		}
+		if r.isDryRun() {
+			b.shadowAll(snapshot, r)
+		}
 		irregular := !b.choice.Known || b.choice.OnlyGlobal || b.choice.Overridden != "" || b.choice.Failed > 0 || b.choice.Missed != nil
 		if irregular && !b.unseen {
 			b.reportChoice(l, snapshot, r.Domain)

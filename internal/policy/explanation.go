@@ -8,6 +8,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/attribute/credential"
 	"github.com/weir-io/weir/internal/attribute/httpattr"
+	"github.com/weir-io/weir/internal/attribute/reserved"
 	"github.com/weir-io/weir/internal/attribute/urlpath"
 	"github.com/weir-io/weir/internal/policy/document"
 )
@@ -224,7 +225,7 @@ func (e *Explanation) attributes(s *Snapshot, sc *choiceScratch) {
 	if read[httpattr.NamePath] {
 		read[urlpath.RawAttribute] = true
 	}
-	read[credential.Attribute] = true
+	read[credential.Attribute], read[reserved.DryRun] = true, true
 	if sc.agent.read {
 		read[httpattr.NameUserAgent] = true
 	}

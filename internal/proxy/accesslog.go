@@ -56,6 +56,9 @@ func (p *Proxy) logVisit(v *visit, took time.Duration) {
 	w.Text("limit_name", v.verdict.LimitName)
 	w.Text("by", v.verdict.By)
 	w.Text("degraded", v.verdict.DegradedReason)
+	if v.excused.cause != "" {
+		w.Text("would_refuse", v.excused.cause)
+	}
 	if p.cfg.LogUsage {
 		w.Text("client", v.loggedClient())
 		w.Text("model", v.attribute("model"))

@@ -62,12 +62,17 @@ func (p *Proxy) needsBody(r *http.Request) bool {
 
 // parseBody reads the body of a request. It returns a request that has the same body to send, for which the caller
 // must call [releaseBody].
-func (p *Proxy) parseBody(w http.ResponseWriter, r *http.Request, api *apiRequest) (*http.Request, httpsource.Body, *refusal) {
+func (p *Proxy) parseBody(x *exchange, r *http.Request) (*http.Request, httpsource.Body, *refusal) {
+	w, api := x.ResponseWriter, &x.api
 	var body []byte
 	var bad *httpsource.BodyError
 	if r.ContentLength != 0 {
 		r = r.WithContext(r.Context()) // a copy, since the server looks at the body of its own request
-		body, bad = p.readBody(w, r)
+		if p.cfg.DryRun {
+			body, bad = p.peekBody(r)
+		} else {
+			body, bad = p.readBody(w, r)
+		}
 	}
 	var values httpsource.Body
 	if bad == nil && p.needsBody(r) {
@@ -78,13 +83,20 @@ func (p *Proxy) parseBody(w http.ResponseWriter, r *http.Request, api *apiReques
 	}
 	if bad == nil && api.needsBody() {
 		body, bad = api.read(r.Header, body)
-		replaceBody(r, body)
+		if bad == nil {
+			replaceBody(r, body)
+		}
 		if p.cfg.ReserveOutput > 0 {
 			api.call.CapOutput(int64(p.cfg.ReserveOutput))
 		}
 	}
 	if bad == nil {
 		return r, values, nil
+	}
+	if p.cfg.DryRun {
+		p.wouldRefuse(x, malformed, bad.Detail)
+		*api = apiRequest{isMetered: api.isMetered} // without an estimate, a call costs what its response reports
+		return r, nil, nil
 	}
 	refused := &refusal{malformed, func(w http.ResponseWriter) { writeBodyError(w, bad) }}
 	if bad == noRoomForBody {
@@ -165,7 +177,7 @@ func readGrowing(source io.Reader, length, most int, mayGrow func(size int) bool
 		}
 		granted := mayGrow(size)
 		if !granted {
-			return nil, nil
+			return body, nil
 		}
 		body = append(make([]byte, 0, size+modelapi.Growth), body...)
 		for err == nil && len(body) <= size {

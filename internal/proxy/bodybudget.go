@@ -248,8 +248,11 @@ func (h *heldBody) releaseLocked(err error) {
 
 // replaceBody makes a request send other bytes in place of its finished body, which nothing reads yet.
 func replaceBody(r *http.Request, body []byte) {
-	if held, ok := r.Body.(*heldBody); ok {
+	switch held := r.Body.(type) {
+	case *heldBody:
 		held.unread = body
+	case *peekedBody:
+		held.head = body
 	}
 	if r.ContentLength > 0 {
 		r.ContentLength = int64(len(body))
@@ -258,7 +261,8 @@ func replaceBody(r *http.Request, body []byte) {
 
 // releaseBody takes the body of a request out of the budget, if it is in it.
 func releaseBody(r *http.Request) {
-	if held, ok := r.Body.(*heldBody); ok {
-		_ = held.Close() // it cannot fail
+	switch r.Body.(type) {
+	case *heldBody, *peekedBody:
+		_ = r.Body.Close() // it cannot fail
 	}
 }

@@ -50,7 +50,7 @@ func TestRefusalForLackOfRoomClosesTheConnection(t *testing.T) {
 	for _, version := range []int{1, 2} {
 		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/login", strings.NewReader("user=ann"))
 		r.ProtoMajor = version
-		if _, _, refused := p.parseBody(w, r, new(apiRequest)); refused == nil || w.Header().Get("Connection") != "close" {
+		if _, _, refused := p.parseBody(&exchange{ResponseWriter: w}, r); refused == nil || w.Header().Get("Connection") != "close" {
 			t.Errorf("HTTP/%d: got %v with the fields %v, want a refusal that closes the connection", version, refused, w.Header())
 		}
 	}

@@ -31,8 +31,10 @@ type exchange struct {
 	upload       *upload     // nil unless a body of HTTP/1 is forwarded
 	visit        *visit      // nil unless requests are counted or logged
 	redirect     http.Header // the fields of the service's answer, if that is a redirect
-	fromService  bool        // the final answer is the service's, and not the proxy's own
-	succeeded    bool        // the service has answered with a 2xx status
+	forwarded    bool        // the request was passed to the transport
+	excused      excuse
+	fromService  bool // the final answer is the service's, and not the proxy's own
+	succeeded    bool // the service has answered with a 2xx status
 	own          ownAnswer
 	policyBody   bool // own has the body of a policy's response
 	api          apiRequest
@@ -190,6 +192,7 @@ func (t byProtocol) RoundTrip(r *http.Request) (*http.Response, error) {
 // rewrite makes the request to the service.
 func (p *Proxy) rewrite(r *httputil.ProxyRequest) {
 	x := exchangeOf(r.In)
+	x.forwarded = true
 	x.forward(r)
 	if x.api.isMetered {
 		r.Out = x.beginCall(r.Out)

@@ -1,7 +1,6 @@
 package proxy
 
 import (
-	"errors"
 	"net"
 	"runtime"
 	"sync"
@@ -72,10 +71,4 @@ func (c *pacedConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// CloseWrite lets the server send a last response before it closes a connection with unread data.
-func (c *pacedConn) CloseWrite() error {
-	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
-		return half.CloseWrite()
-	}
-	return errors.ErrUnsupported
-}
+func (c *pacedConn) CloseWrite() error { return closeWrite(c.Conn) }

@@ -29,8 +29,15 @@ func (p *Proxy) openParsers() error {
 // request to go on with.
 func (p *Proxy) parse(x *exchange, r *http.Request) (_ *http.Request, parsed httpsource.Parsed, refused *refusal) {
 	parsed.Claims, refused = p.tokens.claims(r)
+	if p.cfg.DryRun && refused != nil && !p.tokens.requires(r) {
+		p.wouldRefuse(x, refused.outcome, string(httpsource.RepeatedToken))
+		refused = nil
+	}
+	if refused != nil && refused.outcome == malformed {
+		p.logRefusal(httpsource.RepeatedToken)
+	}
 	if refused == nil && (p.needsBody(r) || x.api.needsBody()) {
-		r, parsed.Body, refused = p.parseBody(x.ResponseWriter, r, &x.api)
+		r, parsed.Body, refused = p.parseBody(x, r)
 	}
 	return r, parsed, refused
 }

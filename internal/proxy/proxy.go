@@ -22,6 +22,7 @@ import (
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/internal/attribute/httpattr"
 	"github.com/weir-io/weir/internal/attribute/httpsource"
+	"github.com/weir-io/weir/internal/attribute/reserved"
 	"github.com/weir-io/weir/internal/attribute/urlpath"
 	"github.com/weir-io/weir/internal/base/collapse"
 	"github.com/weir-io/weir/internal/base/cors"
@@ -37,7 +38,11 @@ type Config struct {
 	Attributes []Attribute    // beside client_ip, method, path and host
 	// Proxies are believed when they name the client in X-Forwarded-For, and their other forwarding
 	// fields reach the service. With none, the client is the peer of the connection.
-	Proxies  httpattr.Proxies
+	Proxies httpattr.Proxies
+	// ProxyProtocol makes Proxies begin each connection with a header of the PROXY protocol, whose address replaces theirs.
+	ProxyProtocol bool
+	// DryRun forwards the requests that would be refused, and logs why. Only RequireToken still refuses.
+	DryRun   bool
 	NoAnswer client.FailMode // what happens while no node answers
 	// Denied answers denied requests in place of a problem document; nil = that document, or a page for a browser.
 	Denied http.Handler
@@ -110,6 +115,7 @@ type Proxy struct {
 	cfg     Config
 	log     *slog.Logger
 	handler http.Handler // checks a request, then forwards it
+	forward http.Handler
 	// The sources of attributes for requests of trusted proxies, and for those of other peers.
 	proxied, direct []httpsource.Source
 	tokens          *tokens // nil = none are verified
@@ -119,8 +125,9 @@ type Proxy struct {
 	bodies        bodyBudget
 	// missingCosts counts the successful responses since the last one with a field of CostFields.
 	missingCosts atomic.Int64
-	// forwardedScore rises with each request that an untrusted proxy at a private address has forwarded, and falls with the others.
-	forwardedScore atomic.Int64
+	// peeked counts the bytes of the bodies that a dry run holds.
+	peeked atomic.Int64
+	notice atomic.Pointer[Notice]
 
 	metrics   *metrics     // nil if requests are neither counted nor logged
 	accessLog *jsonlog.Log // nil = none
@@ -141,7 +148,7 @@ func New(cfg Config) (*Proxy, error) {
 	if err := p.openParsers(); err != nil {
 		return nil, err
 	}
-	forward := &httputil.ReverseProxy{
+	p.forward = &httputil.ReverseProxy{
 		Rewrite: p.rewrite, Transport: p.newTransport(), FlushInterval: flushAfter, BufferPool: buffers{}, ErrorHandler: p.failed,
 		ModifyResponse: recordAnswer, ErrorLog: slog.NewLogLogger(p.log.Handler(), slog.LevelWarn),
 	}
@@ -159,8 +166,14 @@ func New(cfg Config) (*Proxy, error) {
 	if cfg.API == apiLLM {
 		options.Costs = p.usedTokens
 	}
+	if cfg.DryRun {
+		checker, options.Denied = dryRunning{checker, p}, nil
+		if cfg.NoAnswer == client.FailClosed { // requests are served, so they must be counted later
+			options.NoAnswer = client.FailLocal
+		}
+	}
 	limit := client.Middleware(checker, p.request, options)
-	p.handler = limit(forward) // with nothing between, so that the RateLimit fields outlast interim answers
+	p.handler = limit(p.forward) // with nothing between, so that the RateLimit fields outlast interim answers
 	p.tokens.start()
 	return p, nil
 }
@@ -173,7 +186,9 @@ func recordDenial(r *http.Request, v client.Verdict) {
 // logError logs an error of the middleware.
 func (p *Proxy) logError(r *http.Request, err error) {
 	if cause := urlpath.CauseOf(err); cause != "" {
-		p.logRefusal(cause)
+		if !p.cfg.DryRun {
+			p.logRefusal(cause)
+		}
 		return
 	}
 	if errors.Is(err, client.ErrPermitLost) {
@@ -206,6 +221,9 @@ func (p *Proxy) setSources() error {
 			return fmt.Errorf("attribute %s: nodes derive it themselves, and would ignore this value: give it another name", s.Name)
 		}
 		p.proxied = append(p.proxied, s)
+	}
+	if p.cfg.DryRun {
+		p.proxied = slices.Insert(p.proxied, 0, httpsource.Source{Name: reserved.DryRun, Value: "true"})
 	}
 	if at, err := httpsource.Check(p.proxied); err != nil {
 		return fmt.Errorf("attribute %.80s: %w", p.proxied[at].Name, err)
@@ -268,6 +286,10 @@ func (p *Proxy) answer(x *exchange, r *http.Request) {
 	r, parsed, refused := p.parse(x, r)
 	defer releaseBody(r)
 	attributes, cause := p.describe(r, parsed)
+	if p.cfg.DryRun && cause != "" && refused == nil {
+		p.wouldRefuse(x, malformed, string(cause))
+		attributes, cause = p.describeUnambiguous(r, parsed), ""
+	}
 	for _, a := range x.api.attributes(p.cfg.API) {
 		if a.Value != "" {
 			attributes = append(attributes, client.Attr(a.Key, a.Value))
@@ -276,6 +298,7 @@ func (p *Proxy) answer(x *exchange, r *http.Request) {
 	x.request, x.attributes = r, attributes
 	if p.metrics != nil {
 		x.visit = p.begin(x.ResponseWriter, r, attributes)
+		x.visit.excused = &x.excused
 		defer p.end(x.visit)
 		x.ResponseWriter = x.visit
 	}
@@ -286,7 +309,11 @@ func (p *Proxy) answer(x *exchange, r *http.Request) {
 		p.logRefusal(cause)
 		writeMalformed(x, cause)
 	default:
-		p.handler.ServeHTTP(x, r.WithContext(context.WithValue(r.Context(), exchangeKey{}, x)))
+		checked := r.WithContext(context.WithValue(r.Context(), exchangeKey{}, x))
+		p.handler.ServeHTTP(x, checked)
+		if p.cfg.DryRun {
+			p.serveRefused(x, checked)
+		}
 		p.recordCostFields(x)
 	}
 	p.sendOwn(x)
@@ -298,8 +325,7 @@ func (p *Proxy) answer(x *exchange, r *http.Request) {
 // describe returns the attributes of a request, or why it is refused. The service may read an ambiguous part in another
 // way, and so get around a limit.
 func (p *Proxy) describe(r *http.Request, parsed httpsource.Parsed) (attributes []client.Attribute, cause urlpath.Cause) {
-	// The service gets this path, also if a header replaces the attribute or a handler before the proxy has changed it.
-	cause = cmp.Or(refusalInHTTP2(r), urlpath.Refusal(targetOf(r)), urlpath.SegmentRefusal("/"+r.URL.EscapedPath()))
+	cause = cmp.Or(refusalInHTTP2(r), pathRefusal(r))
 	if cause != "" {
 		return nil, cause
 	}
@@ -316,6 +342,12 @@ func (p *Proxy) describe(r *http.Request, parsed httpsource.Parsed) (attributes 
 		attributes = append(attributes, client.Attr(name, value))
 	})
 	return attributes, cause
+}
+
+// pathRefusal returns why the path that the service gets is ambiguous. That is the request's own path, also if a header
+// replaces the attribute or a handler before the proxy has changed it.
+func pathRefusal(r *http.Request) urlpath.Cause {
+	return cmp.Or(urlpath.Refusal(targetOf(r)), urlpath.SegmentRefusal("/"+r.URL.EscapedPath()))
 }
 
 // targetOf returns the target of a request as its client sent it.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -109,7 +110,8 @@ func start(t *testing.T, nodes int, service http.HandlerFunc, change func(*proxy
 	s.proxy, s.addr = p, l.Addr().String()
 	ctx, cancel := context.WithCancel(context.Background())
 	served := make(chan error, 1)
-	go func() { served <- p.Serve(ctx, l, 2*time.Second) }()
+	plain := netstack.Layered{Listener: l, Secure: func(l net.Listener) net.Listener { return l }}
+	go func() { served <- p.Serve(ctx, plain, 2*time.Second) }()
 	s.stop = sync.OnceValue(func() error {
 		defer p.Close()
 		cancel()

@@ -29,11 +29,12 @@ const handoverTime = time.Second
 
 // Serve answers the requests that arrive at l until ctx ends. Then it accepts no more, gives
 // those in flight the time grace, ends what is left, upgraded connections too, and returns.
-// It speaks HTTP/2 on each connection of type *tls.Conn that has agreed on it.
+// It speaks HTTP/2 on each connection of type *tls.Conn that has agreed on it. The PROXY protocol lies below TLS,
+// so it needs a [netstack.Layered].
 func (p *Proxy) Serve(ctx context.Context, l net.Listener, grace time.Duration) error {
 	layered, ok := l.(netstack.Layered)
 	if ok {
-		l = layered.Secure(p.pace(layered.Listener))
+		l = layered.Secure(p.pace(peerListener{layered.Listener, p}))
 	}
 	requests, end := context.WithCancel(context.Background())
 	defer end()

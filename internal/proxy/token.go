@@ -21,6 +21,7 @@ type tokens struct {
 	verifier *usertoken.Verifier
 	required routes
 	hasClaim bool // some attribute comes from a claim
+	dryRun   bool
 	// header is Config.TokenHeader.
 	header  string
 	stop    context.CancelFunc
@@ -33,7 +34,7 @@ type tokens struct {
 func (p *Proxy) openTokens() (err error) {
 	cfg := usertoken.Config(p.cfg.JWT)
 	cfg.Logger = cmp.Or(cfg.Logger, p.log)
-	t := &tokens{log: p.log, header: p.cfg.TokenHeader, hasClaim: slices.ContainsFunc(p.proxied, httpsource.Source.InToken)}
+	t := &tokens{log: p.log, dryRun: p.cfg.DryRun, header: p.cfg.TokenHeader, hasClaim: slices.ContainsFunc(p.proxied, httpsource.Source.InToken)}
 	switch used := t.hasClaim || len(p.cfg.RequireToken) > 0; {
 	case !used && !cfg.Enabled() && t.header == "":
 		return nil
@@ -97,12 +98,21 @@ func (t *tokens) withBearer(r *http.Request) *http.Request {
 	return r
 }
 
+// requires reports whether a request needs a valid token. A dry run forwards ambiguous paths, which the service may read as
+// any route.
+func (t *tokens) requires(r *http.Request) bool {
+	if t.dryRun && len(t.required) > 0 && hasAmbiguousPath(r) {
+		return true
+	}
+	return t.required.match(r) && !usertoken.IsPreflight(r.Method, r.Header, r.ContentLength != 0)
+}
+
 // claims returns the claims of a request's token, which are nil unless it is valid. t may be nil.
 func (t *tokens) claims(r *http.Request) (httpsource.Claims, *refusal) {
 	if t == nil {
 		return nil, nil
 	}
-	required := t.required.match(r) && !usertoken.IsPreflight(r.Method, r.Header, r.ContentLength != 0)
+	required := t.requires(r)
 	if !required && !t.hasClaim {
 		return nil, nil
 	}
@@ -115,7 +125,6 @@ func (t *tokens) claims(r *http.Request) (httpsource.Claims, *refusal) {
 	case fault == usertoken.Valid:
 		return claims, nil
 	case fault == usertoken.Repeated:
-		t.log.Warn("a request was refused", "cause", string(httpsource.RepeatedToken))
 		return nil, &refusal{malformed, func(w http.ResponseWriter) { writeMalformed(w, httpsource.RepeatedToken) }}
 	case required:
 		return nil, &refusal{denied, func(w http.ResponseWriter) { usertoken.Refuse(w, fault, 0) }}

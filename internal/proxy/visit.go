@@ -38,6 +38,7 @@ type visit struct {
 	waited  time.Duration // for its verdict
 	verdict client.Verdict
 	outcome outcome
+	excused *excuse
 
 	status   int   // of the final answer; 0 until its head is written
 	bytes    int64 // of its body
@@ -66,6 +67,9 @@ func (p *Proxy) end(v *visit) {
 	took := time.Since(v.began)
 	if v.status == 0 && v.complete {
 		v.status = http.StatusOK // the server sends that for a handler that wrote nothing
+	}
+	if v.excused.cause != "" {
+		v.outcome = v.excused.outcome
 	}
 	p.metrics.inFlight.Dec()
 	p.metrics.add(v, took)

@@ -42,7 +42,8 @@ spec:
             - --addr=weir.weir.svc:7070
             - --tls-ca=/etc/weir/ca.crt
             - --key-file=/etc/weir/key
-            # Behind an ingress, add --trusted-proxies with the network of its pods.
+            # This trusts nobody, which is right if clients connect directly. Behind an ingress, give the network of its pods.
+            - --trusted-proxies=
           ports:
             - {name: http, containerPort: 8000}
             - {name: status, containerPort: 8001}

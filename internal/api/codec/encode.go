@@ -222,7 +222,7 @@ func appendLimitStatus(b []byte, s *limiter.LimitStatus, fields *limitField, at 
 	if s.HasPermit() {
 		b = appendPermit(b, s)
 	}
-	b = append(b, tagMode, tag16, byte(s.Policy.Mode))
+	b = append(b, tagMode, tag16, byte(s.Mode()))
 	return appendWindow(b, tagLimitWindow, s, fields, at)
 }
 

@@ -81,7 +81,7 @@ func (f *Frame) CopyVerdict(out *weirv1.CheckResponse, i int) {
 func statusMessage(s *limiter.LimitStatus, at int64) *weirv1.LimitStatus {
 	return &weirv1.LimitStatus{
 		Allowed: s.Allowed, Policy: s.Policy.Name, LimitName: s.Limit.Name, Algorithm: weirv1.Algorithm(s.Limit.Rule.Limit.Algorithm),
-		Limit: uint64(s.Status.Limit), Remaining: uint64(s.Remaining), Permit: permitOf(s), Mode: weirv1.Mode(s.Policy.Mode),
+		Limit: uint64(s.Status.Limit), Remaining: uint64(s.Remaining), Permit: permitOf(s), Mode: weirv1.Mode(s.Mode()),
 		Reset_: seconds(s.Reset), RetryAfter: seconds(s.RetryAfter), Wait: seconds(s.Wait), Window: s.Window(at).Seconds(),
 		Degraded: s.Degraded != 0, DegradedReason: weirv1.DegradedReason(s.Degraded),
 	}

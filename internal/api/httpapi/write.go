@@ -119,7 +119,7 @@ func appendOther(b []byte, s *limiter.LimitStatus, at int64) []byte {
 	if s.HasPermit() {
 		b = appendPermit(b, s)
 	}
-	return append(append(append(b, `,"mode":"`...), modeName(s.Policy.Mode)...), `"}`...)
+	return append(append(append(b, `,"mode":"`...), modeName(s.Mode())...), `"}`...)
 }
 
 func modeName(m document.Mode) string {

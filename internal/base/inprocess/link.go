@@ -40,6 +40,8 @@ type Options struct {
 	Attributes []string
 	// BodyAttributes are those of Attributes that only checks of BodyRoutes have. The node warns of policies that need them elsewhere.
 	BodyAttributes, BodyRoutes []string
+	// NoAddress, unless it is empty, says why the program does not know the addresses of its clients. Files that use them are invalid.
+	NoAddress string
 	// Notes, unless it is nil, returns what the doctor says of the program. Any goroutine may call it.
 	Notes func() []Note
 	// GossipKey replaces the file of gossip keys, unless it is nil.

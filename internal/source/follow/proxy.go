@@ -24,6 +24,8 @@ type Proxy struct {
 	Attributes []string
 	// BodyAttributes are those of Attributes that only checks of BodyRoutes have. The routes are written as for --read-body.
 	BodyAttributes, BodyRoutes []string
+	// NoAddress, unless it is empty, says why the proxy does not know the addresses of its clients, and what to do.
+	NoAddress string
 }
 
 // checkDomain returns an error if the documents of a path lack the proxy's domain.
@@ -39,6 +41,25 @@ func (p Proxy) checkValues(docs []*document.Document) error {
 	for _, d := range docs {
 		if p.exists() && d.Domain == p.Domain {
 			return d.NotOfHTTP.Err()
+		}
+	}
+	return nil
+}
+
+// checkAddress returns an error if a document depends on the client's address, and the proxy does not know that.
+func (p Proxy) checkAddress(docs []*document.Document) error {
+	for _, d := range docs {
+		if p.NoAddress == "" || !p.uses(d) {
+			continue
+		}
+		if reserved.ByAddress(d.ClientAttribute) {
+			return fmt.Errorf("%s names its clients by %s, but %s", d.File, d.ClientAttribute, p.NoAddress)
+		}
+		for i := range d.Policies {
+			names := attributesOf(&d.Policies[i])
+			if at := slices.IndexFunc(names, reserved.ByAddress); at >= 0 && d.Policies[i].Mode != document.Off {
+				return fmt.Errorf("%s: policy %s uses %s, but %s", d.File, d.Policies[i].Name, names[at], p.NoAddress)
+			}
 		}
 	}
 	return nil

@@ -85,6 +85,9 @@ func (r *reader) load() (*set, error) {
 	if err := r.proxy.checkValues(parsed); err != nil {
 		return nil, err
 	}
+	if err := r.proxy.checkAddress(parsed); err != nil {
+		return nil, err
+	}
 	if s.unsent, err = r.proxy.unsent(parsed); err != nil {
 		return nil, err
 	}
