@@ -88,7 +88,8 @@ func testProxyFlags(t *testing.T) {
 	service := bubble.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer service.Close()
 	for flags, want := range map[string]int{
-		"--addr " + node.addr:                            429,
+		"--addr " + node.addr:                            200,
+		"--trusted-proxies= --addr " + node.addr:         429,
 		"--trusted-proxies loopback --addr " + node.addr: 200,
 		"--async --addr " + node.addr:                    200,
 		"--addr 127.0.0.1:1":                             200,

@@ -82,10 +82,11 @@ func (p *Proxy) noticeProxies(r *http.Request, peer netip.Addr, field string, tr
 		}
 		return
 	}
-	if isProbe(r) || httpattr.NamesClient(field, r.Header.Values(field)) {
+	other := firstField(r, clientFields)
+	if (other == "" && isProbe(r)) || httpattr.NamesClient(field, r.Header.Values(field)) {
 		return
 	}
-	switch other := firstField(r, clientFields); {
+	switch {
 	case !strings.EqualFold(field, httpsource.ForwardedFor):
 		p.notify(peer, field, "a trusted proxy names no client in the field, so its clients count as one address: "+
 			"make it set that field, or correct --attribute client_ip")
