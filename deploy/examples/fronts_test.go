@@ -46,7 +46,7 @@ func weirProxyWith(t testing.TB, s *site, flags ...string) string {
 func startWeirProxy(t testing.TB, binary, node, upstream string, flags ...string) string {
 	addr := process.Addr(t)
 	cmd := exec.Command(binary, append([]string{
-		"proxy", "--listen", addr, "--upstream", upstream, "--addr", node, "--domain", "site", "--timeout", "1m",
+		"proxy", "--listen", addr, "--upstream", upstream, "--addr", node, "--domain", "site", "--timeout", "1m", "--trusted-proxies=",
 	}, flags...)...)
 	process.Launch(t, cmd).AwaitListener(t, addr)
 	return addr
