@@ -108,6 +108,9 @@ func (a *Admin) balanceOf(ctx context.Context, domain, id, limit string) (left, 
 func ignoredSignUps(before, after *records.Table, changes []*weirv1.RecordChange, now time.Time) (warnings []string) {
 	ignored, fields := 0, map[string]bool{}
 	for _, change := range changes {
+		if change.GetClientFields() == nil {
+			continue
+		}
 		p, at, err := patch.Parse(change.GetClientFields())
 		was, c := before.KnownClient(at.Domain, at.Name), after.KnownClient(at.Domain, at.Name)
 		if err != nil || was == nil || was.Start == nil || c == nil || c.Start == nil {

@@ -85,7 +85,7 @@ func (a *Admin) keepsEntries(list []byte) error {
 		Domain, Name string
 		Entries      json.RawMessage
 	}
-	if json.Unmarshal(filetext.Decode(list), &in) == nil && (in.Entries == nil || string(in.Entries) == "null") {
+	if list != nil && json.Unmarshal(filetext.Decode(list), &in) == nil && (in.Entries == nil || string(in.Entries) == "null") {
 		if old := a.cfg.Policies.Records().GetList(in.Domain, in.Name); old != nil {
 			if n := len(old.At(a.cfg.Clock.Now()).Entries); n > 0 {
 				return fmt.Errorf(`entries: missing, and list %s has %d now: send the whole list, or "entries": [] to empty it`, in.Name, n)

@@ -25,23 +25,25 @@ func (c *Client) Aliases() policy.Aliases {
 	if c == nil {
 		return ""
 	}
-	return c.aliases
+	return c.get().aliases
 }
 
 // WithAliases returns a copy of the record that has other aliases.
 func (c *Client) WithAliases(aliases policy.Aliases) *Client {
 	next := *c
-	next.aliases = aliases
+	next.set().aliases = aliases
 	return &next
 }
 
 // Unlabelled reports whether the cluster has only the digest of a client's id, so that it does not know the hash by which
 // statistics and bills show that id. c may be nil.
-func (c *Client) Unlabelled() bool { return c != nil && c.aliases == "" && credential.IsDigest(c.ID) }
+func (c *Client) Unlabelled() bool {
+	return c != nil && c.get().aliases == "" && credential.IsDigest(c.ID)
+}
 
 // Link returns the hash by which the ledger finds the record of a row without the client's label. It never changes.
 func (c *Client) Link(s *policy.Snapshot) string {
-	if link := c.aliases.Link(); link != "" {
+	if link := c.get().aliases.Link(); link != "" {
 		return link
 	}
 	return s.Link(c.ID)

@@ -47,7 +47,7 @@ func (t *Table) Edit() *Edit {
 // PutClient adds a client's record, or replaces the one that it has.
 func (e *Edit) PutClient(c *Client) {
 	e.removeFormer(c.name())
-	e.hasHistory = e.hasHistory || len(c.past) > 0
+	e.hasHistory = e.hasHistory || len(c.get().past) > 0
 	e.hasDigests = e.hasDigests || credential.IsDigest(c.ID)
 	if e.clients.get(c.name()) == nil {
 		e.count(c.name(), 1)

@@ -7,10 +7,10 @@ func (t *Table) ClientEnd(domain, id string, now int64) int64 {
 	if c == nil {
 		return 0
 	}
-	if c.tierEnds > now && !c.Expired(c.tierEnds) {
-		return c.tierEnds
+	if c.get().tierEnds > now && !c.Expired(c.get().tierEnds) {
+		return c.get().tierEnds
 	}
-	return c.expires
+	return c.get().expires
 }
 
 // EntryEnd returns when the entry ends that decides at now whether a value is in a list, or 0 for never.

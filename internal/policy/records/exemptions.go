@@ -8,12 +8,15 @@ import (
 )
 
 // Exemptions returns when the client's earlier records had the access allow. It is stored beside the record.
-func (c *Client) Exemptions() terms.Exemptions { return c.exemptions }
+func (c *Client) Exemptions() terms.Exemptions { return c.get().exemptions }
 
-// WithExemptions returns a copy of the record that has other exemptions.
+// WithExemptions returns the record with other exemptions. c stays as it is.
 func (c *Client) WithExemptions(past terms.Exemptions) *Client {
+	if len(past)+len(c.Exemptions()) == 0 {
+		return c
+	}
 	next := *c
-	next.exemptions = past
+	next.set().exemptions = past
 	return &next
 }
 
@@ -21,7 +24,7 @@ func (c *Client) WithExemptions(past terms.Exemptions) *Client {
 func (c *Client) ExemptionsUntil(at time.Time, next *Client) terms.Exemptions {
 	var past terms.Exemptions
 	if c != nil {
-		past = c.exemptions
+		past = c.get().exemptions
 		if c.Access == "allow" {
 			past = past.Append(c.exemptUntil(at), true)
 		}
@@ -48,7 +51,7 @@ func (t *Table) WasExempt(domain, id string, at int64) bool {
 	if c == nil {
 		return false
 	}
-	for _, e := range c.exemptions {
+	for _, e := range c.get().exemptions {
 		if e.Until.After(then) {
 			return e.Exempt
 		}

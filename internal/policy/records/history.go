@@ -23,7 +23,7 @@ func (c *Client) checkEnds() (err error) {
 	if _, err = nanoseconds("imported", c.Imported); err != nil {
 		return err
 	}
-	c.tierEnds, err = nanoseconds("tier_until", c.TierUntil)
+	_, err = nanoseconds("tier_until", c.TierUntil)
 	switch {
 	case err != nil:
 		return err
@@ -39,8 +39,15 @@ func (c *Client) checkEnds() (err error) {
 
 // compile makes the forms of a valid record that checks use.
 func (c *Client) compile() {
+	access, _ := parseAccess("", c.Access)
+	if c.share(access) {
+		return
+	}
+	d := c.set()
+	d.expires, _ = nanoseconds("", c.Expires)
+	d.tierEnds, _ = nanoseconds("", c.TierUntil)
 	var history terms.History
-	if len(c.past) > 0 || c.Expires != nil {
+	if len(d.past) > 0 || c.Expires != nil {
 		history = c.History()
 	}
 	build := func(tier string, access policy.Access, until int64) *policy.Client {
@@ -49,20 +56,19 @@ func (c *Client) compile() {
 		compiled.SetHistory(history, false)
 		return compiled
 	}
-	access, _ := parseAccess("", c.Access)
 	until, _ := nanoseconds("", c.AccessUntil)
-	c.compiled, c.afterTier, c.afterRecord = build(c.Tier, access, until), nil, nil
+	d.compiled, d.afterTier, d.afterRecord = build(c.Tier, access, until), nil, nil
 	if c.NextAccess != "" {
 		access, until = policy.Block, 0
 	}
 	if c.TierUntil != nil {
-		c.afterTier = build(c.NextTier, access, until)
-		c.afterTier.EndTier()
+		d.afterTier = build(c.NextTier, access, until)
+		d.afterTier.EndTier()
 	}
 	if c.Expires != nil && (len(c.Grants) > 0 || history.ChangesCalendar()) {
-		c.afterRecord = policy.NewClient("", nil, policy.NoAccess, 0, nil)
-		c.afterRecord.SetTerms(nil, terms.Month{}, c.Grants)
-		c.afterRecord.SetHistory(c.HistoryAt(c.expires), true)
+		d.afterRecord = policy.NewClient("", nil, policy.NoAccess, 0, nil)
+		d.afterRecord.SetTerms(nil, terms.Month{}, c.Grants)
+		d.afterRecord.SetHistory(c.HistoryAt(d.expires), true)
 	}
 }
 
@@ -71,14 +77,14 @@ func (c *Client) compile() {
 func (c *Client) Compiled(now int64) *policy.Client {
 	switch {
 	case c.Expired(now):
-		return c.afterRecord
+		return c.get().afterRecord
 	case c.tierEnded(now):
-		return c.afterTier
+		return c.get().afterTier
 	}
-	return c.compiled
+	return c.get().compiled
 }
 
-func (c *Client) tierEnded(now int64) bool { return c.tierEnds != 0 && now >= c.tierEnds }
+func (c *Client) tierEnded(now int64) bool { return c.get().tierEnds != 0 && now >= c.get().tierEnds }
 
 // InForce returns the record with the tier and the access that apply at now, in nanoseconds since the Unix epoch. The
 // result is only to be read.
@@ -101,11 +107,11 @@ func (c *Client) History() terms.History {
 		return terms.History{{Absent: true}}
 	}
 	present := terms.Entry{Tier: c.Tier, Month: c.Month, Labels: c.Labels}
-	h := c.past
+	h := c.get().past
 	if len(h) == 0 {
 		h = c.Moves.History(present)
 	}
-	if c.TierUntil != nil && !c.Expired(c.tierEnds) {
+	if c.TierUntil != nil && !c.Expired(c.get().tierEnds) {
 		ending := present
 		ending.Until, present.Tier = *c.TierUntil, c.NextTier
 		h = h.Append(ending)
@@ -118,20 +124,20 @@ func (c *Client) History() terms.History {
 }
 
 // Past returns the part of the client's history that its fields do not give. It is stored beside the record.
-func (c *Client) Past() terms.History { return c.past }
+func (c *Client) Past() terms.History { return c.get().past }
 
 // WithPast returns a copy of the record that has another past.
 func (c *Client) WithPast(past terms.History) *Client {
 	next := *c
-	next.past = past
+	next.set().past = past
 	next.compile()
 	return &next
 }
 
 // notBeforePast returns a time, or the end of the client's past if a clock has gone back. c may be nil.
 func (c *Client) notBeforePast(at time.Time) time.Time {
-	if c != nil && len(c.past) > 0 && c.past[len(c.past)-1].Until.After(at) {
-		return c.past[len(c.past)-1].Until
+	if c != nil && len(c.get().past) > 0 && c.get().past[len(c.get().past)-1].Until.After(at) {
+		return c.get().past[len(c.get().past)-1].Until
 	}
 	return at
 }
@@ -140,8 +146,8 @@ func (c *Client) notBeforePast(at time.Time) time.Time {
 // The past from before oldest is dropped.
 func (c *Client) After(was *Client, at, oldest time.Time) *Client {
 	at = was.notBeforePast(at)
-	if was != nil && was.Expired(at.UnixNano()) && c.expires == was.expires { // it stays absent
-		return c.WithPast(was.past)
+	if was != nil && was.Expired(at.UnixNano()) && c.get().expires == was.get().expires { // it stays absent
+		return c.WithPast(was.get().past)
 	}
 	newStart := c.Start != nil && (was == nil || was.Start == nil || c.Start.After(*was.Start))
 	then := terms.Move
@@ -167,20 +173,20 @@ func (c *Client) Removed(at time.Time) *Client {
 	former := Client{
 		Domain: c.Domain, ID: c.ID, Tier: c.Tier, TierUntil: c.TierUntil, NextTier: c.NextTier, Labels: c.Labels,
 		Month: c.Month, Moves: c.Moves, Start: c.Start, Grants: c.Grants, Imported: c.Imported, Expires: c.Expires,
-		tierEnds: c.tierEnds, expires: c.expires, aliases: c.aliases,
+		derived: &derived{tierEnds: c.get().tierEnds, expires: c.get().expires, aliases: c.get().aliases},
 	}
-	former.exemptions = c.ExemptionsUntil(at, &former)
+	former.derived.exemptions = c.ExemptionsUntil(at, &former)
 	if c.Expired(at.UnixNano()) {
-		return former.WithPast(c.past)
+		return former.WithPast(c.get().past)
 	}
-	former.Expires, former.expires = &at, at.UnixNano()
-	if len(c.past) == 0 { // without a past, it would count as a record that predates history
+	former.Expires, former.derived.expires = &at, at.UnixNano()
+	if len(c.get().past) == 0 { // without a past, it would count as a record that predates history
 		return former.WithPast(c.History().Before(at, terms.Move))
 	}
-	if c.past.Ends() != nil { // the removal replaces those ends
-		return former.WithPast(c.past.WithEnds([]terms.End{{}}))
+	if c.get().past.Ends() != nil { // the removal replaces those ends
+		return former.WithPast(c.get().past.WithEnds([]terms.End{{}}))
 	}
-	return former.WithPast(c.past)
+	return former.WithPast(c.get().past)
 }
 
 // KnownClient returns a client's record, or what stays of one that was removed, which has expired. It returns nil if
@@ -273,7 +279,7 @@ func (e *Edit) DropFormer(before time.Time) {
 // WithoutPastLabels returns the record without the labels of its past, and without its own if it has expired at now, in
 // nanoseconds since the Unix epoch. It returns nil if there are none.
 func (c *Client) WithoutPastLabels(now int64) *Client {
-	next, past, found := *c, slices.Clone(c.past), false
+	next, past, found := *c, slices.Clone(c.get().past), false
 	if c.Expired(now) {
 		next.Labels, found = nil, len(c.Labels) > 0
 	}

@@ -22,6 +22,7 @@ import (
 	"unique"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/attribute/jsonwalk"
 	"github.com/weir-io/weir/internal/base/bounds"
 	"github.com/weir-io/weir/internal/billing/terms"
 	"github.com/weir-io/weir/internal/policy"
@@ -69,21 +70,11 @@ type Client struct {
 	Version  bucket.PolicyVersion `json:"version,omitempty"` // policy version that made it what it is; set by the log
 	Updated  time.Time            `json:"updated,omitzero"`  // when that was; set by the log
 
-	compiled *policy.Client
-	expires  int64 // ns, 0 = never
-	tierEnds int64 // ns, 0 = never
-	// afterTier applies from tierEnds on, and afterRecord from expires on.
-	afterTier, afterRecord *policy.Client
-	// past has the terms of the client's earlier records.
-	past terms.History
-	// exemptions says when those had the access allow.
-	exemptions terms.Exemptions
-	// aliases are empty unless ID is a digest.
-	aliases policy.Aliases
+	derived *derived
 }
 
 // Expired reports whether the record counts as absent at now, in nanoseconds since the Unix epoch.
-func (c *Client) Expired(now int64) bool { return c.expires != 0 && now >= c.expires }
+func (c *Client) Expired(now int64) bool { return c.get().expires != 0 && now >= c.get().expires }
 
 func (c *Client) name() name { return name{c.Domain, c.ID} }
 
@@ -163,28 +154,20 @@ func decode(text []byte, to any) error {
 		}
 		return errors.New(strings.TrimPrefix(err.Error(), "json: "))
 	}
-	if _, err := d.Token(); !errors.Is(err, io.EOF) {
+	if len(bytes.TrimLeft(text[d.InputOffset():], " \t\r\n")) > 0 {
 		return errors.New("something follows the record: write one JSON object")
 	}
-	return noRepeats(json.NewDecoder(bytes.NewReader(text)), true)
+	return noRepeats(bytes.TrimSpace(text), true)
 }
 
-// noRepeats reads a valid JSON value and refuses an object that has a name twice: encoding/json would
-// keep the last one. It matches the names of a struct's fields without case; fields says that it does here.
-func noRepeats(d *json.Decoder, fields bool) error {
-	open, err := d.Token()
-	if _, nests := open.(json.Delim); !nests {
-		return err
-	}
+// noRepeats refuses a valid JSON value with an object that has a name twice: encoding/json would keep the last one. It matches
+// the names of a struct's fields without case; fields says that it does here.
+func noRepeats(value []byte, fields bool) error {
 	seen := map[string]bool{}
-	for d.More() {
+	for quoted, part := range jsonwalk.Parts(value) {
 		name := ""
-		if open == json.Delim('{') {
-			token, err := d.Token()
-			if err != nil {
-				return err
-			}
-			if name, _ = token.(string); fields {
+		if quoted != nil {
+			if name = jsonwalk.Unquote(quoted); fields {
 				name = strings.ToLower(name)
 			}
 			if seen[name] {
@@ -192,12 +175,14 @@ func noRepeats(d *json.Decoder, fields bool) error {
 			}
 			seen[name] = true
 		}
-		if err := noRepeats(d, fields && !slices.Contains([]string{"labels", "limits", "overrides", "grants"}, name)); err != nil {
+		if part[0] != '{' && part[0] != '[' {
+			continue
+		}
+		if err := noRepeats(part, fields && !slices.Contains([]string{"labels", "limits", "overrides", "grants"}, name)); err != nil {
 			return err
 		}
 	}
-	_, err = d.Token()
-	return err
+	return nil
 }
 
 // CheckID returns an error if a client cannot have an id.
@@ -239,7 +224,7 @@ func (c *Client) check() error {
 	if _, err = nanoseconds("access_until", c.AccessUntil); err != nil {
 		return err
 	}
-	if c.expires, err = nanoseconds("expires", c.Expires); err != nil {
+	if _, err = nanoseconds("expires", c.Expires); err != nil {
 		return err
 	}
 	// Many records name the same few domains and tiers: they share the memory of these.

@@ -9,7 +9,7 @@ import (
 // PredatesHistory reports whether a record has a month and a time of expiry, and was written before clients had
 // histories, as by release v0.5.0. c may be nil.
 func (c *Client) PredatesHistory() bool {
-	return c != nil && c.Expires != nil && len(c.past) == 0 && (c.Month != terms.Month{} || len(c.Moves) > 0)
+	return c != nil && c.Expires != nil && len(c.get().past) == 0 && (c.Month != terms.Month{} || len(c.Moves) > 0)
 }
 
 // HistoryAt returns the history by which a client is limited and billed at now, in nanoseconds since the Unix epoch. c may
