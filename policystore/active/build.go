@@ -19,6 +19,7 @@ import (
 type builder struct {
 	compiler *Compiler
 	budgets  map[bucket.PolicyVersion]budget // by change
+	ahead    map[*state.Version]*parseResult // see parseAhead
 	was      *Set
 	to       *state.State
 	now      *Set
@@ -53,7 +54,7 @@ func (cp *Compiler) Build(was *Set, st *state.State, now int64) *Set {
 	}
 	condition.End(cp.cfg.Log, cp) // what still fails is logged again
 	var changed []*attempt
-	for _, d := range st.Domains {
+	for i, d := range st.Domains {
 		newest, old := d.Newest(), documentIn(was.Docs, d.Name)
 		if q, held := was.quarantine(d.Name, newest.Version); held {
 			b.now.Quarantined = append(b.now.Quarantined, q)
@@ -67,6 +68,7 @@ func (cp *Compiler) Build(was *Set, st *state.State, now int64) *Set {
 		case old != nil && old.Version == newest.Version:
 			b.now.Docs = append(b.now.Docs, old)
 		default:
+			b.parseAhead(st.Domains[i:])
 			if c := b.next(&attempt{domain: d, earlier: d.Texts}); c != nil {
 				changed = append(changed, c)
 			}
@@ -133,7 +135,12 @@ func (b *builder) parsed(domain string, v *state.Version) (*document.Document, e
 			return nil, fmt.Errorf("%w: %w", errNotAdmitted, err)
 		}
 	}
-	doc, err := b.compiler.parsed(domain, v)
+	r := b.ahead[v]
+	if r == nil {
+		r = new(parseResult)
+		r.doc, r.err = b.compiler.parsed(domain, v)
+	}
+	doc, err := r.doc, r.err
 	if err != nil {
 		return nil, err
 	}
