@@ -1,5 +1,5 @@
-// Command site is the HTTP service of the README. Its instances share the limits of the file limits.yaml, which the
-// README has too.
+// Command site is an HTTP service with an embedded node. Its instances share the limits of the file limits.yaml, which the
+// README has.
 package main
 
 import (

@@ -127,7 +127,7 @@ func exampleBodies(t *testing.T, file string) map[string]string {
 }
 
 // Every block of Go is the body of an example of package client or embedded, a program under examples, or a test in virtual
-// time. docs/go.md has a program, which can be pasted. The README has the function main of a program.
+// time. docs/go.md has a program, which can be pasted.
 func TestQuotedGoIsTheExamples(t *testing.T) {
 	t.Parallel()
 	const file = "client/example_test.go"
@@ -139,9 +139,6 @@ func TestQuotedGoIsTheExamples(t *testing.T) {
 	for _, b := range blocks(t, "go") {
 		if whole[b.text] != "" {
 			pasted = pasted || b.page == "docs/go.md"
-			continue
-		}
-		if b.page == "README.md" && b.text == readmeMain(t) {
 			continue
 		}
 		isTest := strings.HasPrefix(b.text, "func Test") && strings.Contains(tests, b.text)

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestArchitectureListsTheFoldersOfInternal(t *testing.T) {
+func TestCodeMapListsTheFoldersOfInternal(t *testing.T) {
 	t.Parallel()
 	var found []string
 	for _, p := range packages(t) {
@@ -15,6 +15,6 @@ func TestArchitectureListsTheFoldersOfInternal(t *testing.T) {
 			found = append(found, folder)
 		}
 	}
-	listed := quoted(section(t, "ARCHITECTURE.md", "The folders of internal"), 0)
-	compare(t, "the folders of internal in ARCHITECTURE.md", listed, slices.Compact(found))
+	listed := quoted(section(t, "docs/internals/code-map.md", "The folders of internal"), 0)
+	compare(t, "the folders of internal in the code map", listed, slices.Compact(found))
 }

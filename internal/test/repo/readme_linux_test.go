@@ -11,7 +11,7 @@ import (
 	"github.com/weir-io/weir/internal/test/process"
 )
 
-// The README's program enforces the README's policy, and hands its counts over on SIGTERM. One of two instances is no
+// The embedded example enforces the README's policy, and hands its counts over on SIGTERM. One of two instances is no
 // quorum, so the second instance would lose the counts without that handover.
 func TestReadmeProgramKeepsItsCountsAfterSIGTERM(t *testing.T) {
 	t.Parallel()

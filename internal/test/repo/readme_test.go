@@ -2,19 +2,12 @@ package repo
 
 import (
 	"maps"
-	"regexp"
 	"strings"
 	"testing"
 )
 
-// readmeProgram is the folder of the program that the README quotes.
+// readmeProgram is the folder of the program that enforces the README's policy in an embedded node.
 const readmeProgram = "examples/site"
-
-// readmeMain returns the function main of readmeProgram.
-func readmeMain(t *testing.T) string {
-	t.Helper()
-	return regexp.MustCompile(`(?ms)^func main\(\) \{$.*?^\}\n`).FindString(read(t, readmeProgram+"/main.go"))
-}
 
 // readmeBlock returns the README's first block of some kind.
 func readmeBlock(t *testing.T, kind string) string {
@@ -28,12 +21,9 @@ func readmeBlock(t *testing.T, kind string) string {
 	return ""
 }
 
-func TestReadmeQuotesItsProgram(t *testing.T) {
+func TestEmbeddedExampleChecksTheDomainOfTheReadme(t *testing.T) {
 	t.Parallel()
-	program := readmeMain(t)
-	if got := readmeBlock(t, "go"); got != program {
-		t.Errorf("the README has\n%s\nbut %s has\n%s", got, readmeProgram, program)
-	}
+	program := read(t, readmeProgram+"/main.go")
 	domain, _, _ := strings.Cut(strings.TrimPrefix(readmeBlock(t, "yaml"), "domain: "), "\n")
 	if !strings.Contains(program, `client.HTTPRequest("`+domain+`"`) {
 		t.Errorf("%s does not check the domain %q of the README's policy", readmeProgram, domain)
