@@ -47,6 +47,7 @@ const (
 	costOnShare              // the hits were taken on rights, and not by the owner
 	costDeferred             // the owner learns of the reservation later, from the node that has decided
 	costTurn                 // the reservation is a turn, which can only be given back
+	costUnpriced             // the limit bills by a cost that the request lacked
 )
 
 // settles reports whether a settlement can change what a request costs a limit.
@@ -202,6 +203,8 @@ func (s *LimitStatus) appendCost(b []byte, r *Request, deferrable, turn bool) []
 	}
 	if turn {
 		flags |= costTurn
+	} else if !r.hasOwnHits() && s.Limit.Unpriced(r.Attributes) {
+		flags |= costUnpriced
 	}
 	if s.Tracked {
 		flags |= costTracked

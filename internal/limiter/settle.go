@@ -79,6 +79,7 @@ func (l *Limiter) SettleBill(ctx context.Context, reservation []byte, bill Bill)
 	if err != nil {
 		return nil, unreached("settle", err)
 	}
+	l.markUnpricedBill(ctx, charges, &bill)
 	return left, nil
 }
 

@@ -69,3 +69,46 @@ func TestARequestWithoutItsCost(t *testing.T) {
 		}
 	})
 }
+
+// A reservation may lack its cost. Its row is marked if the settlement lacks it too.
+func TestASettlementWithoutItsCost(t *testing.T) {
+	const one, weights = "{attribute: in}", "{weights: {in: 2, out: 10}, unit: cents}"
+	bubble.Run(t, func(t *testing.T) {
+		c := nodetest.Start(t, 2)
+		limiter, watch := weirv1.NewLimiterClient(c.Nodes[0].Conn), weirv1.NewWatchClient(c.Nodes[1].Conn)
+		for i, row := range []struct {
+			cost, reserved, settled string
+			amount                  uint32
+			want                    string
+		}{
+			{one, "typo", "=", 0, "1 degraded"},
+			{one, "typo", "typo", 5, "1 degraded"},
+			{weights, "typo", "=", 0, "1 degraded"},
+			{one, "typo", "in", 5, "5"},
+			{one, "typo", "", 5, "5"},
+			{weights, "typo", "out", 5, "50"},
+			{one, "in", "=", 0, "7"},
+			{"{attribute: in, required: false}", "typo", "=", 0, "1"},
+		} {
+			domain := fmt.Sprint("d", i)
+			c.Apply(c.Nodes[0], fmt.Sprintf(pricedPolicy, domain, "meter: true", row.cost))
+			attributes := []*weirv1.Attribute{{Key: "client", Value: "acme"}, {Key: row.reserved, Value: "7"}}
+			verdict, err := limiter.Check(t.Context(), &weirv1.CheckRequest{Domain: domain, Attributes: attributes, Reserve: true})
+			if err == nil {
+				costs := &weirv1.SettleCosts{Reservation: verdict.GetReservation(), Hits: map[string]uint32{row.settled: row.amount}}
+				_, err = limiter.Settle(t.Context(), &weirv1.SettleRequest{Costs: costs})
+			}
+			if err != nil {
+				t.Fatalf("%+v: %v", row, err)
+			}
+			ledger, err := watch.GetLedger(t.Context(), &weirv1.GetLedgerRequest{Domain: domain})
+			got := ""
+			for _, r := range ledger.GetRows() {
+				got += strings.TrimSpace(fmt.Sprint(r.GetUsed(), " ", r.GetMark()))
+			}
+			if err != nil || got != row.want {
+				t.Errorf("%+v: the ledger has %q, %v", row, got, err)
+			}
+		}
+	})
+}
