@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/hashicorp/raft"
@@ -174,14 +175,22 @@ func (s Snapshots) rewrite(id string) error {
 	return CheckSnapshot(s, meta)
 }
 
-// KeepNewest removes all snapshots of a directory but the newest, and returns the index of that one.
+// KeepNewest removes all snapshots of a directory but the newest, and returns the index of that one. It also removes the
+// earlier ones that raft does not list, because a process was killed while it wrote or removed them.
 func KeepNewest(store raft.SnapshotStore, dir *datadir.Dir) (index uint64, err error) {
 	all, err := store.List()
 	if err != nil || len(all) == 0 {
 		return 0, cmp.Or(err, errors.New("there is no snapshot"))
 	}
-	for _, old := range all[1:] {
-		err = errors.Join(err, os.RemoveAll(filepath.Join(dir.RaftFolder(), "snapshots", old.ID)))
+	folder := Snapshots{Dir: dir}.folder()
+	entries, err := os.ReadDir(folder)
+	for _, e := range entries {
+		var term, at uint64
+		_, unknown := fmt.Sscanf(e.Name(), "%d-%d-", &term, &at)
+		isListed := slices.ContainsFunc(all[1:], func(old *raft.SnapshotMeta) bool { return old.ID == e.Name() })
+		if isListed || (unknown == nil && at < all[0].Index) { // raft may be writing a later one
+			err = errors.Join(err, os.RemoveAll(filepath.Join(folder, e.Name())))
+		}
 	}
 	return all[0].Index, err
 }
