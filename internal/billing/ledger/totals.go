@@ -207,7 +207,7 @@ func (q *query) totalRows(entries []bucket.LedgerEntry, losses []bucket.Loss) (r
 				mark(row, Overlap)
 			}
 			if q.billed {
-				q.bill(row, t, history, record != nil && n.link == "")
+				q.bill(row, t, history, record != nil && len(n.key) > 0)
 				row.Billed.Forgotten = q.forgotten(&n, row)
 			}
 		})
