@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/weir-io/weir/internal/attribute/credential"
 	"github.com/weir-io/weir/internal/attribute/httpattr"
 	"github.com/weir-io/weir/internal/base/bounds"
 	"github.com/weir-io/weir/internal/base/fanout"
@@ -45,6 +46,9 @@ func (s *Service) Forget(ctx context.Context, in *weirv1.ForgetRequest) (out *we
 	if err := validNames(in.GetDomain(), ""); err != nil {
 		return nil, err
 	}
+	if in, err = s.withoutDigest(domains, in); err != nil {
+		return nil, err
+	}
 	record := chain.Record{Action: "keys.forget", Object: cmp.Or(strings.Join(domains, ","), "*") + "/" + in.GetAttribute()}
 	err = s.cfg.Recorder.Do(ctx, record, func() error {
 		bills, unread := s.billsOf(ctx, domains, in.GetAttribute()+"="+in.GetValue())
@@ -62,6 +66,19 @@ func (s *Service) Forget(ctx context.Context, in *weirv1.ForgetRequest) (out *we
 		return nil, &limiter.Error{Code: limiter.Shed, Message: err.Error()}
 	}
 	return out, err
+}
+
+// withoutDigest returns a request that has the label of a client in place of the digest of its id, which no statistics have.
+func (s *Service) withoutDigest(domains []string, in *weirv1.ForgetRequest) (*weirv1.ForgetRequest, error) {
+	if !credential.IsDigest(in.GetValue()) {
+		return in, nil
+	}
+	for _, c := range s.cfg.Ledger.Named(domains, in.GetAttribute(), in.GetValue()) {
+		if label := c.Aliases().Label(); label != "" {
+			return &weirv1.ForgetRequest{Domain: in.GetDomain(), Attribute: in.GetAttribute(), Value: label}, nil
+		}
+	}
+	return nil, watch.Invalid("value", "is a digest, and no client's record was written with its secret: give the secret itself")
 }
 
 // billsTimeout bounds the reading of a key's bills, so that it cannot prevent the erasure.
