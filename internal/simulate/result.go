@@ -3,6 +3,7 @@ package simulate
 import (
 	"strings"
 
+	"github.com/weir-io/weir/internal/attribute/credential"
 	"github.com/weir-io/weir/internal/policy"
 	"github.com/weir-io/weir/internal/policy/document"
 )
@@ -93,7 +94,10 @@ func (s *Simulation) Result(top int) Result {
 // maxKeyName bounds the bytes of a key as it is shown.
 const maxKeyName = 128
 
-// keyName shows a request's key under a policy, as "client=acme method=GET".
+// shownDigest is the number of bytes of a credential's digest that are shown.
+const shownDigest = len("#sha256:0123456789ab")
+
+// keyName shows a request's key under a policy, as "client=acme method=GET". Of a credential it shows a part of the digest.
 func keyName(p *document.Policy, domain string, attributes []policy.Attribute) string {
 	if len(p.Key) == 0 {
 		return "(all)"
@@ -104,7 +108,11 @@ func keyName(p *document.Policy, domain string, attributes []policy.Attribute) s
 			b.WriteByte(' ')
 		}
 		k := &p.Key[i]
-		b.WriteString(k.Attribute + "=" + k.SpellSource(valueOf(k.Source(), domain, attributes)))
+		value := k.SpellSource(valueOf(k.Source(), domain, attributes))
+		if value != "" && credential.KnownByName(k.Attribute) {
+			value = credential.Digest(value)[:shownDigest]
+		}
+		b.WriteString(k.Attribute + "=" + value)
 	}
 	if b.Len() <= maxKeyName {
 		return b.String()
