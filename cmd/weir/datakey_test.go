@@ -89,4 +89,7 @@ func testDataKey(t *testing.T) {
 
 func TestMisplacedURLIsQuotedWithoutItsPassword(t *testing.T) {
 	weir(t, "snapshot", "list", "redis://u:secret@a").want(t, exitUsage, "unexpected argument redis://…@a")
+	for _, command := range [][]string{{"check", "shop"}, {"bench"}, {"clients", "list"}} {
+		weir(t, append(command, "--addr", "https://u:secret@127.0.0.1:1")...).want(t, exitUsage, `--addr: "https://…@127.0.0.1:1" has a user`)
+	}
 }

@@ -28,6 +28,7 @@ import (
 	"github.com/weir-io/weir/cmd/weir/internal/settings"
 	"github.com/weir-io/weir/cmd/weir/internal/snapshotcmd"
 	"github.com/weir-io/weir/cmd/weir/internal/watchcmd"
+	"github.com/weir-io/weir/internal/base/printable"
 )
 
 // cli is the command line.
@@ -150,7 +151,26 @@ func runLine(ctx context.Context, s *console.Streams, args []string) (err error)
 	if err := checkRepeatedFlags(s, parsed); err != nil {
 		return err
 	}
+	if err := checkAddrs(parsed); err != nil {
+		return err
+	}
 	return file.Locate(runParsed(ctx, s, parsed))
+}
+
+// checkAddrs refuses an --addr with a password, which the error of each call would quote.
+func checkAddrs(parsed *kong.Context) error {
+	for _, flag := range parsed.Flags() {
+		if flag.Name != "addr" {
+			continue
+		}
+		addrs, _ := flag.Target.Interface().([]string)
+		for _, addr := range addrs {
+			if strings.Contains(addr, "@") && !strings.HasPrefix(addr, "unix") {
+				return console.Usage("--addr: %q has a user or a password: give HOST:PORT, and a key in WEIR_KEY", printable.URL(addr))
+			}
+		}
+	}
+	return nil
 }
 
 // An environment is what was found in it that no command reads. Serve logs it, others have
