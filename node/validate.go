@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/cluster/gossip"
+	"github.com/weir-io/weir/internal/attribute/credential"
 	"github.com/weir-io/weir/internal/base/bounds"
 	"github.com/weir-io/weir/internal/base/listen"
 	"github.com/weir-io/weir/internal/base/loopback"
@@ -231,20 +232,20 @@ func (c *Config) validateWatch(bad func(flag, format string, args ...any)) {
 	if c.WatchMemory != 0 && c.WatchMemory < minWatchMemory {
 		bad("watch-memory", "%d bytes are too few: give at least 4MiB, or --watch=false", c.WatchMemory)
 	}
-	names := func(flag string, all []string, most int) {
+	names := func(flag string, all []string, most int, prefix string) {
 		if len(all) > most {
 			bad(flag, "%d names are too many: give at most %d", len(all), most)
 		}
 		for i, name := range all {
-			if !bounds.IsName(name) {
+			if !bounds.IsName(strings.TrimPrefix(name, prefix)) {
 				bad(flag, "%.80q is not a name: use %s", name, bounds.NameRule)
 			} else if slices.Contains(all[:i], name) {
 				bad(flag, "%q appears twice: give it once", name)
 			}
 		}
 	}
-	names("watch-attributes", c.WatchAttributes, maxWatchAttributes)
-	names("watch-secrets", c.WatchSecrets, maxWatchSecrets)
+	names("watch-attributes", c.WatchAttributes, maxWatchAttributes, "")
+	names("watch-secrets", c.WatchSecrets, maxWatchSecrets, credential.Whole)
 	if path := filepath.Clean(c.DecisionLog); c.DecisionLog != "" && !audit.IsStream(path) {
 		if chain, access := c.auditFiles(); path == filepath.Clean(chain) || path == access {
 			bad("decision-log", "%s is the audit log or the access log: give another file, like decisions.jsonl", path)

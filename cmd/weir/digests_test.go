@@ -2,8 +2,11 @@ package main
 
 import (
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -32,7 +35,7 @@ func TestExportsOfSecretIDsWorkInEveryCluster(t *testing.T) {
 		s, here := startPaid(t, t.TempDir(), paidPlans)
 		other, there := startPaid(t, t.TempDir(), paidPlans)
 		s.run("clients", "set", "paid", "sk-1", "--access", "block")
-		s.run("clients", "set", "paid", "sk-2", "--label", "name=Acme", "--month-day", "17")
+		s.run("clients", "set", "paid", "sk-2", "--label", "name=Acme", "--month-day", "17", "--tier", "pro")
 		s.run("lists", "put", "paid", "banned", "sk-4", "sk-5", "--of", "api_key", "--action", "block")
 		listing := here("clients", "list", "paid", "-o", "json")
 		listing.want(t, exitOK, digestOf("sk-1"), digestOf("sk-2"))
@@ -60,10 +63,13 @@ func TestExportsOfSecretIDsWorkInEveryCluster(t *testing.T) {
 			run("check", "paid", "api_key=sk-5").want(t, exitOK)
 			run("check", "paid", "api_key=sk-2").want(t, exitOK)
 			time.Sleep(time.Minute)
-			run("billing", "--domain", "paid", "--period", "current").want(t, exitOK, "-17,")
+			run("billing", "--domain", "paid", "--period", "current").want(t, exitOK, "-17,", ",pro 2")
 		}
 		there("keys", "inspect", "paid", "--customer", "Acme").want(t, exitUsage, "only the digest")
 		there("violations", "--customer", "Acme").want(t, exitUsage, "only the digest")
+		there("keys", "forget", "api_key="+digestOf("sk-2")).want(t, exitUsage, "give the secret itself")
+		here("keys", "forget", "api_key="+digestOf("sk-2")).want(t, exitOK, "not billed yet")
+		here("billing", "--domain", "paid", "--period", "current").want(t, exitOK, "\nid=", "-17,")
 		there("clients", "set", "paid", "sk-2", "--label", "name=Acme").want(t, exitOK)
 		there("keys", "inspect", "paid", "--customer", "Acme", "-o", "json").want(t, exitOK, `"remaining": 9`)
 		there("billing", "--domain", "paid", "--period", "current").want(t, exitOK, "-17,")
@@ -105,6 +111,10 @@ func TestIDsAreHashedOnceADocumentNamesThemAsCredentials(t *testing.T) {
 		s.run("clients", "set", "paid", key, "--access", "block")
 		time.Sleep(5 * time.Second)
 		here("clients", "list", "paid").want(t, exitOK, key)
+		unfinished := filepath.Join(dir, "raft", "snapshots", "1-2-3.tmp") // as a node leaves it that is killed
+		if err := errors.Join(os.Mkdir(unfinished, 0o700), os.WriteFile(filepath.Join(unfinished, "state.bin"), []byte(`"id":"`+key), 0o600)); err != nil {
+			t.Fatal(err)
+		}
 		s.run("policy", "apply", "--yes", "-f", file(t, "paid.yaml", paidPlans))
 		time.Sleep(5 * time.Second)
 		here("clients", "list", "paid").want(t, exitOK, digestOf(key))
@@ -121,4 +131,30 @@ func TestIDsAreHashedOnceADocumentNamesThemAsCredentials(t *testing.T) {
 			weir(t, "check", "paid", "api_key="+key, "--addr", again.grpc).want(t, exitDenied, "blocked")
 		}
 	})
+}
+
+func TestAProxysOwnNodeHashesTheIDsThatItTakesFromCredentials(t *testing.T) {
+	const shop = "domain: shop\npolicies: [{name: all, key: [client_ip], limits: [{rate: 5/h}]}]\n"
+	for _, c := range []struct{ name, attribute, policies, want string }{
+		{"bearer key", "client=bearer:Authorization", shop, digestOf("id-1")},
+		{"ordinary header", "client=header:X-User", shop, "id-1"},
+		{"another attribute", "login=basic:", shop, "id-1"},
+		{"another domain, whose ids may be ordinary", "client=bearer:Authorization", shop + "---\n" + paidPlans, "id-1"},
+	} {
+		bubble.Subtest(t, c.name, func(t *testing.T) {
+			get := runProxy(t, "127.0.0.1:8000", "--policies", file(t, "shop.yaml", c.policies), "--domain", "shop", "--data-dir", t.TempDir(),
+				"--attribute", c.attribute)
+			get()
+			weir(t, "clients", "set", "shop", "id-1", "--access", "block").want(t, exitOK)
+			weir(t, "clients", "list", "shop").want(t, exitOK, c.want)
+			weir(t, "check", "shop", "client=id-1").want(t, exitDenied, "blocked")
+			time.Sleep(time.Minute)
+			weir(t, "keys", "top").want(t, exitOK, "client_ip=127.")
+		})
+	}
+}
+
+func TestASimulationShowsNoCredential(t *testing.T) {
+	log := file(t, "log.json", `{"ts":1799178963,"request":{"remote_ip":"192.0.2.1","method":"GET","uri":"/"},"key":"sk-1"}`+"\n")
+	weir(t, "simulate", "-f", file(t, "paid.yaml", paidPlans), "--field", "api_key=key", log).want(t, exitOK, "api_key="+digestOf("sk-1")[:20]+" ")
 }

@@ -16,7 +16,9 @@ import (
 	"github.com/weir-io/weir/cmd/weir/internal/console"
 	"github.com/weir-io/weir/cmd/weir/internal/settings"
 	"github.com/weir-io/weir/cmd/weir/internal/statedir"
+	"github.com/weir-io/weir/internal/attribute/credential"
 	"github.com/weir-io/weir/internal/attribute/httpattr"
+	"github.com/weir-io/weir/internal/attribute/httpsource"
 	"github.com/weir-io/weir/internal/base/inprocess"
 	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/policy/document"
@@ -40,6 +42,8 @@ type proxyNode struct {
 	needsDisk error
 	// hasDomain is set if the files have a document for the proxy's domain, and not only one for all domains.
 	hasDomain bool
+	// hasOtherDomains is set if the files have documents for several domains.
+	hasOtherDomains bool
 }
 
 // flagsForOtherNodes have no meaning for a proxy's own node.
@@ -91,7 +95,7 @@ func (n *proxyNode) chooseDomain(given string) (string, error) {
 		}
 	}
 	isOnlyGlobal := len(domains) == 0 && len(docs) > 0
-	n.hasDomain, n.needsDisk = len(domains) > 0, statelessdoc.Check(docs...)
+	n.hasDomain, n.hasOtherDomains, n.needsDisk = len(domains) > 0, len(domains) > 1, statelessdoc.Check(docs...)
 	switch {
 	case given == "" && len(domains) == 1:
 		return domains[0], nil
@@ -156,6 +160,9 @@ func (c *proxyCmd) nodeConfig(parsed *kong.Context, file *settings.File, log *sl
 	cfg.InProcess.Attributes, cfg.InProcess.Notes = c.attributeNames(), c.notes.all
 	cfg.InProcess.BodyAttributes, cfg.InProcess.BodyRoutes = c.bodyAttributes, c.ReadBody
 	cfg.InProcess.NoAddress = c.noAddress
+	if !hasPeers && !c.Node.hasOtherDomains { // peers need equal settings, and other domains may have ordinary ids under those names
+		cfg.WatchSecrets = c.withCredentials(cfg.WatchSecrets)
+	}
 	c.notes.warnOfSettings(log, parsed, given)
 	if c.Node.hasDomain {
 		cfg.InProcess.Domain = c.Domain
@@ -228,6 +235,18 @@ func (c *proxyCmd) attributeNames() []string {
 		}
 	}
 	return names
+}
+
+// withCredentials returns the words of watch_secrets, and the attributes that the proxy takes from credentials. Checks name
+// those too, but records and lists are written before any check.
+func (c *proxyCmd) withCredentials(words []string) []string {
+	attributes, _ := proxyAttributes(c.Attribute, slog.New(slog.DiscardHandler)) // they were checked before
+	for _, a := range attributes {
+		if word := credential.Whole + a.Name; httpsource.Source(a).NeedsNaming() && !slices.Contains(words, word) {
+			words = append(words, word)
+		}
+	}
+	return words
 }
 
 // inConfigFile follows an error that names a flag of weir serve.

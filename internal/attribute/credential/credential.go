@@ -29,7 +29,11 @@ func DefaultWords() []string {
 }
 
 // Words are parts of names. Letter case and the characters _ - . : are ignored, so api_key matches header.x-api-key and apiKey.
+// A word that begins with [Whole] matches only a whole name.
 type Words [][]byte
+
+// Whole begins a word that is a whole name: =client does not match client_ip.
+const Whole = "="
 
 var defaults = NewWords(DefaultWords())
 
@@ -47,7 +51,12 @@ func NewWords(parts []string) (words Words) {
 func (w Words) Match(name string) bool {
 	var room [64]byte
 	letters := appendLetters(room[:0], name)
-	return slices.ContainsFunc(w, func(word []byte) bool { return bytes.Contains(letters, word) })
+	return slices.ContainsFunc(w, func(word []byte) bool {
+		if word[0] == Whole[0] {
+			return bytes.Equal(letters, word[1:])
+		}
+		return bytes.Contains(letters, word)
+	})
 }
 
 // KnownByName reports whether every node takes an attribute for a credential, also if a check does not name it.

@@ -7,8 +7,8 @@ import (
 	"github.com/weir-io/weir/internal/attribute/credential"
 )
 
-// needsNaming reports whether the values of s are credentials, and nodes cannot tell that from the name of its attribute.
-func (s Source) needsNaming() bool {
+// NeedsNaming reports whether the values of s are credentials, and nodes cannot tell that from the name of its attribute.
+func (s Source) NeedsNaming() bool {
 	isCredential := s.Bearer || s.Basic || s.Cookie != "" || credential.InField(cmp.Or(s.Header, s.Query, s.Form, s.JSON))
 	return isCredential && !s.Replaces() && !credential.KnownByName(s.Name)
 }
@@ -17,7 +17,7 @@ func (s Source) needsNaming() bool {
 // sources is named whichever of them had the value, so that one value always gets one label.
 func (d description) nameCredentials(sources []Source) description {
 	for _, s := range sources {
-		if !d.has(s.Name) || !s.needsNaming() {
+		if !d.has(s.Name) || !s.NeedsNaming() {
 			continue
 		}
 		switch at := slices.IndexFunc(d.others, func(a attribute) bool { return a.name == credential.Attribute }); {

@@ -92,7 +92,7 @@ func Check(sources []Source) (at int, err error) {
 		if !slices.Contains(names, s.Name) {
 			names = append(names, s.Name)
 		}
-		if s.needsNaming() && !slices.Contains(names, credential.Attribute) {
+		if s.NeedsNaming() && !slices.Contains(names, credential.Attribute) {
 			names = append(names, credential.Attribute)
 		}
 		if len(names) > bounds.MaxAttributes {

@@ -3,6 +3,8 @@ package watching
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -10,6 +12,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/adapt"
 	"github.com/weir-io/weir/internal/attack/incidents"
+	"github.com/weir-io/weir/internal/attribute/credential"
 	"github.com/weir-io/weir/internal/attribute/reserved"
 	"github.com/weir-io/weir/internal/security/audit"
 	"github.com/weir-io/weir/internal/storage/statefile"
@@ -69,8 +72,9 @@ func withDefaults(names label.Config) label.Config {
 	return names.WithDefaultSecrets()
 }
 
-// earlierNamer returns the namer of release v0.10.0, in which watch_secrets replaces the default words.
+// earlierNamer returns the namer of release v0.10.0, in which watch_secrets replaces the default words and has no whole names.
 func earlierNamer(names label.Config) *label.Namer {
+	names.Secrets = slices.DeleteFunc(slices.Clone(names.Secrets), func(word string) bool { return strings.HasPrefix(word, credential.Whole) })
 	if len(names.Secrets) == 0 {
 		names = names.WithDefaultSecrets()
 	}
