@@ -163,7 +163,7 @@ func checkAddrs(parsed *kong.Context) error {
 		if flag.Name != "addr" {
 			continue
 		}
-		addrs, _ := flag.Target.Interface().([]string)
+		addrs, _ := reflect.TypeAssert[[]string](flag.Target)
 		for _, addr := range addrs {
 			if strings.Contains(addr, "@") && !strings.HasPrefix(addr, "unix") {
 				return console.Usage("--addr: %q has a user or a password: give HOST:PORT, and a key in WEIR_KEY", printable.URL(addr))
