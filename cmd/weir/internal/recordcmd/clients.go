@@ -140,10 +140,10 @@ func (c *clientPutCmd) Run(ctx context.Context, s *console.Streams) error {
 	if err != nil {
 		return err
 	}
-	record := records.Client{Domain: domain, ID: id, Tier: c.Tier, Access: cmp.Or(c.Access, "none"), Labels: c.Label, Note: c.Note}
+	record := records.Client{Domain: domain, ID: id, Tier: c.Tier, Access: c.Access, Labels: c.Label, Note: c.Note}
 	record.Month.Day, record.Month.Zone = c.MonthDay, c.Zone
 	if c.For != 0 {
-		if record.Access == "none" {
+		if c.Access == "" || c.Access == "none" {
 			return console.Usage("--for says how long --access holds: give it allow or block, or let a limit end with weir clients set")
 		}
 		if record.AccessUntil, err = endAfter(ctx, &c.Flags, c.For); err != nil {
