@@ -35,7 +35,7 @@
 // A node that fails in the middle of a check may already have counted it. The client repeats
 // the check at the next node with the same id, so the key's owner counts it once and returns the
 // same permit. A repeat can still count twice if the owner has forgotten the id, or if all its
-// limits are unmetered and last at most a minute. docs/guarantees.md lists the exceptions.
+// limits are unmetered and last at most a minute. docs/billing.md lists the exceptions.
 //
 // [Client.Reserve] never sends its request twice. [Client.Report] and [Client.Refund] do so only
 // if it has an IdempotencyKey: see [ErrUnknownOutcome].

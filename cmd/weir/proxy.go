@@ -174,11 +174,6 @@ func (c *proxyCmd) config(logger *slog.Logger) (cfg proxy.Config, err error) {
 		!slices.Contains([]string{"http", "https", "h2c"}, cfg.Upstream.Scheme) {
 		return cfg, console.Usage("--upstream: %q is not a URL: write one as http://127.0.0.1:8080", printable.URL(c.Upstream))
 	}
-	for _, addr := range c.Addr {
-		if strings.Contains(addr, "@") && !strings.HasPrefix(addr, "unix") { // each failed call would log it
-			return cfg, console.Usage("--addr: %q has a user or a password: give HOST:PORT, and a key in WEIR_KEY", printable.URL(addr))
-		}
-	}
 	if !bounds.IsName(c.Domain) {
 		return cfg, console.Usage("--domain: %q is not a name: use %s", c.Domain, bounds.NameRule)
 	}
