@@ -157,6 +157,11 @@ func (w *clientWriter) patch(text []byte) ([]byte, error) {
 		if err := w.endWithPeriod(c, was); err != nil {
 			return nil, err
 		}
+		// A cancellation never prolongs a tier that ends sooner, such as a trial.
+		cancels := !p.Has("tier") && !p.Has("start") && w.present(was) != nil && was.TierUntil != nil
+		if cancels && was.TierUntil.After(w.now) && was.TierUntil.Before(*c.TierUntil) {
+			c.TierUntil = was.TierUntil
+		}
 	}
 	text, err = w.complete(c, was)
 	getsHistory := w.present(was) != nil && was.PredatesHistory()

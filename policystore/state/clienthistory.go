@@ -52,6 +52,7 @@ func (e *clientEdit) put(c *records.Client) {
 	if e.needsHistory(c) || slices.Contains(e.keep.GetMeteredDomains(), c.Domain) {
 		c = c.WithExemptions(was.ExemptionsUntil(e.at, c))
 	}
+	c = c.WithPrevious(c.Replacing(was, e.nanos))
 	if e.keep != nil && c.Expired(e.nanos) {
 		e.Replace(c) // a removed client that gets a grant stays removed
 		return
@@ -110,23 +111,27 @@ type storedPast struct {
 	Exemptions terms.Exemptions `json:"exemptions,omitempty"`
 	// Aliases are those of an id that is a digest.
 	Aliases []byte `json:"aliases,omitempty"`
+	// Previous is ignored by release v0.10.0.
+	Previous records.Previous `json:"previous,omitzero"`
 	// Former is what stays of a record that was removed.
 	Former json.RawMessage `json:"former,omitempty"`
 }
 
 func pastOf(c *records.Client, former []byte) storedPast {
-	return storedPast{Domain: c.Domain, ID: c.ID, Past: c.Past(), Exemptions: c.Exemptions(), Aliases: []byte(c.Aliases()), Former: former}
+	return storedPast{
+		Domain: c.Domain, ID: c.ID, Past: c.Past(), Exemptions: c.Exemptions(), Aliases: []byte(c.Aliases()), Previous: c.Previous(), Former: former,
+	}
 }
 
 // addTo returns a copy of a record with what is stored beside it.
 func (p *storedPast) addTo(c *records.Client) *records.Client {
-	return c.WithPast(p.Past).WithExemptions(p.Exemptions).WithAliases(policy.Aliases(p.Aliases))
+	return c.WithPast(p.Past).WithExemptions(p.Exemptions).WithAliases(policy.Aliases(p.Aliases)).WithPrevious(p.Previous)
 }
 
 // eachPast calls write for the past of each client that has one.
 func (st *State) eachPast(write func(kind byte, payload any)) {
 	for c := range st.Records.Clients("") {
-		if len(c.Past())+len(c.Exemptions())+len(c.Aliases()) > 0 {
+		if len(c.Past())+len(c.Exemptions())+len(c.Aliases()) > 0 || c.Previous() != (records.Previous{}) {
 			write(recordPast, pastOf(c, nil))
 		}
 	}

@@ -90,6 +90,9 @@ func allowsMore(table *records.Table, change *weirv1.RecordChange, searched map[
 		if endsWithTier && slices.ContainsFunc([]string{"access", "tier", "tier_until", "next_access"}, fields.Has) {
 			return true
 		}
+		if fields.RestoresAccess() { // the leader may know of an exemption that this node does not
+			return true
+		}
 		delete(fields, "start") // it may depend on the time, and allows nothing
 		c, err := fields.Apply(was, time.Time{})
 		if err != nil { // the leader may have another record, to which the fields fit

@@ -189,6 +189,8 @@ func (a *Admin) tellAvailable(ctx context.Context, before *records.Table, change
 			warn("the client has no grant %.64q, so nothing was withdrawn: withdraw the amount under an id of its own", id)
 		case exists && !repeated && g.OfPeriod && g.Amount < 0 && sumOf(c, g.Limit, a.cfg.Clock.Now()) < 0:
 			warn("withdrawal %.64q is more than this period's grants, so it lowers the plan's own allowance until the period ends", id)
+		case exists && repeated && named[id] != nil && c.Grants[terms.Withdrawn+id].Amount != 0:
+			warn("grant %.64q was taken back, so its id gives no credit again: give another id", id)
 		case !exists || repeated || g.Amount < 0:
 		case met && available < g.Amount:
 			warn("the client had used more than it had, so only %d of grant %.64q can be used", available, id)

@@ -1872,7 +1872,7 @@ components:
         domain: {type: string}
         id: {type: string, description: At most 256 bytes.}
         tier: {type: string}
-        tier_until: {type: string, format: date-time, description: When the tier ends. A PATCH also takes the word period.}
+        tier_until: {type: string, format: date-time, description: When the tier ends. A PATCH also takes the words period and previous.}
         next_tier: {type: string, description: The tier from then on.}
         next_access: {type: string, enum: [block], description: Blocks the client from then on.}
         start: {type: string, format: date-time, description: When the subscription began. A later time begins a new period. A PATCH also takes the word now.}

@@ -187,6 +187,7 @@ func (p Patch) Apply(was *records.Client, now time.Time) (*records.Client, error
 		base.Overrides = was.OverridesAt(now)
 	}
 	p = maps.Clone(p)
+	p.restore(&base)
 	if p.EndsWithPeriod() {
 		p["tier_until"] = EndOfPeriod
 	}
@@ -213,6 +214,41 @@ func (p Patch) Apply(was *records.Client, now time.Time) (*records.Client, error
 	}
 	c, _, err := records.NormalClient(Encode(merged(fields, p)))
 	return c, err
+}
+
+// Previous is the word with which access lifts a block, and tier_until undoes a cancellation. Both restore what the record
+// had before, and change nothing if they are repeated.
+const Previous = "previous"
+
+// RestoresAccess reports whether the access in the patch is the word [Previous].
+func (p Patch) RestoresAccess() bool { return p.hasWord("access", Previous) }
+
+// restore carries out the word [Previous] in a patch, and in the record that it is about to change.
+func (p Patch) restore(c *records.Client) {
+	before := c.Previous()
+	if p.hasWord("tier_until", Previous) {
+		delete(p, "tier_until")
+		if end := before.End; end != nil {
+			c.TierUntil, c.NextTier, c.NextAccess = nil, end.NextTier, end.NextAccess
+			if !end.Until.IsZero() {
+				c.TierUntil = &end.Until
+			}
+		}
+	}
+	if !p.RestoresAccess() {
+		return
+	}
+	exempt, until := c.Access == "allow", c.AccessUntil
+	if c.Access == "block" {
+		exempt, until = before.Exempt, before.ExemptUntil
+	}
+	p["access"] = nil
+	if exempt {
+		p["access"] = "allow"
+	}
+	if exempt && until != nil && !p.Has("access_until") {
+		p["access_until"] = *until
+	}
 }
 
 // merged returns fields with a patch applied. Objects that become empty are removed, unless they replace another value.

@@ -19,6 +19,8 @@ type derived struct {
 	past terms.History
 	// exemptions says when those had the access allow.
 	exemptions terms.Exemptions
+	// previous is nil if the record has replaced nothing that could be restored.
+	previous *Previous
 	// aliases are empty unless the id is a digest.
 	aliases policy.Aliases
 }

@@ -132,6 +132,28 @@ func (t *Table) ListAccess(domain string, r policy.Values, now int64) *policy.Ac
 	return best
 }
 
+// A Block is an entry of a list that blocks.
+type Block struct {
+	Entry
+	Domain, List, Attribute string
+}
+
+// Blocks returns the entries that block a value of an attribute in a domain, one for each list.
+func (t *Table) Blocks(domain, attribute, value string, now int64) (blocks []Block) {
+	if t == nil {
+		return nil
+	}
+	for _, d := range slices.Compact([]string{domain, document.Global}) {
+		for _, a := range t.acting[d] {
+			s := t.seen(domain, a.Name)
+			if a.Access == policy.Block && a.Attribute == attribute && s.list.Domain == d && s.holds(value, now) {
+				blocks = append(blocks, Block{*s.find(value, now).Entry, d, a.Name, attribute})
+			}
+		}
+	}
+	return blocks
+}
+
 // HasList reports whether a domain sees a list.
 func (t *Table) HasList(domain, list string) bool {
 	return t != nil && (t.lists.get(name{domain, list}) != nil || t.lists.get(name{document.Global, list}) != nil)

@@ -17,12 +17,12 @@ var recordFields = map[string][2]string{
 	"domain":      {"required", "The domain of the client."},
 	"id":          {"required", "The value of the attribute that names clients, up to 256 bytes. A secret one may be given as the hash that weir shows."},
 	"tier":        {"none", "The value of `client.tier`, by which policies select a plan. Up to 2,048 bytes."},
-	"tier_until":  {"never", "When the tier ends. A patch also takes `period`, for the end of the present period."},
+	"tier_until":  {"never", "When the tier ends. A patch also takes `period`, for the end of the present period, and `previous`."},
 	"next_tier":   {"none", "The tier from `tier_until` on."},
 	"next_access": {"none", "`block` denies all requests from `tier_until` on."},
 	"start": {"none", "When the subscription began. A [new one](#the-start-of-a-subscription) begins a period with the whole " +
 		"allowance, and sets `month.day`. A patch also takes `now`."},
-	"access":       {"`none`", "`block` denies all requests. `allow` passes all limits, and is not metered. With `none`, policies decide."},
+	"access":       {"`none`", "`block` denies all requests. `allow` passes all limits, and is not metered. With `none`, policies decide. A patch also takes `previous`."},
 	"access_until": {"never", "When `access` ends."},
 	"limits": {"none", "The client's contract: other numbers for some limits, as `{POLICY: {LIMIT: {rate: 500/s}}}`. POLICY is a " +
 		"name or a shared `id`."},

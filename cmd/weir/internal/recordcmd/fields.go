@@ -61,7 +61,7 @@ type clientSetCmd struct {
 	Tier   string            `placeholder:"NAME" help:"Value of client.tier for this client."`
 	Label  map[string]string `placeholder:"NAME=VALUE" help:"Value of client.label.NAME for this client; repeat it for more."`
 	Limit  []string          `sep:"none" placeholder:"POLICY/LIMIT:FIELD=VALUE" help:"Change a field of a limit for this client; repeat it for more."`
-	Access string            `enum:"none,allow,block," default:"" placeholder:"WORD" help:"allow: no policy limits or meters it; block: all its requests are denied; none: policies decide."`
+	Access string            `enum:"none,allow,block,previous," default:"" placeholder:"WORD" help:"allow: no policy limits or meters it; block: all its requests are denied; none: policies decide; previous: lift a block."`
 	ending
 	Then      string `xor:"then" placeholder:"TIER" help:"The tier that follows when this one ends."`
 	ThenBlock bool   `xor:"then" help:"Block the client when its tier ends."`
@@ -75,7 +75,7 @@ type clientSetCmd struct {
 
 // Help is shown by --help.
 func (clientSetCmd) Help() string {
-	return `Changes the fields that you give, keeps the others, and prints what has changed. It creates the record if there is none. With --for or --until, --limit and --access end at that time, and the client's own limits apply again. Without those two, or with --then or --then-block, the tier ends, and --until also takes the word period. A later --tier cancels that end.
+	return `Changes the fields that you give, keeps the others, and prints what has changed. It creates the record if there is none. With --for or --until, --limit and --access end at that time, and the client's own limits apply again. Without those two, or with --then or --then-block, the tier ends, and --until also takes the word period. That never prolongs the present tier. A later --tier cancels the end, and --until previous restores the one before it.
 
 --start begins a period now, cancels an end, and keeps the grants since its date. --month-day alone keeps what was used, and the period ends before that day. If the day is today, it begins a period too, which keeps today's grants. A warning names the grants that end.
 
@@ -94,8 +94,8 @@ func (c *clientSetCmd) Run(ctx context.Context, s *console.Streams) error {
 	if err != nil {
 		return err
 	}
-	until := endOfPeriod
-	if !strings.EqualFold(c.Until, endOfPeriod) {
+	until := strings.ToLower(c.Until)
+	if until != endOfPeriod && until != previous {
 		until, err = c.end(ctx, &c.Flags)
 	}
 	if err != nil {
@@ -131,20 +131,23 @@ func (c *clientSetCmd) Run(ctx context.Context, s *console.Streams) error {
 	return fields.send(ctx, s, &c.Flags, domain, id, c.Reason)
 }
 
-// endOfPeriod is the word of --until for the end of the client's period.
-const endOfPeriod = "period"
+// The words of --until: for the end of the client's period, and for the end that its tier had before a cancellation.
+const (
+	endOfPeriod = "period"
+	previous    = "previous"
+)
 
 // putEnding adds the limits, and gives them, the access or the tier their end, which is empty if they have none.
 func (c *clientSetCmd) putEnding(fields patch, until string) error {
-	hasAccess := c.Access != "" && c.Access != "none"
+	hasAccess := c.Access != "" && c.Access != "none" && c.Access != previous
 	endsOthers, namesSuccessor := hasAccess || len(c.Limit) > 0, c.Then != "" || c.ThenBlock
 	switch {
 	case until == "" && namesSuccessor:
 		return console.Usage("--then and --then-block follow the end of the tier: give --for, or --until with a time or period")
 	case until == "":
-	case until == endOfPeriod && endsOthers:
-		return console.Usage("--until period ends a tier: give --limit and --access a time")
-	case namesSuccessor || (c.Tier != "" && !endsOthers) || until == endOfPeriod:
+	case (until == endOfPeriod || until == previous) && endsOthers:
+		return console.Usage("--until %s ends a tier: give --limit and --access a time", until)
+	case namesSuccessor || (c.Tier != "" && !endsOthers) || until == endOfPeriod || until == previous:
 		fields["tier_until"] = until
 	case !endsOthers:
 		return console.Usage("--for and --until end --tier, --limit, or --access allow or block: give one of them, or --then")
