@@ -198,6 +198,10 @@ func (t *tokens) callerOf(subject string, token claims) (c auth.Caller, err erro
 	}
 	c.Name = auth.TokenPrefix + subject
 	c.Credential = c.Name
+	mail, _ := token["email"].(string)
+	if strings.Contains(mail, "@") && !token.unverified("email") && len(mail) <= maxSubject && !strings.ContainsFunc(mail, unprintable) {
+		c.Name = auth.TokenPrefix + mail
+	}
 	if len(t.cfg.Grants) > 0 {
 		t.cfg.Grants.apply(token, &c)
 	} else {

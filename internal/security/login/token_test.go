@@ -102,6 +102,8 @@ func testTokens(t *testing.T) {
 	good := i.token(nil)
 	parts := strings.Split(good, ".")
 	i.want("a good token", good, ann)
+	i.want("a verified address", i.token(claims{"email": "ann@example.com", "email_verified": true}), "oidc:ann@example.com oidc:ann")
+	i.want("another address", i.token(claims{"email": "ann@example.com"}), ann)
 	i.want("several audiences", i.token(claims{"aud": []string{"mail", "weir"}}), ann)
 	i.want("another audience", i.token(claims{"aud": "mail"}), "unknown")
 	i.want("another issuer", i.token(claims{"iss": i.url + "/other"}), "unknown")
