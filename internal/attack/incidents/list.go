@@ -57,7 +57,8 @@ func (t *Tracker) List(ctx context.Context, in *weirv1.ListIncidentsRequest) (*w
 	if err != nil {
 		return nil, err
 	}
-	if err := validKind(in.GetKind()); err != nil {
+	kind := strings.Join(strings.Fields(strings.ToLower(in.GetKind())), "_") // pages show it as words
+	if err := validKind(kind); err != nil {
 		return nil, err
 	}
 	b, id := t.current(), strings.ToLower(in.GetId())
@@ -66,7 +67,7 @@ func (t *Tracker) List(ctx context.Context, in *weirv1.ListIncidentsRequest) (*w
 		out.Judged = timestamppb.New(b.Judged)
 	}
 	for _, m := range b.incidents {
-		wanted := (id == "" || m.GetId() == id) && (in.GetKind() == "" || m.GetKind() == in.GetKind()) &&
+		wanted := (id == "" || m.GetId() == id) && (kind == "" || m.GetKind() == kind) &&
 			(!in.GetOpen() || m.GetState() == Open)
 		if wanted && watch.Covers(domains, m.GetDomain()) && len(out.Incidents) < limit {
 			out.Incidents = append(out.Incidents, proto.CloneOf(m))

@@ -52,6 +52,10 @@ func (t *Tracker) filter(ctx context.Context, domain, policy, attribute, custome
 	}
 	clients := t.cfg.Clients(domain)
 	var found []*records.Client
+	// Pages and commands show attributes as NAME=VALUE, so that is what people type.
+	if name, value, ok := strings.Cut(attribute, "="); ok && !strings.Contains(name, ":") {
+		attribute = name + ":" + value
+	}
 	// Names and values may both have colons, so each colon may be the one between them.
 	for i := range min(len(attribute)-1, bounds.MaxName+1) {
 		if attribute[i] == ':' && bounds.IsName(attribute[:i]) {
@@ -64,7 +68,7 @@ func (t *Tracker) filter(ctx context.Context, domain, policy, attribute, custome
 		}
 	}
 	if attribute != "" && f.Labels == nil {
-		return f, watch.Invalid("attribute", "it is not NAME:VALUE: write it like user:7")
+		return f, watch.Invalid("attribute", "it is not NAME=VALUE: write it like user=7")
 	}
 	if customer != "" {
 		if found, err = clients.Customer(f.Domains, customer); err != nil {

@@ -32,6 +32,7 @@ func (c *Config) serve(ctx context.Context, s *console.Streams, cluster *local.C
 		say = func(line string) { s.Note("%s", line) }
 	}
 	say("The nodes go on with the traffic of a web shop and of metered plans until Ctrl-C. Dashboard: " + cluster.Nodes[0].Dashboard())
+	say("Point commands at them with: --addr " + cluster.Nodes[0].Addresses().GRPC)
 	shop, tick := newShop(c.Seed), time.NewTicker(shopTick)
 	defer tick.Stop()
 	for i := 0; ; i++ {
