@@ -138,6 +138,7 @@ func (n *instance) mountOperations(grpc *grpcapi.Server, http *httpapi.Server, g
 		NodeID: n.ID(), Version: c.Version, Guard: n.security.Guard, Provider: n.security.CodeFlow, Gate: gate,
 		Watch: n.watching.API, Admin: n.admin, Limiter: n.limiter, Members: m.Cluster, Regions: n.regions.Links,
 		Policies: m.Store.Policies, Records: m.Store.Records, Quarantined: m.Store.Quarantined,
+		Followed: n.sources.Followed, State: m.Store.State,
 		Auth: principals, Principals: m.Store.Principals, DeriveKey: m.Store.DeriveKey,
 		Audit: audit, AuditLog: n.security.Audit, Clock: c.Clock, Logger: n.log, Shed: &n.shed, Stateless: c.Stateless,
 		BucketMemory: func() (used, most int64) { return m.Buckets.Usage().Bytes, c.BucketMemory },

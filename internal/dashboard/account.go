@@ -97,7 +97,6 @@ type account struct {
 	*plan
 	Domain, Attribute, ID, Name string
 	Stored                      bool // the client has a record
-	First                       bool // the domain has none yet
 	Tier                        string
 	Labels                      map[string]string
 	Access                      string
@@ -113,12 +112,45 @@ type account struct {
 	// Month is the client's own, and Tiers are those that it could have.
 	Month terms.Month
 	Tiers []string
+	// Blocks are the entries of lists that block the client's id.
+	Blocks []keyBlock
+
+	units map[string]string // of the domain's limits, by POLICY/LIMIT with the policy's name or id
+}
+
+// Blocked reports whether the client's record or a list blocks it.
+func (a *account) Blocked() bool { return a.Access == "block" || len(a.Blocks) > 0 }
+
+// WasExempt reports whether lifting the block of the record gives the client its exemption back.
+func (a *account) WasExempt() bool { return a.record.Previous().Exempt }
+
+// EndBefore says how the tier was to end before its cancellation. It is "" if the tier began with its end.
+func (a *account) EndBefore() string {
+	switch end := a.record.Previous().End; {
+	case end == nil || a.TierUntil == nil:
+		return ""
+	case end.Until.IsZero():
+		return "has no end"
+	default:
+		return "ends on " + a.Local(end.Until) + ", " + afterTier(&records.Client{NextTier: end.NextTier, NextAccess: end.NextAccess})
+	}
+}
+
+// CancelledAt returns when a cancellation would end the tier: with the period, unless the tier ends sooner.
+func (a *account) CancelledAt() time.Time {
+	end := time.Date(a.To.Year(), a.To.Month(), a.To.Day()+1, 0, 0, 0, 0, a.Zone)
+	if a.TierUntil != nil && a.TierUntil.Before(end) {
+		return *a.TierUntil
+	}
+	return end
 }
 
 // A planLimit is a limit that the client's record can change, with the numbers of its contract.
 type planLimit struct {
 	shownLimit
 	Policy string
+	// countName is the id that the policy shares with other plans, or else its name.
+	countName string
 }
 
 // A term is a limit of the client's own, an override or a grant.
@@ -134,7 +166,7 @@ func accountOf(q *request, domain, id string) *account {
 	r := p.record
 	a := &account{
 		plan: p, Domain: domain, Attribute: clients.Attribute, ID: q.labelOf(clients.Attribute, r.ID), Name: clients.Name(r),
-		Stored: clients.Find(id) != nil, First: !p.tracked, Tier: clients.Tier(r), Labels: map[string]string{},
+		Stored: clients.Find(id) != nil, Tier: clients.Tier(r), Labels: map[string]string{},
 		Expires: r.Expires, Zone: r.Month.In(time.UTC),
 	}
 	for name, value := range r.Labels {
@@ -145,12 +177,13 @@ func accountOf(q *request, domain, id string) *account {
 	}
 	monthly := r.Month.Day != 0
 	units, present := map[string]string{}, map[string]document.Limit{}
+	a.units, a.Blocks = units, blocksOf(q, domain, clients.Attribute, r.ID)
 	for _, c := range q.cfg.Policies().Policies {
 		if c.Domain != domain || !c.OfOneClient() || c.Arm == policy.Candidate {
 			continue
 		}
 		for _, l := range c.Spec().Limits {
-			units[c.Spec().ID+"/"+l.Name] = l.Cost.Attribute
+			units[c.Name+"/"+l.Name], units[c.Spec().ID+"/"+l.Name] = l.Cost.Attribute, l.Cost.Attribute
 			if p.excludes(c) {
 				continue
 			}
@@ -158,7 +191,7 @@ func accountOf(q *request, domain, id string) *account {
 			shared, _ := a.own(l, r.Limits[c.Spec().CountName()][l.Name])
 			contract, _ := a.own(shared.Limit, r.Limits[c.Name][l.Name])
 			if len(a.Limits) < maxPlanLimits {
-				a.Limits = append(a.Limits, planLimit{contract, c.Name})
+				a.Limits = append(a.Limits, planLimit{contract, c.Name, c.Spec().CountName()})
 			}
 			monthly = monthly || l.Numbers.Calendar == bucket.Month
 		}
@@ -251,10 +284,13 @@ func (a *account) UnitWords() string {
 // GrantID returns the id that a form proposes, so that sending it twice gives one grant.
 func (*account) GrantID() string { return "dashboard-" + strings.ToLower(rand.Text()[:10]) }
 
-// WholeGrants returns the live grants that have not been taken back as a whole.
+// WholeGrants returns the live grants that can be taken back. A withdrawal with an id of its own may have taken a part of any.
 func (a *account) WholeGrants() []term {
 	return slices.DeleteFunc(slices.Clone(a.Terms), func(t term) bool {
 		_, withdrawn := a.record.Grants[terms.Withdrawn+t.ID]
-		return t.Kind != "grants" || t.Withdrawal || withdrawn
+		inPart := func(w term) bool {
+			return w.Withdrawal && w.Limit == t.Limit && !strings.HasPrefix(w.ID, terms.Withdrawn)
+		}
+		return t.Kind != "grants" || t.Withdrawal || withdrawn || slices.ContainsFunc(a.Terms, inPart)
 	})
 }

@@ -43,6 +43,8 @@ func amount(n int64, unit string) string {
 	switch {
 	case sign == "":
 		return strings.TrimSpace(humanize.Comma(n) + " " + unit)
+	case strings.HasSuffix(sign, "¥") && v == math.Trunc(v): // the yen has no cents
+		return sign + humanize.Comma(int64(v))
 	case v > 0 && v < 0.01:
 		return sign + strconv.FormatFloat(v, 'f', -1, 64)
 	}

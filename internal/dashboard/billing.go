@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -40,10 +41,12 @@ var markWords = map[string]string{
 }
 
 type billingView struct {
-	Domains        []string // that have a metered policy
+	Domains        []string // that have or had a metered policy
 	Domain, Period string
-	Rows           []*weirv1.BillingRow
-	Pages          pager
+	// Days is the period as the ledger by day takes it. It is empty if there are no rows.
+	Days  string
+	Rows  []*weirv1.BillingRow
+	Pages pager
 	// Totals has the sum of all pages for each limit, and Marks explains those that occur.
 	Totals []billingTotal
 	Marks  map[string]string
@@ -81,9 +84,34 @@ func (b *readBill) sum() {
 	})
 }
 
+// days returns the range of days that the rows cover, or "" if there are none. Customers may have different periods.
+func (b *readBill) days() string {
+	if len(b.rows) == 0 {
+		return ""
+	}
+	first, last := b.rows[0].GetFrom(), b.rows[0].GetTo()
+	for _, row := range b.rows {
+		first, last = min(first, row.GetFrom()), max(last, row.GetTo())
+	}
+	return first + ".." + last
+}
+
 // Name returns that of a row's customer.
 func (*billingView) Name(row *weirv1.BillingRow) string {
 	return directory.Name(row.GetLabels(), row.GetAccount())
+}
+
+var nextPair = regexp.MustCompile(` [\w.:-]+=`)
+
+// AccountAddress returns that of the page about the account of a row. That is a client, a label, or a key as NAME=VALUE pairs.
+func (q *request) AccountAddress(domain, account string) string {
+	if q.clients(domain).Known(account) == nil {
+		first := nextPair.Split(account, 2)[0]
+		if value := withoutAttribute(q, first); value != first {
+			account = value
+		}
+	}
+	return q.Link(customersPath, "domain", domain, "value", account)
 }
 
 func billingRequest(q *request, domain string) *weirv1.GetBillingRequest {
@@ -97,6 +125,12 @@ func loadBilling(ctx context.Context, q *request) (any, error) {
 		return nil, err
 	}
 	v := &billingView{Domains: keys.domains(metered), Domain: q.Query.Get("domain")}
+	stored := q.cfg.State()
+	for _, d := range stored.Domains { // the ledger outlasts a meter
+		if watch.Covers(keys.visible, d.Name) && !slices.Contains(v.Domains, d.Name) && stored.Calendars(d.Name).Meters != nil {
+			v.Domains = append(v.Domains, d.Name)
+		}
+	}
 	if len(v.Domains) > 0 {
 		v.Domain = cmp.Or(v.Domain, v.Domains[0])
 	}
@@ -122,7 +156,7 @@ func loadBilling(ctx context.Context, q *request) (any, error) {
 		q.notice(text)
 	}
 	v.Rows, v.Pages = pageOf(q, bill.rows)
-	v.Totals, v.Marks = bill.totals, bill.marks
+	v.Totals, v.Marks, v.Days = bill.totals, bill.marks, bill.days()
 	return v, nil
 }
 
@@ -182,5 +216,6 @@ func labelNames(clients *directory.Clients) []string {
 }
 
 func exportLedger(_ context.Context, q *request) (any, error) {
-	return nil, q.cfg.Watch.WriteLedgerCSV(q.context(q.r.Context()), q.w, &weirv1.GetLedgerRequest{Domain: q.Query.Get("domain"), By: "day"})
+	in := &weirv1.GetLedgerRequest{Domain: q.Query.Get("domain"), Period: strings.TrimSpace(q.Query.Get("period")), By: "day"}
+	return nil, q.cfg.Watch.WriteLedgerCSV(q.context(q.r.Context()), q.w, in)
 }

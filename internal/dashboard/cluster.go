@@ -207,11 +207,7 @@ func drainFormOf(ctx context.Context, q *request, fields url.Values) (*drainForm
 }
 
 func postDrain(ctx context.Context, q *request) (any, error) {
-	fields, err := q.smallForm()
-	if err != nil {
-		return nil, err
-	}
-	form, err := drainFormOf(ctx, q, fields)
+	form, err := drainFormOf(ctx, q, q.form)
 	if err != nil {
 		return nil, err
 	}
@@ -219,6 +215,5 @@ func postDrain(ctx context.Context, q *request) (any, error) {
 		form.Problem = q.refusal(err)
 		return form, nil
 	}
-	q.redirect(q.Link(clusterPath, "changed", form.GetNodeId()))
-	return nil, nil
+	return q.finish(q.Link(clusterPath, "changed", form.GetNodeId()), result{})
 }

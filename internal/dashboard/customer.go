@@ -70,9 +70,9 @@ func findCustomer(ctx context.Context, keys *keyCollector, text string) customer
 
 // findRecords finds the clients of the customer that a text means or begins to name. It returns the text and their ids.
 func (c *customer) findRecords(keys *keyCollector, text string) (values []string) {
-	q, clients, start := keys.q, keys.q.clients(""), strings.ToLower(text)
+	q, clients := keys.q, keys.q.clients("")
 	found := clients.Search(keys.visible, text)
-	similar := clients.Select(keys.visible, func(r *records.Client) bool { return strings.HasPrefix(strings.ToLower(clients.Name(r)), start) })
+	similar := clients.Select(keys.visible, func(r *records.Client) bool { return beginsWord(clients.Name(r), text) })
 	if found == nil {
 		found = similar
 	}
@@ -105,6 +105,11 @@ func (c *customer) findRecords(keys *keyCollector, text string) (values []string
 		}
 	}
 	return values
+}
+
+// beginsWord reports whether a name, or one of its later words, begins with a text in any letter case.
+func beginsWord(name, text string) bool {
+	return strings.Contains(" "+strings.ToLower(name), " "+strings.ToLower(text))
 }
 
 // A keyValue is the label of an attribute in the keys of a domain.

@@ -9,57 +9,103 @@ import (
 	"math"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/billing/terms"
+	"github.com/weir-io/weir/internal/limiter"
+	recordpatch "github.com/weir-io/weir/internal/policy/patch"
 	"github.com/weir-io/weir/internal/watch"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
 const changeClientCall = "PATCH /v1/clients/{domain}/{name}"
 
-// postChange changes some fields of one client's record, and shows the customer with what has changed or why nothing has.
+// postChange changes some fields of one client's record. It shows the customer again if that needs a confirmation, or has failed.
 func postChange(ctx context.Context, q *request) (any, error) {
-	form, err := q.smallForm()
 	domain, id := q.Query.Get("domain"), q.Query.Get("value")
 	_, refused := watch.Domains(ctx, domain)
-	if err := cmp.Or(err, refused, validSearch(id)); err != nil {
+	if err := cmp.Or(refused, validSearch(id)); err != nil {
 		return nil, err
 	}
 	if domain == "" || id == "" {
 		return nil, watch.Invalid("", "the address names no client: send the form again from the customer's page")
 	}
 	a := accountOf(q, domain, id)
-	patch, failure := a.patch(func(field string) string { return strings.TrimSpace(form.Get(field)) }, q.Now())
-	var answer *weirv1.ChangeRecordsResponse
-	var unconfirmed *confirmation
-	switch {
-	case failure != nil:
-	case form.Has("ask"):
-		unconfirmed = a.confirmationOf(ctx, q, form)
-	default:
-		answer, failure = a.apply(ctx, q, form, patch)
+	patch, failure := a.patch(func(field string) string { return strings.TrimSpace(q.form.Get(field)) }, q.Now())
+	if failure == nil && !q.form.Has("ask") {
+		var answer *weirv1.ChangeRecordsResponse
+		answer, failure = a.apply(ctx, q, patch)
+		if failure != nil && errorOf(failure).Code == limiter.PermissionDenied && patch["access"] == recordpatch.Previous {
+			if answer, failure = a.apply(ctx, q, fields{"access": nil}); failure == nil {
+				answer.Warnings = append(answer.Warnings, "the customer is not exempt again, because an exemption needs the scope *: ask an admin")
+			}
+		}
+		if failure == nil {
+			return q.finish(a.Address(""), a.resultOf(answer, q.form))
+		}
 	}
 	v, err := viewCustomers(ctx, q)
 	if err != nil {
 		return nil, err
 	}
-	v.Changed, v.Unconfirmed = answer, unconfirmed
 	if failure != nil {
 		v.Problem = a.problem(q, failure)
-	}
-	for _, warning := range answer.GetWarnings() {
-		q.notice(sentence(warning))
+	} else {
+		v.Unconfirmed = a.confirmationOf(ctx, q, q.form)
 	}
 	return v, nil
 }
 
+// rawAmount matches an amount of a limit in the API's description of a change: that of a grant, or the count of a rate.
+var rawAmount = regexp.MustCompile(`(-?\d+) of ([\w.:-]+/[\w.:-]*\w)|^(. (?:limits|overrides)\.(.+)\.rate: )(.*)`)
+
+var rateCount = regexp.MustCompile(`[\d_]+/`)
+
+// inUnits writes the amounts in the API's description of a change as pages do.
+func (a *account) inUnits(text string) string {
+	write := func(digits, limit string) string {
+		n, _ := strconv.ParseInt(strings.ReplaceAll(digits, "_", ""), 10, 64) // the record is valid
+		return amount(n, a.units[limit])
+	}
+	return rawAmount.ReplaceAllStringFunc(text, func(match string) string {
+		m := rawAmount.FindStringSubmatch(match)
+		if m[1] != "" {
+			return write(m[1], m[2]) + " of " + m[2]
+		}
+		return m[3] + rateCount.ReplaceAllStringFunc(m[5], func(count string) string {
+			return write(strings.TrimSuffix(count, "/"), strings.Replace(m[4], ".", "/", 1)) + "/"
+		})
+	})
+}
+
+// resultOf says what a form has done to the client.
+func (a *account) resultOf(answer *weirv1.ChangeRecordsResponse, form url.Values) result {
+	r := result{Note: "The record was like that already."}
+	switch {
+	case answer.GetCreated():
+		r.Note = "The record was created."
+	case form.Has("block"):
+		r.Note = "The block was lifted."
+	case len(answer.GetChanges()) > 0:
+		r.Note = "The record was changed."
+	}
+	for _, line := range answer.GetChanges() {
+		r.Details = append(r.Details, a.inUnits(line))
+	}
+	for _, warning := range answer.GetWarnings() {
+		r.Warnings = append(r.Warnings, sentence(a.inUnits(warning)))
+	}
+	return r
+}
+
 // problem says why a change of the client has failed, without its id if that is a secret.
 func (a *account) problem(q *request, failure error) string {
-	return sentence(strings.NewReplacer("Apply policies: record 1: ", "", a.record.ID, a.ID).Replace(q.refusal(failure)))
+	return sentence(strings.NewReplacer("Apply policies: record 1: ", "", a.record.ID, a.ID).Replace(a.inUnits(q.refusal(failure))))
 }
 
 // A confirmation asks whether a form is to be sent again, and then takes effect.
@@ -72,6 +118,13 @@ type confirmation struct {
 func (a *account) confirmationOf(ctx context.Context, q *request, form url.Values) *confirmation {
 	c := &confirmation{Question: "Make this change?", Action: a.Address("/change"), Back: a.Address(""), Form: maps.Clone(form)}
 	c.Form.Del("ask")
+	c.Form.Del(tokenField)
+	if g, exists := a.record.Grants[form.Get("id")]; exists && form.Get("what") == "ungrant" {
+		c.Question = fmt.Sprintf("Take grant %s back from %s? It has %s of %s.", form.Get("id"), a.Name, amount(g.Amount, a.units[g.Limit]), g.Limit)
+		if at := slices.IndexFunc(a.Limits, func(l planLimit) bool { return l.countName+"/"+l.Name == g.Limit }); at >= 0 {
+			c.Question += a.debtWarning(ctx, q, &a.Limits[at], g.Amount)
+		}
+	}
 	if l, err := a.limitNamed(strings.TrimSpace(form.Get("limit"))); err == nil {
 		n, _ := parseAmount(strings.TrimSpace(form.Get("amount")), l.Cost.Attribute)
 		what := fmt.Sprintf("%s of %s/%s", amount(n, l.Cost.Attribute), l.Policy, l.Name)
@@ -123,24 +176,32 @@ func monthOf(get func(field string) string) (fields, error) {
 	return month, nil
 }
 
-// apply patches the client's record, if the form has a reason and the confirmation that a first record needs.
-func (a *account) apply(ctx context.Context, q *request, form url.Values, patch fields) (*weirv1.ChangeRecordsResponse, error) {
-	reason := strings.TrimSpace(form.Get("why"))
+// apply patches the client's record, and removes the entries of lists that the form names. patch is nil if the record stays.
+func (a *account) apply(ctx context.Context, q *request, patch fields) (*weirv1.ChangeRecordsResponse, error) {
+	reason := strings.TrimSpace(q.form.Get("why"))
+	send := func(changes ...*weirv1.RecordChange) (*weirv1.ChangeRecordsResponse, error) {
+		return q.cfg.Admin.ChangeRecords(ctx, &weirv1.ChangeRecordsRequest{Changes: changes, Actor: blockActor, ChangeReason: reason})
+	}
+	var removals []*weirv1.RecordChange
+	for _, id := range q.form["block"] {
+		removals = append(removals, removal(id))
+	}
 	switch {
-	case a.First && !form.Has("first"):
-		return nil, watch.Invalid("", "this is the first record of the domain: confirm that tiers are to come from records")
 	case reason == "":
 		return nil, errNoReason
+	case removals != nil: // clients and lists are changed apart
+		if answer, err := send(removals...); err != nil || patch == nil {
+			return answer, err
+		}
+	case patch == nil:
+		return nil, cannot("this block has ended already")
 	}
 	patch["domain"], patch["id"] = a.Domain, a.ID
 	text, err := json.Marshal(patch)
 	if err != nil {
 		return nil, fmt.Errorf("encode a change: %w", err)
 	}
-	return q.cfg.Admin.ChangeRecords(ctx, &weirv1.ChangeRecordsRequest{
-		Changes: []*weirv1.RecordChange{{What: &weirv1.RecordChange_ClientFields{ClientFields: text}}},
-		Actor:   blockActor, ChangeReason: reason,
-	})
+	return send(&weirv1.RecordChange{What: &weirv1.RecordChange_ClientFields{ClientFields: text}})
 }
 
 // fields is an object of a JSON merge patch.
@@ -178,12 +239,14 @@ func (a *account) patch(get func(field string) string, now time.Time) (fields, e
 		return patch, nil
 	case "ungrant":
 		return fields{"grants": fields{get("id"): nil}}, nil
+	case "uncancel":
+		return fields{"tier_until": recordpatch.Previous}, nil
 	case "resume":
 		return fields{"tier_until": nil}, nil
 	case "block":
 		return fields{"access": "block"}, nil
 	case "unblock":
-		return fields{"access": nil}, nil
+		return a.unblocking(), nil
 	case "override", "grant", "withdraw":
 		l, err := a.limitNamed(get("limit"))
 		if err != nil {
@@ -196,6 +259,9 @@ func (a *account) patch(get func(field string) string, now time.Time) (fields, e
 		if what == "override" {
 			return l.override(get("amount"), until)
 		}
+		if err := a.checkGrantID(get("id"), now); err != nil {
+			return nil, err
+		}
 		amount, err := parseAmount(get("amount"), l.Cost.Attribute)
 		if what == "withdraw" {
 			amount = -amount
@@ -204,6 +270,26 @@ func (a *account) patch(get func(field string) string, now time.Time) (fields, e
 		return fields{"grants": fields{get("id"): grant}}, err
 	}
 	return nil, watch.Invalid("", "the form asks for no change: send it again from the customer's page")
+}
+
+// unblocking returns the change that lifts the block of the client's record, or nil if that has none.
+func (a *account) unblocking() fields {
+	switch {
+	case a.Access != "block":
+		return nil
+	case a.WasExempt():
+		return fields{"access": recordpatch.Previous}
+	}
+	return fields{"access": nil} // a leader of release v0.10.0 knows this too
+}
+
+// checkGrantID refuses the id of a grant that is over. The API takes that for a repeated webhook, and gives no credit.
+func (a *account) checkGrantID(id string, now time.Time) error {
+	g, used := a.record.Grants[id]
+	if _, withdrawn := a.record.Grants[terms.Withdrawn+id]; withdrawn || (used && g.Ended(now)) {
+		return cannot(fmt.Sprintf("the id %.128q is that of a grant which was taken back or has ended: give another id", id))
+	}
+	return nil
 }
 
 // endOf returns when a day ends for the client, or "" for no day.
@@ -249,7 +335,10 @@ func (l *planLimit) override(text, until string) (fields, error) {
 	} else {
 		numbers["rate"] = fmt.Sprintf("%d/%s", amount, period)
 	}
-	return fields{kind: fields{l.Policy: fields{l.Name: numbers}}}, err
+	// The shared id of plans outlasts a change of plan. A term under the plan's own name would hide it.
+	byPolicy := fields{l.Policy: fields{l.Name: nil}}
+	byPolicy[l.countName] = fields{l.Name: numbers}
+	return fields{kind: byPolicy}, err
 }
 
 // accountForms are the forms of one client.
@@ -265,7 +354,7 @@ func (v view) FormsOf(a *account) accountForms {
 	a.Tiers = tiersOf(v.request, a.Domain)
 	forms := accountForms{account: a, May: v.MayIn(changeClientCall, a.Domain)}
 	if v.Query.Get("domain") == a.Domain && v.Query.Get("value") == a.ID && v.Status != http.StatusOK {
-		forms.sent = v.r.PostForm
+		forms.sent = v.form
 	}
 	return forms
 }

@@ -10,35 +10,26 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-// postCustomer creates a client's record, and leads to its page. If there are warnings, it shows them with the list.
+// postCustomer creates a client's record, and leads to its page.
 func postCustomer(ctx context.Context, q *request) (any, error) {
-	form, err := q.smallForm()
-	domain, id := q.Query.Get("domain"), strings.TrimSpace(form.Get("id"))
+	domain, id := q.Query.Get("domain"), strings.TrimSpace(q.form.Get("id"))
 	_, refused := watch.Domains(ctx, domain)
-	if err := cmp.Or(err, refused, validSearch(id)); err != nil {
+	if err := cmp.Or(refused, validSearch(id)); err != nil {
 		return nil, err
 	}
 	if domain == "" || id == "" {
 		return nil, watch.Invalid("id", "a customer needs a domain and an id: send the form again from the list of customers")
 	}
 	a := accountOf(q, domain, id)
-	answer, failure := a.create(ctx, q, form)
-	if failure == nil && len(answer.GetWarnings()) == 0 {
-		q.redirect(a.Address(""))
-		return nil, nil
+	answer, failure := a.create(ctx, q, q.form)
+	if failure == nil {
+		return q.finish(a.Address(""), a.resultOf(answer, q.form))
 	}
 	v, err := viewCustomerList(ctx, q)
 	if err != nil {
 		return nil, err
 	}
-	if failure != nil {
-		v.Problem, v.New.sent = a.problem(q, failure), form
-		return v, nil
-	}
-	v.Created = accountOf(q, domain, id)
-	for _, warning := range answer.GetWarnings() {
-		q.notice(sentence(warning))
-	}
+	v.Problem, v.New.sent = a.problem(q, failure), q.form
 	return v, nil
 }
 
@@ -58,5 +49,5 @@ func (a *account) create(ctx context.Context, q *request, form url.Values) (*wei
 	}
 	whole := *a
 	whole.ID = a.record.ID // a record that has only the hash of a secret id does not lead to the client's counts
-	return whole.apply(ctx, q, form, patch)
+	return whole.apply(ctx, q, patch)
 }

@@ -98,8 +98,6 @@ type customerListView struct {
 	// New is the form that creates a customer, and Problem says why that has failed.
 	New     accountForms
 	Problem string
-	// Created is the customer that the form has created with a warning.
-	Created *account
 	// Typed is the search, unless it may be a secret.
 	Typed string
 }
@@ -146,7 +144,7 @@ func viewCustomerList(ctx context.Context, q *request) (*customerListView, error
 		row.Account = accountOf(q, v.Domain, row.record.ID)
 	}
 	v.New = accountForms{account: &account{Domain: v.Domain, Attribute: q.clients(v.Domain).Attribute}, May: q.MayIn(changeClientCall, v.Domain)}
-	v.New.First, v.New.Tiers = !q.cfg.Records().HasClients(v.Domain), tiersOf(q, v.Domain)
+	v.New.Tiers = tiersOf(q, v.Domain)
 	return v, nil
 }
 

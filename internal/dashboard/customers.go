@@ -40,12 +40,10 @@ type customersView struct {
 	// Unranked is set if that list has only the keys of the last hour, because there are many customers.
 	Unranked bool
 
-	// Changed is set after a form has succeeded.
-	Changed *weirv1.ChangeRecordsResponse
 	Problem string // why a form has failed
 	// Unconfirmed is a grant or a withdrawal that waits for the user's confirmation.
 	Unconfirmed *confirmation
-	// Typed is the beginning of a name that was searched for. Any other search may be a secret, and is not shown again.
+	// Typed is the part of a name that was searched for. Any other search may be a secret, and is not shown again.
 	Typed string
 }
 
@@ -57,9 +55,10 @@ func validSearch(text string) error {
 }
 
 func postSearch(_ context.Context, q *request) (any, error) {
-	form, err := q.smallForm()
+	form := q.form
 	text, sealed := strings.TrimSpace(form.Get("value")), ""
-	if err = cmp.Or(err, validSearch(text)); err == nil && text != "" {
+	err := validSearch(text)
+	if err == nil && text != "" {
 		sealed, err = q.sealSearch(withoutAttribute(q, text))
 	}
 	path := customersPath
@@ -102,8 +101,7 @@ func viewCustomers(ctx context.Context, q *request) (*customersView, error) {
 		v.customer = findCustomer(ctx, keys, text)
 		v.Limits = keys.limits(ctx)
 		v.addClients(keys, v.Limits)
-		beginsName := func(a *account) bool { return strings.HasPrefix(strings.ToLower(a.Name), strings.ToLower(text)) }
-		if slices.ContainsFunc(v.Choices, beginsName) {
+		if slices.ContainsFunc(v.Choices, func(a *account) bool { return beginsWord(a.Name, text) }) {
 			v.Typed = text
 		}
 		if len(v.Accounts) > 0 {

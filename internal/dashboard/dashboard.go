@@ -9,6 +9,8 @@ import (
 	"context"
 	"log/slog"
 	"net/http"
+	"path"
+	"strings"
 	"sync"
 
 	"github.com/weir-io/weir/internal/api/admin"
@@ -16,6 +18,7 @@ import (
 	"github.com/weir-io/weir/internal/api/authapi"
 	"github.com/weir-io/weir/internal/api/watchapi"
 	"github.com/weir-io/weir/internal/base/clock"
+	"github.com/weir-io/weir/internal/base/fanout"
 	"github.com/weir-io/weir/internal/base/shed"
 	"github.com/weir-io/weir/internal/limiter"
 	"github.com/weir-io/weir/internal/policy"
@@ -27,6 +30,7 @@ import (
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/internal/watch/directory"
 	"github.com/weir-io/weir/policystore"
+	"github.com/weir-io/weir/policystore/state"
 )
 
 // Path is where the dashboard begins.
@@ -60,6 +64,9 @@ type Config struct {
 	Audit        *admin.Audit
 	AuditLog     *audit.Log
 	Quarantined  func() []policystore.Quarantined // the documents that this node cannot put in force
+	// Followed returns an error that says why, if one of the domains follows files.
+	Followed func(ctx context.Context, domains []string) error
+	State    func() *state.State // of the replicated log
 }
 
 // A Dashboard is the handler of all paths below [Path].
@@ -71,6 +78,8 @@ type Dashboard struct {
 	blocks sync.Mutex // held while a key is being blocked
 	bills  billCache
 
+	outcomes outcomes
+
 	clients     func(domain string) *directory.Clients
 	comparisons chan struct{} // has a token for each page that compares documents
 }
@@ -80,9 +89,18 @@ func New(cfg Config) *Dashboard {
 	d := &Dashboard{mux: http.NewServeMux(), pages: allPages(), comparisons: make(chan struct{}, maxComparisons)}
 	d.cfg = pageConfig{cfg, pageWatch{cfg.Watch}}
 	d.clients = cfg.Watch.Clients
+	d.outcomes.clock, d.outcomes.asker, d.outcomes.byID = cfg.Clock, fanout.NewAsker(cfg.Members, cfg.Logger), map[string]outcome{}
+	outcomeTopic.Handle(cfg.Members, d.outcomes.merge)
+	calls := CallsByPattern()
 	for _, p := range d.pages {
 		call := cfg.Guard.Call(p.call)
 		d.mux.HandleFunc(p.pattern, func(w http.ResponseWriter, r *http.Request) { d.serve(w, r, p, call) })
+		// The address bar has the action of a form that was refused. If that is no page, it leads to the page above it.
+		if action, posted := strings.CutPrefix(p.pattern, "POST "); posted && calls["GET "+action] == "" {
+			d.mux.HandleFunc("GET "+action, func(w http.ResponseWriter, r *http.Request) {
+				d.newRequest(w, r, p).redirect(address(path.Dir(r.URL.EscapedPath()), r.URL.Query(), nil))
+			})
+		}
 	}
 	d.mux.HandleFunc("GET "+staticPath+"{file}", serveStatic)
 	d.mux.HandleFunc("GET "+ManualPath+"{name...}", func(w http.ResponseWriter, r *http.Request) {
@@ -133,13 +151,25 @@ func (d *Dashboard) serve(w http.ResponseWriter, r *http.Request, p *page, call 
 		d.stream(q)
 		return
 	}
-	ctx, cancel := context.WithTimeout(q.context(r.Context()), loadTime)
-	defer cancel()
-	data, err := p.load(ctx, q)
+	data, err := q.load(q.context(r.Context()))
 	switch {
 	case err != nil:
 		d.fail(q, err)
 	case data != nil:
 		d.render(q, p.template, data)
 	}
+}
+
+// load returns the data of the request's page, or nil if the request is answered.
+func (q *request) load(ctx context.Context) (any, error) {
+	if q.r.Method != http.MethodPost {
+		q.showResult()
+	} else if err := q.readPageForm(); err != nil {
+		return nil, err
+	} else if !strings.HasPrefix(q.page.call, "GET ") { // a search is posted too
+		return q.change(ctx)
+	}
+	ctx, cancel := context.WithTimeout(ctx, loadTime)
+	defer cancel()
+	return q.page.load(ctx, q)
 }

@@ -22,6 +22,7 @@ var functions = template.FuncMap{
 	"asset":         asset,
 	"runbook":       runbook,
 	"text":          printable.Text,
+	"exact":         exact,
 	"count":         count,
 	"amount":        amount,
 	"short":         chart.Short,
@@ -41,6 +42,13 @@ var functions = template.FuncMap{
 	"keyAddress":    keyAddress,
 	"hasPolicyPage": hasPolicyPage,
 	"keyQuery":      keyQuery,
+}
+
+// exact is [printable.Text] that also shows the spaces at both ends of a value, which browsers hide.
+func exact(value string) string {
+	rest := strings.TrimLeft(value, " ")
+	inner := strings.TrimRight(rest, " ")
+	return strings.Repeat(`\x20`, len(value)-len(rest)) + printable.Text(inner) + strings.Repeat(`\x20`, len(rest)-len(inner))
 }
 
 func count(n uint64) string { return humanize.Comma(int64(min(n, 1<<63-1))) }

@@ -16,6 +16,8 @@ func TestFormats(t *testing.T) {
 		{amount(4500, "microusd"), "$0.0045"},
 		{amount(-150, "eur_cents"), "-€1.50"},
 		{amount(0, "usd"), "$0.00"},
+		{amount(-1500, "jpy"), "-¥1,500"},
+		{exact(" a b  "), `\x20a b\x20\x20`},
 		{amount(1200, "tokens"), "1,200 tokens"},
 		{amount(3, "neurons"), "3 neurons"},
 		{percent(0, 0), "0%"},

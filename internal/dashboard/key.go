@@ -97,9 +97,7 @@ func viewKey(ctx context.Context, q *request) (*keyView, error) {
 		v.Retry = after(q.Now(), v.Explanation.GetVerdict().GetRetryAfter())
 		v.findContenders()
 	}
-	if !q.Live {
-		v.Blocking = blockingOf(q, s)
-	}
+	v.Blocking = blockingOf(q, s)
 	return v, nil
 }
 

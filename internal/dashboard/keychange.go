@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"net/http"
 	"net/netip"
 	"net/url"
 	"slices"
@@ -13,7 +12,6 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/weir-io/weir/internal/attribute/credential"
 	"github.com/weir-io/weir/internal/api/problem"
 	"github.com/weir-io/weir/internal/base/bounds"
 	"github.com/weir-io/weir/internal/limiter"
@@ -26,18 +24,13 @@ import (
 
 // Bounds of the forms of a key's page.
 const (
-	maxKeyForm     = 16 << 10 // bytes
-	maxBlockReason = 200      // characters
+	maxBlockReason = 200 // characters
 	longestBlock   = 365 * 24 * time.Hour
 )
 
 // changeKey returns the load of an action on a key. If it fails, the key's page says why and keeps the form.
 func changeKey(name string, change func(context.Context, *request, *subject) error) func(context.Context, *request) (any, error) {
 	return func(ctx context.Context, q *request) (any, error) {
-		q.r.Body = http.MaxBytesReader(q.w, q.r.Body, maxKeyForm)
-		if q.r.ParseForm() != nil {
-			return nil, watch.Invalid("", "the form cannot be read, or has more than %d bytes: send it again from the key's page", maxKeyForm)
-		}
 		s, err := subjectOf(ctx, q)
 		if err != nil {
 			return nil, err
@@ -47,15 +40,14 @@ func changeKey(name string, change func(context.Context, *request, *subject) err
 		}
 		failure := change(ctx, q, s)
 		if failure == nil {
-			q.redirect(s.Address("") + "&done=" + name)
-			return nil, nil
+			return q.finish(s.Address("")+"&done="+name, result{})
 		}
 		v, err := viewKey(ctx, q)
 		if err != nil {
 			return nil, err
 		}
 		e := errorOf(failure)
-		q.Status, v.Problem, v.Form, v.Done = problem.HTTPStatus(e), sentence(e.Error()), q.r.PostForm, ""
+		q.Status, v.Problem, v.Form, v.Done = problem.HTTPStatus(e), sentence(e.Error()), q.form, ""
 		return v, nil
 	}
 }
@@ -89,22 +81,39 @@ func partlyReset(unreached []string, err error) error {
 		", whose hits may count again: repeat the reset when the cluster page shows all regions in sync")
 }
 
-// blocking is how a key can be blocked, and how it is. A block is an entry of a list, never a client's record: a
-// domain's first record would end the tiers that its requests send.
+// blocking is how a key can be blocked, and how it is. A block is an entry of a list, because a key need not be a client.
 type blocking struct {
 	Values   map[string]string // that can be blocked, by attribute
 	Refusals []string          // why the others cannot
 	Blocks   []keyBlock
 }
 
-// A keyBlock is an entry of one of the dashboard's lists.
-type keyBlock struct {
-	records.Entry
-	Domain, List, Attribute string
-}
+// A keyBlock is an entry of a list that blocks a value.
+type keyBlock struct{ records.Block }
 
 // ID names the entry in a form.
 func (b keyBlock) ID() string { return url.QueryEscape(b.Domain + "/" + b.List + "/" + b.Value) }
+
+// removal returns the change that ends the block with an ID.
+func removal(id string) *weirv1.RecordChange {
+	id, _ = url.QueryUnescape(id) // the service refuses empty names
+	domain, rest, _ := strings.Cut(id, "/")
+	list, value, _ := strings.Cut(rest, "/")
+	return entriesChange(&weirv1.EntriesChange{List: &weirv1.RecordName{Domain: domain, Name: list}, Remove: []string{value}})
+}
+
+// blocksOf returns the entries that block a value in a domain, as far as the caller may see their lists.
+func blocksOf(q *request, domain, attribute, value string) (blocks []keyBlock) {
+	if network, err := netip.ParsePrefix(value); err == nil && attribute == document.ClientIP {
+		value = network.Addr().String()
+	}
+	for _, b := range q.cfg.Records().Blocks(domain, attribute, value, q.cfg.Clock.Now()) {
+		if b.Domain != document.Global || !q.Caller().Limited() {
+			blocks = append(blocks, keyBlock{b})
+		}
+	}
+	return blocks
+}
 
 // blockList returns the name of the list for an attribute. That of all domains differs, since a domain's own list
 // hides one of the same name.
@@ -122,19 +131,14 @@ func blockingOf(q *request, s *subject) blocking {
 		return b
 	}
 	table, now := q.cfg.Records(), q.cfg.Clock.Now()
-	domains := []string{s.In}
-	if s.In != document.Global && !q.Caller().Limited() {
-		domains = append(domains, document.Global)
-	}
 	for _, name := range slices.Sorted(maps.Keys(s.Key)) {
 		if name == document.DomainAttribute {
 			continue
 		}
-		before := len(b.Blocks)
-		for _, domain := range domains {
-			b.Blocks = append(b.Blocks, blocksIn(table.GetList(domain, blockList(domain, name)), name, s.value(name), now)...)
-		}
-		if len(b.Blocks) > before {
+		// A list of others may have the value for a reason of its own, so this page ends only the dashboard's blocks.
+		foreign := func(k keyBlock) bool { return k.List != blockList(k.Domain, name) }
+		if blocks := slices.DeleteFunc(blocksOf(q, s.In, name, s.value(name)), foreign); len(blocks) > 0 {
+			b.Blocks = append(b.Blocks, blocks...)
 			continue
 		}
 		if why := whyUnblockable(s, name, table, now); why != "" {
@@ -147,25 +151,6 @@ func blockingOf(q *request, s *subject) blocking {
 		b.Refusals = []string{"This key stands for all requests, so there is no value to block."}
 	}
 	return b
-}
-
-// blocksIn returns the entries of a list that block a value: the value itself, and networks around it.
-func blocksIn(list *records.List, attribute, value string, now int64) (blocks []keyBlock) {
-	if list == nil || list.Attribute != attribute || list.Action != "block" {
-		return nil
-	}
-	normal, _ := records.NormalValue(attribute, value) // an invalid value is in no list
-	ip, _ := netip.ParseAddr(value)                    // no network contains the zero address
-	digest := credential.Digest(value)
-	for _, e := range list.At(now).Entries {
-		if network, _ := netip.ParsePrefix(e.Value); e.Value == normal || e.Value == digest || network.Contains(ip) {
-			if e.Except {
-				return nil
-			}
-			blocks = append(blocks, keyBlock{e, list.Domain, list.Name, attribute})
-		}
-	}
-	return blocks
 }
 
 // whyUnblockable says why an entry for one attribute of a key would block too little or too much, or would change
@@ -203,7 +188,7 @@ func whyUnblockable(s *subject, attribute string, table *records.Table, now int6
 }
 
 func blockKey(ctx context.Context, q *request, s *subject) error {
-	form := q.r.PostForm
+	form := q.form
 	attribute, reason := form.Get("attribute"), strings.TrimSpace(form.Get("reason"))
 	length, err := document.ParseDuration(strings.TrimSpace(form.Get("for")))
 	if err != nil || length < time.Second || length > longestBlock {
@@ -238,10 +223,9 @@ func blockKey(ctx context.Context, q *request, s *subject) error {
 
 func unblockKey(ctx context.Context, q *request, s *subject) error {
 	for _, b := range blockingOf(q, s).Blocks {
-		if b.ID() == q.r.PostForm.Get("block") {
-			change := entriesChange(&weirv1.EntriesChange{List: &weirv1.RecordName{Domain: b.Domain, Name: b.List}, Remove: []string{b.Value}})
+		if b.ID() == q.form.Get("block") {
 			_, err := q.cfg.Admin.ChangeRecords(ctx, &weirv1.ChangeRecordsRequest{
-				Changes: []*weirv1.RecordChange{change}, Actor: blockActor, ChangeReason: "end a block early",
+				Changes: []*weirv1.RecordChange{removal(b.ID())}, Actor: blockActor, ChangeReason: "end a block early",
 			})
 			return err
 		}

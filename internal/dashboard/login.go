@@ -25,8 +25,7 @@ const (
 	loginPath  = Path + "login"
 	logoutPath = Path + "logout"
 
-	maxNext      = 8 << 10  // bytes of the address that a login leads to
-	maxSmallForm = 64 << 10 // bytes
+	maxNext = 8 << 10 // bytes of the address that a login leads to
 )
 
 // A visitor is who has sent a request, whatever their rights to its page.
@@ -88,6 +87,9 @@ func (d *Dashboard) enter(q *request) bool {
 	case errors.Is(err, errNotLoggedIn) && q.r.Method != http.MethodPost && !q.wantsStream():
 		q.redirect(address(loginPath, url.Values{}, []string{"next", q.r.URL.RequestURI()}))
 	case err != nil:
+		if q.r.Method == http.MethodPost {
+			_ = q.readForm(maxSmallForm) // the page tells how to send a longer one again
+		}
 		d.fail(q, err)
 	case q.wantsStream() && !q.mayStream():
 		d.fail(q, errNoStream)
@@ -164,11 +166,11 @@ func (q *request) showLogin(next string, failed error) {
 
 func (d *Dashboard) serveLogin(w http.ResponseWriter, r *http.Request) {
 	q := d.newRequest(w, r, loginPage)
-	form, err := q.smallForm()
+	err := q.readForm(maxSmallForm)
 	if err == nil && d.cfg.Guard.On() {
-		err = q.logIn(strings.TrimSpace(form.Get("key")), false)
+		err = q.logIn(strings.TrimSpace(q.form.Get("key")), false)
 	}
-	next := belowPath(form.Get("next"))
+	next := belowPath(q.form.Get("next"))
 	if err != nil {
 		q.showLogin(next, err)
 		return
@@ -234,15 +236,6 @@ func belowPath(next string) string {
 func plainBeyondLoopback(r *http.Request) bool {
 	local := loopback.InBrowser(httpattr.Host(r.Host))
 	return !local && !admission.OfHTTP(r).Encrypted() && r.Header.Get("Sec-Fetch-Site") == ""
-}
-
-// smallForm returns the fields of a posted form that holds no document.
-func (q *request) smallForm() (url.Values, error) {
-	q.r.Body = http.MaxBytesReader(q.w, q.r.Body, maxSmallForm)
-	if q.r.ParseForm() != nil {
-		return nil, &limiter.Error{Code: limiter.InvalidArgument, Message: fmt.Sprintf("the form is damaged, or longer than %d KiB: send it again", maxSmallForm>>10)}
-	}
-	return q.r.PostForm, nil
 }
 
 // refusal sets the status of a form that is shown again, and returns what was wrong.

@@ -31,8 +31,8 @@ var errNoOrigin = &limiter.Error{Code: limiter.InvalidArgument,
 // serveProviderLogin sends the browser to the provider.
 func (d *Dashboard) serveProviderLogin(w http.ResponseWriter, r *http.Request) {
 	q := d.newRequest(w, r, loginPage)
-	form, err := q.smallForm()
-	next := belowPath(form.Get("next"))
+	err := q.readForm(maxSmallForm)
+	next := belowPath(q.form.Get("next"))
 	if len(next) > maxAttemptNext {
 		next = Path
 	}

@@ -16,7 +16,9 @@ type page struct {
 	call     string         // the API call whose rule admits it, as package access names it
 	template string         // its file in templates, without .html
 	windows  []watch.Window // that it offers; none = it has no window
-	// load returns what the template shows as .D, or nil if it has answered the request itself.
+	maxForm  int64          // bytes of its posted form; 0 = maxSmallForm
+	// load returns what the template shows as .D, or nil if it has answered the request itself. After a change, it returns
+	// what [request.finish] does.
 	load func(ctx context.Context, q *request) (any, error)
 }
 

@@ -31,10 +31,11 @@ func policyPages() []*page {
 		{pattern: "GET" + domain + "/~text", call: readPolicies, load: serveDocument},
 		{pattern: "GET" + domain + "/~diff", call: readPolicies, template: "policy_diff", load: comparing(loadPolicyDiff)},
 		{pattern: "GET" + domain + "/~edit", call: applyPolicies, template: "policy_edit", load: loadEditor},
-		{pattern: "POST" + domain + "/~edit", call: applyPolicies, template: "policy_edit", load: comparing(postEditor)},
+		{pattern: "POST" + domain + "/~edit", call: applyPolicies, template: "policy_edit", maxForm: maxPolicyForm, load: comparing(postEditor)},
 		{pattern: "GET" + domain + "/~rollback", call: rollBackPolicies, template: "policy_rollback", load: comparing(loadRollback)},
 		{pattern: "POST" + domain + "/~rollback", call: rollBackPolicies, template: "policy_rollback", load: comparing(postRollback)},
 	}
+	pages = append(pages, rolloutPages()...)
 	for _, p := range pages {
 		p.section = "Policies"
 	}
@@ -66,10 +67,28 @@ type policyTable struct {
 	Emergencies []*weirv1.Emergency
 	Rollouts    []*weirv1.Rollout
 	stats       *weirv1.GetStatsResponse
+	// Emptied are the first domains that had policies and have none now.
+	Emptied []string
+
+	q *request
 }
 
+// MayMove is [request.MayMove].
+func (t *policyTable) MayMove(domain string) bool { return t.q.MayMove(domain) }
+
 func loadPolicies(ctx context.Context, q *request) (any, error) {
-	return q.policyTable(ctx, strings.TrimSpace(q.Query.Get("domain")))
+	domain := strings.TrimSpace(q.Query.Get("domain"))
+	t, err := q.policyTable(ctx, domain)
+	if err != nil {
+		return nil, err
+	}
+	visible, err := watch.Domains(ctx, domain)
+	for _, d := range q.cfg.State().Domains {
+		if d.Newest().Text.Empty() && watch.Covers(visible, d.Name) && len(t.Emptied) < maxSuggestions {
+			t.Emptied = append(t.Emptied, d.Name)
+		}
+	}
+	return t, err
 }
 
 // policyTable returns the policies of a domain, or of all the caller's for "", as the address filters and orders them.
@@ -86,7 +105,7 @@ func (q *request) policyTable(ctx context.Context, domain string) (*policyTable,
 	if !known {
 		return nil, watch.Invalid("sort", "%.32q is not one of domain, checks, denied", q.Query.Get("sort"))
 	}
-	t := &policyTable{OneDomain: q.pathName("domain") != ""}
+	t := &policyTable{OneDomain: q.pathName("domain") != "", q: q}
 	t.ask(ctx, q, domain, domains)
 	rows := t.rows(q, domains)
 	slices.SortStableFunc(rows, order)

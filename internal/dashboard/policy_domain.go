@@ -26,6 +26,7 @@ type domainPage struct {
 	Table    *policyTable
 	Chart    *chart.Chart     // nil for domain *, since no check names it
 	Editable bool             // the caller may give the domain a document
+	Followed string           // see request.followed
 	Document *weirv1.Document // nil if it has none
 	Text     excerpt
 	Versions []versionRow
@@ -71,6 +72,10 @@ func loadDomain(ctx context.Context, q *request) (any, error) {
 	if d.Document, _, err = q.newestDocument(ctx); err != nil {
 		return nil, err
 	}
+	if d.Editable {
+		d.Followed = q.followed(ctx)
+		d.Editable = d.Followed == ""
+	}
 	d.Text = excerptOf(d.Document.GetText(), 1)
 	return d, d.addVersions(ctx, q)
 }
@@ -91,7 +96,8 @@ func (d *domainPage) addVersions(ctx context.Context, q *request) error {
 	candidate := q.candidateVersion(ctx)
 	for _, r := range history.GetChanges() {
 		row := versionRow{Revision: r, Current: r.GetVersion() == d.Document.GetVersion()}
-		row.MayRollBack = r.GetTextKept() && !row.Current && r.GetVersion() != candidate && q.MayIn(rollBackPolicies, q.PathDomain())
+		row.MayRollBack = r.GetTextKept() && !row.Current && r.GetVersion() != candidate && d.Followed == "" &&
+			q.MayIn(rollBackPolicies, q.PathDomain())
 		d.Versions = append(d.Versions, row)
 		if q.Query.Get("done") == strconv.FormatUint(r.GetVersion(), 10) {
 			d.Done = r

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -46,6 +45,7 @@ type changeForm struct {
 	Impacts []policyImpact
 	Same    bool // the change would leave the text as it is
 
+	Followed string // see request.followed
 	Refusal  string
 	Problems []textProblem
 	Conflict *changeConflict
@@ -97,7 +97,15 @@ func loadEditor(ctx context.Context, q *request) (any, error) {
 	}
 	q.Title = "Edit " + domain
 	doc, version, err := q.newestDocument(ctx)
-	return &changeForm{Version: version, Text: cmp.Or(doc.GetText(), fmt.Sprintf(firstDocument, domain))}, err
+	return &changeForm{Version: version, Text: cmp.Or(doc.GetText(), fmt.Sprintf(firstDocument, domain)), Followed: q.followed(ctx)}, err
+}
+
+// followed says why the path's domain cannot be changed by hand. It returns "" unless the domain follows files.
+func (q *request) followed(ctx context.Context) string {
+	if err := q.cfg.Followed(ctx, []string{q.PathDomain()}); err != nil {
+		return sentence(err.Error())
+	}
+	return ""
 }
 
 // readChangeForm reads the fields that edits and rollbacks share.
@@ -105,30 +113,13 @@ func (q *request) readChangeForm() (*changeForm, error) {
 	if err := checkDomain(q.PathDomain()); err != nil {
 		return nil, err
 	}
-	size := q.r.ContentLength
-	if size < 0 || size > maxPolicyForm { // unknown, or refused once so much is read
-		size = maxPolicyForm
-	}
-	if err := q.reserve(size); err != nil {
-		return nil, err
-	}
-	q.r.Body = http.MaxBytesReader(q.w, q.r.Body, maxPolicyForm)
-	err := q.r.ParseForm()
-	if err == nil {
-		err = q.r.ParseMultipartForm(maxPolicyForm) // all of it stays in memory
-	}
-	if _, large := errors.AsType[*http.MaxBytesError](err); large {
-		return nil, errLongText
-	}
-	if err != nil && !errors.Is(err, http.ErrNotMultipart) {
-		return nil, watch.Invalid("form", "cannot be read: %v", err)
-	}
-	version := cmp.Or(q.r.PostFormValue("onto"), q.r.PostFormValue("version"))
+	version := cmp.Or(q.form.Get("onto"), q.form.Get("version"))
 	if version == "" {
 		return nil, watch.Invalid("version", "is missing: open the form again")
 	}
-	form := &changeForm{Reason: strings.TrimSpace(q.r.PostFormValue("reason"))}
-	form.Version, err = wholeNumber("version", version)
+	form := &changeForm{Reason: strings.TrimSpace(q.form.Get("reason"))}
+	number, err := wholeNumber("version", version)
+	form.Version = number
 	return form, err
 }
 
@@ -143,7 +134,7 @@ func postEditor(ctx context.Context, q *request) (any, error) {
 		return nil, err
 	}
 	q.Title = "Edit " + q.PathDomain()
-	form.Text = lineFeeds(q.r.PostFormValue("text"))
+	form.Text = lineFeeds(q.form.Get("text"))
 	if len(form.Text) > bounds.MaxDocument {
 		return nil, errLongText
 	}
@@ -154,35 +145,34 @@ func postEditor(ctx context.Context, q *request) (any, error) {
 			DryRun:    dryRun, IfVersion: &form.Version, Actor: policyActor, ChangeReason: form.Reason,
 		})
 	}
-	step := q.r.PostFormValue("step")
+	step := q.form.Get("step")
 	if !form.plan(ctx, q, form.Text, change) || step != "apply" && step != "rollout" {
 		return form, nil
 	}
-	if q.r.PostFormValue("planned") != form.Planned {
+	if q.form.Get("planned") != form.Planned {
 		form.Refusal = "You changed the text after the plan. Read the new plan, then apply."
 		return form, nil
 	}
 	if step == "rollout" {
-		return form.rollOut(ctx, q), nil
+		return form.rollOut(ctx, q)
 	}
-	return form.apply(ctx, q, change), nil
+	return form.apply(ctx, q, change)
 }
 
 // rolloutStep is how long a stage of a rollout from the editor lasts.
 const rolloutStep = 5 * time.Minute
 
 // rollOut is apply for a change that is to reach the keys in stages.
-func (f *changeForm) rollOut(ctx context.Context, q *request) any {
+func (f *changeForm) rollOut(ctx context.Context, q *request) (any, error) {
 	_, err := q.cfg.Admin.StartRollout(ctx, &weirv1.StartRolloutRequest{
 		Documents: []*weirv1.Document{{Domain: q.PathDomain(), Text: f.Text}},
 		StepNanos: int64(rolloutStep), IfVersion: &f.Version, Actor: policyActor, ChangeReason: f.Reason,
 	})
 	if err != nil {
 		f.refuse(ctx, q, err)
-		return f
+		return f, nil
 	}
-	q.redirect(policyPath(q.PathDomain()))
-	return nil
+	return q.finish(policyPath(q.PathDomain()), result{})
 }
 
 func loadRollback(ctx context.Context, q *request) (any, error) {
@@ -222,7 +212,7 @@ func (f *changeForm) rollBack(ctx context.Context, q *request) (_ any, err error
 	if !f.plan(ctx, q, wanted.GetText(), change) || q.r.Method != http.MethodPost {
 		return f, nil
 	}
-	return f.apply(ctx, q, change), nil
+	return f.apply(ctx, q, change)
 }
 
 // A changeCall plans or makes a change.
@@ -250,18 +240,17 @@ func (f *changeForm) plan(ctx context.Context, q *request, text string, change c
 }
 
 // apply makes the change and leads to the domain's page. It returns the form if the change is refused.
-func (f *changeForm) apply(ctx context.Context, q *request, change changeCall) any {
+func (f *changeForm) apply(ctx context.Context, q *request, change changeCall) (any, error) {
 	if f.Reason == "" {
 		f.refuse(ctx, q, errNoReason)
-		return f
+		return f, nil
 	}
 	made, err := change(false)
 	if err != nil {
 		f.refuse(ctx, q, err)
-		return f
+		return f, nil
 	}
-	q.redirect(policyPath(q.PathDomain()) + "?done=" + strconv.FormatUint(made.GetPolicyVersion(), 10))
-	return nil
+	return q.finish(policyPath(q.PathDomain())+"?done="+strconv.FormatUint(made.GetPolicyVersion(), 10), result{})
 }
 
 // refuse fills in why a change is not made.

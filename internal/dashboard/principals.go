@@ -32,14 +32,16 @@ func accessPages() []*page {
 		one("POST "+accessPath, "Access", "CreateKey", "access", postNewKey),
 		one("GET "+accessPath+"/revoke", "Revoke a key", "RevokeKey", "revoke", loadRevoke),
 		one("POST "+accessPath+"/revoke", "Revoke a key", "RevokeKey", "revoke", postRevoke),
+		one("GET "+accessPath+"/renew", "Renew a principal", "PutPrincipal", "principal", changePrincipal(false)),
+		one("POST "+accessPath+"/renew", "Renew a principal", "PutPrincipal", "principal", changePrincipal(false)),
+		one("GET "+accessPath+"/delete", "Delete a principal", "DeletePrincipal", "principal", changePrincipal(true)),
+		one("POST "+accessPath+"/delete", "Delete a principal", "DeletePrincipal", "principal", changePrincipal(true)),
 	}
 }
 
 type accessView struct {
 	Principals []*weirv1.Principal
 	Next       string
-	Revoked    string                 // the id of the key that was just revoked
-	Made       *weirv1.NewKeyResponse // the key that was just made
 	Form       url.Values
 	Problem    string
 }
@@ -52,11 +54,6 @@ func (v *accessView) Ticked(role string) bool { return slices.Contains(v.Form["r
 
 func loadAccess(ctx context.Context, q *request) (any, error) {
 	v := &accessView{}
-	if id := q.Query.Get("revoked"); auth.IsKeyID(id) {
-		if table, _ := q.cfg.Principals(); table.Owner(id) == nil {
-			v.Revoked = id
-		}
-	}
 	return v, v.list(ctx, q)
 }
 
@@ -75,33 +72,81 @@ func (v *accessView) list(ctx context.Context, q *request) error {
 	return err
 }
 
-// postNewKey answers with the key itself: a redirect would put it into an address.
 func postNewKey(ctx context.Context, q *request) (any, error) {
-	form, err := q.smallForm()
+	in := &weirv1.CreateKeyRequest{
+		Name: strings.TrimSpace(q.form.Get("name")), Roles: q.form["role"], ChangeReason: q.form.Get("reason"),
+		Domains: strings.Fields(strings.ReplaceAll(q.form.Get("domains"), ",", " ")),
+	}
+	var made *weirv1.NewKeyResponse
+	var err error
+	if in.ExpiresIn, err = lifetimeOf(q.form); err == nil {
+		made, err = q.cfg.Auth.CreateKey(ctx, in)
+	}
 	if err != nil {
-		return nil, err
+		v := &accessView{Form: q.form, Problem: q.refusal(err)}
+		q.optional(v.list(ctx, q))
+		return v, nil
 	}
-	v := &accessView{}
-	if v.Made, err = createKey(ctx, q, form); err != nil {
-		v.Form, v.Problem = form, q.refusal(err)
+	r := result{Note: "Key " + made.GetId() + " of " + in.GetName() + " was created.", Secret: []byte(made.GetKey())}
+	for _, k := range made.GetPrincipal().GetKeys() {
+		if k.GetId() != made.GetId() || k.GetExpires() == nil {
+			continue
+		}
+		end := k.GetExpires().AsTime()
+		r.Note += " It ends " + ago(k.GetCreated().AsTime(), end) + "."
+		if in.GetExpiresIn() == nil || end.Sub(k.GetCreated().AsTime()) < in.GetExpiresIn().AsDuration() {
+			r.Warnings = []string{"The key ends earlier than you asked, because its principal ends then. Renew the principal under Access."}
+		}
 	}
-	q.optional(v.list(ctx, q)) // an error must not lose the key
-	return v, nil
+	return q.finish(accessPath, r)
 }
 
-func createKey(ctx context.Context, q *request, form url.Values) (*weirv1.NewKeyResponse, error) {
-	in := &weirv1.CreateKeyRequest{
-		Name: strings.TrimSpace(form.Get("name")), Roles: form["role"], ChangeReason: form.Get("reason"),
-		Domains: strings.Fields(strings.ReplaceAll(form.Get("domains"), ",", " ")),
+// lifetimeOf returns the days of a form, or nil if it has none.
+func lifetimeOf(form url.Values) (*durationpb.Duration, error) {
+	text := strings.TrimSpace(form.Get("days"))
+	if text == "" {
+		return nil, nil
 	}
-	if text := strings.TrimSpace(form.Get("days")); text != "" {
-		days, err := strconv.Atoi(text)
-		if err != nil || days < 1 || days > maxKeyDays {
-			return nil, &limiter.Error{Code: limiter.InvalidArgument, Message: "give 1 to " + strconv.Itoa(maxKeyDays) + " days, or none for a key without end"}
+	days, err := strconv.Atoi(text)
+	if err != nil || days < 1 || days > maxKeyDays {
+		return nil, &limiter.Error{Code: limiter.InvalidArgument, Message: "give 1 to " + strconv.Itoa(maxKeyDays) + " days, or none for no end"}
+	}
+	return durationpb.New(time.Duration(days) * 24 * time.Hour), nil
+}
+
+// A principalForm asks whether a principal is to be renewed or deleted.
+type principalForm struct {
+	*auth.Principal
+	Delete  bool
+	Form    url.Values
+	Problem string
+}
+
+// changePrincipal returns the load of a principalForm, which makes the change if the form was posted.
+func changePrincipal(deletes bool) func(context.Context, *request) (any, error) {
+	return func(ctx context.Context, q *request) (_ any, err error) {
+		table, _ := q.cfg.Principals()
+		f := &principalForm{Principal: table.Principal(q.Query.Get("name")), Delete: deletes, Form: q.form}
+		if f.Principal == nil {
+			return nil, &limiter.Error{Code: limiter.NotFound, Message: "there is no such principal: it may be deleted already"}
 		}
-		in.ExpiresIn = durationpb.New(time.Duration(days) * 24 * time.Hour)
+		if q.form == nil {
+			return f, nil
+		}
+		in := &weirv1.PutPrincipalRequest{Name: f.Name, Roles: f.Roles.Names(), Domains: f.Scope, ChangeReason: q.form.Get("reason")}
+		done := "renewed"
+		if deletes {
+			done = "deleted"
+			_, err = q.cfg.Auth.DeletePrincipal(ctx, &weirv1.DeletePrincipalRequest{Name: f.Name, ChangeReason: in.GetChangeReason()})
+		} else if in.ExpiresIn, err = lifetimeOf(q.form); err == nil {
+			_, err = q.cfg.Auth.PutPrincipal(ctx, in)
+		}
+		if err != nil {
+			f.Problem = q.refusal(err)
+			return f, nil
+		}
+		return q.finish(accessPath, result{Note: "Principal " + f.Name + " was " + done + "."})
 	}
-	return q.cfg.Auth.CreateKey(ctx, in)
 }
 
 // A revokeForm asks whether a key is to end.
@@ -123,11 +168,7 @@ func revokeFormOf(q *request, fields url.Values) (*revokeForm, error) {
 }
 
 func postRevoke(ctx context.Context, q *request) (any, error) {
-	fields, err := q.smallForm()
-	if err != nil {
-		return nil, err
-	}
-	form, err := revokeFormOf(q, fields)
+	form, err := revokeFormOf(q, q.form)
 	if err != nil {
 		return nil, err
 	}
@@ -135,6 +176,5 @@ func postRevoke(ctx context.Context, q *request) (any, error) {
 		form.Problem = q.refusal(err)
 		return form, nil
 	}
-	q.redirect(q.Link(accessPath, "revoked", form.ID))
-	return nil, nil
+	return q.finish(accessPath, result{Note: "Key " + form.ID + " is revoked."})
 }

@@ -94,7 +94,7 @@ func (d *Dashboard) render(q *request, name string, data any) {
 	}
 	q.w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	q.w.WriteHeader(q.Status)
-	_, _ = q.w.Write(q.relink(b.Bytes())) // an error means that the browser has disconnected
+	_, _ = q.w.Write(q.relink(q.addTokens(b.Bytes()))) // an error means that the browser has disconnected
 }
 
 var errNoPage = &limiter.Error{Code: limiter.NotFound, Message: "there is no such page"}

@@ -29,6 +29,11 @@ type request struct {
 	pass access.Pass
 	hold admission.Hold // see reserve
 
+	form     url.Values // the posted fields; nil if none were read
+	token    string     // of the forms that the response has
+	finished outcome    // see finish
+	Result   *result    // of the change that has led to the page, or nil
+
 	Visitor *visitor // nil without a credential that works
 	Title   string
 	Query   url.Values
@@ -45,7 +50,13 @@ type request struct {
 }
 
 func (d *Dashboard) newRequest(w http.ResponseWriter, r *http.Request, p *page) *request {
-	return &request{Dashboard: d, w: w, r: r, page: p, Title: p.title, Query: r.URL.Query(), Status: http.StatusOK}
+	query := r.URL.Query()
+	// Pages show a policy as DOMAIN/NAME, so that is what people type.
+	if domain, name, ok := strings.Cut(strings.TrimSpace(query.Get("policy")), "/"); ok && isDomain(domain) {
+		query.Set("domain", domain)
+		query.Set("policy", name)
+	}
+	return &request{Dashboard: d, w: w, r: r, page: p, Title: p.title, Query: query, Status: http.StatusOK}
 }
 
 // admit checks the caller's rights to the page, and reads the window.
@@ -136,7 +147,7 @@ func (q *request) missing(members []string) {
 func (q *request) With(pairs ...string) string {
 	query := url.Values{}
 	for name := range q.Query {
-		if value := q.Query.Get(name); value != "" && name != "cursor" {
+		if value := q.Query.Get(name); value != "" && name != "cursor" && name != sentParameter && name != againParameter {
 			query.Set(name, value)
 		}
 	}
@@ -146,10 +157,10 @@ func (q *request) With(pairs ...string) string {
 // Link returns the address of another page with parameters, and with the window if one was chosen.
 func (q *request) Link(path string, pairs ...string) string {
 	query := url.Values{}
-	if q.Window == watch.Week {
+	if chosen, err := watch.ParseWindow(q.Query.Get("window"), watch.Window{}, watch.Week); chosen == watch.Week {
 		query.Set("window", watch.Day.Name) // not every page has a week
-	} else if q.Query.Get("window") != "" {
-		query.Set("window", q.Window.Name)
+	} else if err == nil && chosen.Name != "" {
+		query.Set("window", chosen.Name)
 	}
 	return address(path, query, pairs)
 }

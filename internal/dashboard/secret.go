@@ -7,8 +7,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/weir-io/weir/internal/attribute/credential"
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/attribute/credential"
 	"github.com/weir-io/weir/internal/billing/ledger"
 	"github.com/weir-io/weir/internal/policy"
 	"github.com/weir-io/weir/internal/watch"

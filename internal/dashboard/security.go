@@ -178,20 +178,15 @@ func (a incidentAnswer) form(ctx context.Context, q *request) (*answerForm, erro
 func (a incidentAnswer) load(ctx context.Context, q *request) (any, error) { return a.form(ctx, q) }
 
 func (a incidentAnswer) post(ctx context.Context, q *request) (any, error) {
-	fields, err := q.smallForm()
-	if err != nil {
-		return nil, err
-	}
 	form, err := a.form(ctx, q)
 	if err != nil {
 		return nil, err
 	}
-	form.Reason = strings.TrimSpace(fields.Get("reason"))
+	form.Reason = strings.TrimSpace(q.form.Get("reason"))
 	id := form.Card.GetId()
 	if _, err := a.call(ctx, q, &weirv1.AnswerIncidentRequest{Id: id, Actor: policyActor, ChangeReason: form.Reason}); err != nil {
 		form.Problem = q.refusal(err)
 		return form, nil
 	}
-	q.redirect(securityPath + "/" + url.PathEscape(id))
-	return nil, nil
+	return q.finish(securityPath+"/"+url.PathEscape(id), result{})
 }

@@ -3,7 +3,6 @@ package dashboard
 import (
 	"context"
 	"maps"
-	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -40,19 +39,14 @@ func (*alertsView) LabelText(labels map[string]string) string {
 func loadSilence(_ context.Context, q *request) (any, error) { return &silenceForm{Form: q.Query}, nil }
 
 func postSilence(ctx context.Context, q *request) (any, error) {
-	fields, err := q.smallForm()
-	if err != nil {
-		return nil, err
-	}
-	in, err := silenceOf(fields, q.Now())
+	in, err := silenceOf(q.form, q.Now())
 	if err == nil {
 		_, err = q.cfg.Watch.PutSilence(ctx, in)
 	}
 	if err != nil {
-		return &silenceForm{Form: fields, Problem: q.refusal(err)}, nil
+		return &silenceForm{Form: q.form, Problem: q.refusal(err)}, nil
 	}
-	http.Redirect(q.w, q.r, q.Link(Path+"alerts"), http.StatusSeeOther)
-	return nil, nil
+	return q.finish(q.Link(Path+"alerts"), result{})
 }
 
 // silenceOf reads the form of a silence.

@@ -84,7 +84,7 @@ func (d *Dashboard) addRegions(ctx context.Context, q *request, out *sse.Writer,
 		}
 		if sum := maphash.Bytes(regionSeed, b.Bytes()); sum != sent[name] {
 			sent[name] = sum
-			out.Add("", "region", q.relink(b.Bytes()))
+			out.Add("", "region", q.relink(q.addTokens(b.Bytes())))
 		}
 	}
 	return ctx.Err() == nil

@@ -78,7 +78,7 @@ func subjectOf(ctx context.Context, q *request) (*subject, error) {
 	if domain == document.Global {
 		s.In = cmp.Or(s.Key[document.DomainAttribute], s.Added[document.DomainAttribute], domain)
 	}
-	if err := s.complete(q.Query.Get("value")); err != nil || s.Lacks {
+	if err := s.complete(strings.TrimSpace(q.Query.Get("value"))); err != nil || s.Lacks {
 		return s, err
 	}
 	given := s.spell()

@@ -180,16 +180,20 @@ func hourChart(t *usageTable, now time.Time) *chart.Chart {
 
 // RowAddress returns the address of the page that says more of a row, "" if there is none.
 func (t *usageTable) RowAddress(value, domain string) string {
+	window := t.Window.Name
+	if t.Window == watch.Week {
+		window = watch.Day.Name // keys are kept for no longer
+	}
 	switch t.By {
 	case "hour":
 		return ""
 	case "domain":
-		return address(Path+"keys", url.Values{}, []string{"domain", value})
+		return address(Path+"keys", url.Values{}, []string{"domain", value, "window", window})
 	case "policy":
 		domain, name, _ := strings.Cut(value, "/")
-		return address(Path+"keys", url.Values{}, []string{"domain", domain, "policy", name})
+		return address(Path+"keys", url.Values{}, []string{"domain", domain, "policy", name, "window", window})
 	}
-	return address(Path+"violations", url.Values{}, []string{"domain", domain, "attribute", t.By + ":" + value})
+	return address(Path+"violations", url.Values{}, []string{"domain", domain, "attribute", t.By + ":" + value, "window", window})
 }
 
 // Customer returns the name of the customer whose id is a value of an attribute, unless domains differ about it.

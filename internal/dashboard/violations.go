@@ -61,10 +61,6 @@ func listViolations(ctx context.Context, q *request) (*weirv1.ListViolationsResp
 	if get("by") == "denied" {
 		in.Limit = mostRanks
 	}
-	// Pages show attributes as NAME=VALUE, so that is what people type.
-	if name, value, ok := strings.Cut(in.GetAttribute(), "="); ok && !strings.Contains(name, ":") {
-		in.Attribute = name + ":" + value
-	}
 	if text := strings.TrimSpace(get("since")); text != "" {
 		at, err := since.Parse(text, q.Now())
 		if err != nil {

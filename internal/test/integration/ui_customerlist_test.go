@@ -102,9 +102,8 @@ func testSupportStaffRunASubscription(t *testing.T) {
 	s := keysSite{t, clock.cluster.Nodes[0]}
 	const list, create = "/ui/customers/list?domain=shop", "what=new&id=sk-new&name=Umbrella&tier=pro"
 	s.next(keysOK, "api_key=sk-new", "microusd=1000000")
-	s.page(list, formOf(create), http.StatusBadRequest, "first record of the domain")
-	s.page(list, formOf(create+"&first=on&day=32"), http.StatusBadRequest, "from 1 to 31", `value="Umbrella"`)
-	page := s.page(list, formOf(create+"&first=on&start=on"), http.StatusOK, "<h1>Umbrella</h1>", "Jan 20 to Feb 19, 2027", "$0.00 of $20.00")
+	s.page(list, formOf(create+"&day=32"), http.StatusBadRequest, "from 1 to 31", `value="Umbrella"`, `value="sk-new"`)
+	page := s.page(list, formOf(create+"&start=on"), http.StatusOK, "<h1>Umbrella</h1>", "Jan 20 to Feb 19, 2027", "$0.00 of $20.00")
 	s.page(list, formOf(create), http.StatusBadRequest, "has a record already")
 	s.page(list, formOf("what=new&id=sk-old&name=Old&day=9&zone=Asia/Tokyo"), http.StatusOK, "Jan 9 to Feb 8, 2027", "Asia/Tokyo")
 	s.page(list, formOf("what=new&id=sk-typo&name=Typo&tier=Pro"), http.StatusOK, "was created", "the policies name prepaid, pro")
@@ -129,8 +128,8 @@ func testSupportStaffRunASubscription(t *testing.T) {
 	send(withdrawal+"&ask=yes", "Withdraw $990.00 of pro/budget from Umbrella?", "$0.00 of $1,020.00")
 	send(withdrawal, "$0.00 of $30.00", "−$990.00")
 	send("what=month&day=25", "Jan 20 to Jan 24, 2027")
-	send("what=cancel&then=block", "Remove the end of the tier")
-	send("what=resume", "- next_access: block", "- tier_until")
+	send("what=cancel&then=block", "Undo the cancellation")
+	send("what=uncancel", "- next_access: block", "- tier_until")
 	send("what=block", "Lift the block")
 	send("what=unblock", "- access: block", "Block now")
 	send("what=cancel&then=block", "then blocked")

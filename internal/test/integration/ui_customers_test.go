@@ -53,8 +53,7 @@ func testCustomers(t *testing.T) {
 		t.Fatalf("the page of a key shows its secret:\n%s", page)
 	}
 	change := func(page string) string { return s.find(page, `action="(/ui/customers/change[^"]*)"`) }
-	own := s.page(s.find(page, `href="([^"]*)" data-test="customer"`), nil, http.StatusOK, "no record")
-	s.page(change(own), formOf("what=override&limit=quota/year&amount=9/366d"), http.StatusBadRequest, "first record of the domain")
+	s.page(s.find(page, `href="([^"]*)" data-test="customer"`), nil, http.StatusOK, "no record")
 	s.page(s.action(page, "block"), keysBlock("api_key"), http.StatusOK, "The block is active")
 	s.next(keysBlocked, "api_key=sk-b")
 	search("sk-b", `data-test="violation"`)
@@ -257,7 +256,7 @@ func testAReaderSeesNamesAndNoSecrets(t *testing.T) {
 	for _, caller := range [][]string{reader, stranger} {
 		g.ask("POST /ui/customers/change?domain=shop&value="+hash, formOf("what=tier&tier=pro").Encode(), caller...).is(http.StatusForbidden)
 	}
-	g.ask("POST /ui/customers/change?domain=shop&value="+hash, formOf("what=tier&tier=x").Encode(), "Cookie", g.logIn(g.key)).is(http.StatusOK)
+	g.ask("POST /ui/customers/change?domain=shop&value="+hash, formOf("what=tier&tier=x").Encode(), "Cookie", g.logIn(g.key)).is(http.StatusSeeOther)
 	g.ask("GET /ui/audit", "", "Authorization", "Bearer "+g.key).is(http.StatusOK, "<bdi>initech")
 
 	ctx := metadata.AppendToOutgoingContext(t.Context(), "authorization", "Bearer "+key)

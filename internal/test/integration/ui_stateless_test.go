@@ -69,7 +69,7 @@ func TestOnlyAStatelessClusterWarnsOfManualChanges(t *testing.T) {
 			"the page after a block":    blocked,
 			"the page after an unblock": s.page(s.action(blocked, "unblock"), unblock, http.StatusOK, "was ended"),
 			"the customer's page after a change": s.page("/ui/customers/change?domain=shop&value=7",
-				url.Values{"what": {"block"}, "why": {"a test"}, "first": {"on"}}, http.StatusOK, "was created"),
+				url.Values{"what": {"block"}, "why": {"a test"}}, http.StatusOK, "was created"),
 			"the plan of an edit":      s.page("/ui/policies/shop/~edit", planForm, http.StatusOK, `data-test="apply"`),
 			"the response to /v1/warm": warm,
 		} {
