@@ -115,7 +115,8 @@ type account struct {
 	// Blocks are the entries of lists that block the client's id.
 	Blocks []keyBlock
 
-	units map[string]string // of the domain's limits, by POLICY/LIMIT with the policy's name or id
+	search string            // the parameter that has revealed the secret id of a client without a record
+	units  map[string]string // of the domain's limits, by POLICY/LIMIT with the policy's name or id
 }
 
 // Blocked reports whether the client's record or a list blocks it.
@@ -168,6 +169,9 @@ func accountOf(q *request, domain, id string) *account {
 		plan: p, Domain: domain, Attribute: clients.Attribute, ID: q.labelOf(clients.Attribute, r.ID), Name: clients.Name(r),
 		Stored: clients.Find(id) != nil, Tier: clients.Tier(r), Labels: map[string]string{},
 		Expires: r.Expires, Zone: r.Month.In(time.UTC),
+	}
+	if searched, _ := q.searched(); searched == id && !a.Stored && a.ID != id {
+		a.search = q.Query.Get(searchParameter)
 	}
 	for name, value := range r.Labels {
 		a.Labels[name] = clients.Show(name, value)
@@ -261,7 +265,7 @@ func (a *account) own(l document.Limit, numbers policy.LimitFields) (_ shownLimi
 
 // Address returns that of the client's page, or of an action below it.
 func (a *account) Address(action string) string {
-	return address(customersPath+action, url.Values{}, []string{"domain", a.Domain, "value", a.ID})
+	return address(customersPath+action, url.Values{}, []string{"domain", a.Domain, "value", a.ID, searchParameter, a.search})
 }
 
 // Quotas returns the limits that can get a grant.

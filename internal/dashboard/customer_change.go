@@ -35,7 +35,7 @@ func postChange(ctx context.Context, q *request) (any, error) {
 	if domain == "" || id == "" {
 		return nil, watch.Invalid("", "the address names no client: send the form again from the customer's page")
 	}
-	a := accountOf(q, domain, id)
+	a := accountOf(q, domain, newRevealer(q).value(domain, q.clients(domain).Attribute, id))
 	patch, failure := a.patch(func(field string) string { return strings.TrimSpace(q.form.Get(field)) }, q.Now())
 	if failure == nil && !q.form.Has("ask") {
 		var answer *weirv1.ChangeRecordsResponse
@@ -197,6 +197,9 @@ func (a *account) apply(ctx context.Context, q *request, patch fields) (*weirv1.
 		return nil, cannot("this block has ended already")
 	}
 	patch["domain"], patch["id"] = a.Domain, a.ID
+	if !a.Stored {
+		patch["id"] = a.record.ID // a record that has only the hash of a secret id does not lead to the client's counts
+	}
 	text, err := json.Marshal(patch)
 	if err != nil {
 		return nil, fmt.Errorf("encode a change: %w", err)

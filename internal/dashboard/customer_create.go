@@ -47,7 +47,5 @@ func (a *account) create(ctx context.Context, q *request, form url.Values) (*wei
 	if form.Has("start") {
 		patch["start"] = "now"
 	}
-	whole := *a
-	whole.ID = a.record.ID // a record that has only the hash of a secret id does not lead to the client's counts
-	return whole.apply(ctx, q, patch)
+	return a.apply(ctx, q, patch)
 }

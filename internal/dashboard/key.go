@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/api/admin"
+	"github.com/weir-io/weir/internal/base/bounds"
 	"github.com/weir-io/weir/internal/limiter"
 	"github.com/weir-io/weir/internal/limiter/keyusage"
 	"github.com/weir-io/weir/internal/policy/document"
@@ -92,6 +93,7 @@ func viewKey(ctx context.Context, q *request) (*keyView, error) {
 			in.Attributes = slices.DeleteFunc(attributes, func(sent *weirv1.Attribute) bool { return sent.GetKey() == a.Attribute })
 			in.Customer = a.ID
 		}
+		in.Attributes = append(in.Attributes, leastCosts(q, s)...)
 		v.Explanation, err = q.cfg.Admin.Explain(ctx, in)
 		q.optional(err)
 		v.Retry = after(q.Now(), v.Explanation.GetVerdict().GetRetryAfter())
@@ -99,6 +101,22 @@ func viewKey(ctx context.Context, q *request) (*keyView, error) {
 	}
 	v.Blocking = blockingOf(q, s)
 	return v, nil
+}
+
+// leastCosts returns a cost of 1 for each metered limit whose cost the subject's request lacks. A check without it is refused.
+func leastCosts(q *request, s *subject) (costs []*weirv1.Attribute) {
+	added := map[string]bool{"": true}
+	for _, p := range q.cfg.Policies().Policies {
+		if (p.Domain != s.In && p.Domain != document.Global) || !metered(p) {
+			continue
+		}
+		for _, l := range p.Spec().Limits {
+			if name := l.Cost.Attribute; !added[name] && s.Attributes[name] == "" && len(s.Attributes)+len(costs) < bounds.MaxAttributes {
+				added[name], costs = true, append(costs, &weirv1.Attribute{Key: name, Value: "1"})
+			}
+		}
+	}
+	return costs
 }
 
 func keyLimitsOf(q *request, found limiter.Inspection) (limits []keyLimit) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/billing/terms"
+	"github.com/weir-io/weir/internal/policy/records"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -66,5 +67,26 @@ func TestTheHistoryOfClientsIsStoredAndDropped(t *testing.T) {
 	apply(500*24*time.Hour, put(`{"domain":"api","id":"stays","tier":"team"}`))
 	if got, past := formers(), st.Records.GetClient("api", "stays").Past(); !reflect.DeepEqual(got, []string{"prepaid"}) || len(past) != 1 {
 		t.Errorf("after the ledger's time, the former clients are %q and the past is %+v", got, past)
+	}
+}
+
+func TestWhatABlockAndAnEndHaveReplacedIsStored(t *testing.T) {
+	st, now := New(), time.Date(2031, 1, 1, 0, 0, 0, 0, time.UTC)
+	for _, fields := range []string{`"access":"allow","next_tier":"free"`, `"access":"block","next_access":"block"`} {
+		text := `{"domain":"api","id":"ann","tier":"trial","tier_until":"2031-01-04T00:00:00Z",` + fields + `}`
+		var err error
+		st.Records, _, err = st.editRecords([]*weirv1.RecordChange{{What: &weirv1.RecordChange_Client{Client: []byte(text)}}}, nil, 1, now.UnixNano())
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	written, _ := st.Encode()
+	read, err := Decode(written)
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := records.Previous{Exempt: true, End: &records.TierEnd{Until: now.AddDate(0, 0, 3), NextTier: "free"}}
+	if got := read.Records.GetClient("api", "ann").Previous(); !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

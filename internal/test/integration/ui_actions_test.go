@@ -77,13 +77,17 @@ func TestEachActionAndItsUndoLeaveTheRecord(t *testing.T) {
 			s.changeClient(`"id":"` + id + `",` + fields)
 			s.clock.agree()
 			before := s.record(id)
-			for _, pair := range [][4]string{
+			pairs := [][4]string{
 				{"cancel", "then=block", "uncancel", ""},
 				{"block", "", "unblock", ""},
 				{"override", "amount=50&until=2027-01-25", "end", ""},
 				{"override", "amount=50", "end", ""},
 				{"label", "name=region&text=eu", "label", "name=region&text="},
-			} {
+			}
+			if i > 0 {
+				pairs = pairs[:2] // the others do not depend on ends and access
+			}
+			for _, pair := range pairs {
 				s.act(id, pair[0], pair[1], "was changed")
 				during := s.record(id)
 				if strings.Contains(fields, "2027-01-23") && !strings.Contains(during, "2027-01-23") {
@@ -218,5 +222,24 @@ func TestLiftingABlockExemptsOnlyWithinTheCallersRights(t *testing.T) {
 		cookie := g.logIn(operator)
 		done := g.ask("POST /ui/customers/change?domain=shop&value=ann", formOf("what=unblock").Encode(), "Cookie", cookie).is(http.StatusSeeOther)
 		g.ask("GET "+done.Header.Get("Location"), "", "Cookie", cookie).is(http.StatusOK, "- access: block", "not exempt again")
+	})
+}
+
+func TestACustomerWithoutARecordKeepsHerCounts(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		s := startSupportDesk(t)
+		s.changeClient(`"id":"sk-other"`)
+		s.next(keysOK, "api_key=sk-guest", "microusd=5000000")
+		key := s.page(s.find(s.search("sk-guest"), `href="([^"]*)" data-test="change"`), nil, http.StatusOK)
+		if says := textOf(key); !strings.Contains(says, "The next check is denied") || strings.Contains(says, "is missing") {
+			t.Errorf("the page of a key whose budget is used up says: %s", says)
+		}
+		key = s.page(s.action(key, "block"), keysBlock("api_key"), http.StatusOK)
+		s.page(s.find(key, `href="([^"]*)" data-test="customer"`), nil, http.StatusOK, "Blocked by the list")
+		s.act("sk-guest", "unblock", "", "no record")
+		s.act("sk-guest", "grant", "amount=2", "was created")
+		if page := s.page("/ui/customers/list?domain=shop", nil, http.StatusOK, "$5.00 of $7.00"); strings.Contains(page, "sk-") {
+			t.Error("the list has a secret id")
+		}
 	})
 }

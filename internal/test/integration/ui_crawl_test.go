@@ -199,10 +199,9 @@ type pageForm struct {
 // formsOf returns the posted forms of a page. Fields that the page leaves empty get the values of typed.
 func formsOf(page string, typed map[string]string) (forms []pageForm) {
 	attribute := func(tag, name string) string {
-		if m := regexp.MustCompile(`(?:^| )` + name + `="([^"]*)"`).FindStringSubmatch(tag); m != nil {
-			return html.UnescapeString(m[1])
-		}
-		return ""
+		_, rest, _ := strings.Cut(" "+tag, " "+name+`="`)
+		value, _, _ := strings.Cut(rest, `"`)
+		return html.UnescapeString(value)
 	}
 	for _, m := range pageForms.FindAllStringSubmatch(page, -1) {
 		f := pageForm{html.UnescapeString(m[1]), url.Values{}}
