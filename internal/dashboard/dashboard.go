@@ -90,7 +90,7 @@ func New(cfg Config) *Dashboard {
 	d.cfg = pageConfig{cfg, pageWatch{cfg.Watch}}
 	d.clients = cfg.Watch.Clients
 	d.outcomes.clock, d.outcomes.asker, d.outcomes.byID = cfg.Clock, fanout.NewAsker(cfg.Members, cfg.Logger), map[string]outcome{}
-	outcomeTopic.Handle(cfg.Members, d.outcomes.merge)
+	outcomeTopic.Handle(cfg.Members, d.outcomes.answer)
 	calls := CallsByPattern()
 	for _, p := range d.pages {
 		call := cfg.Guard.Call(p.call)

@@ -25,19 +25,20 @@ func TestOutcomes(t *testing.T) {
 		{outcome{Claim: "c"}, "", "/ui/"}, // a change is final
 		{outcome{}, "", "/ui/"},
 	} {
-		if got, _ := table.merge(t.Context(), step.told); got.Claim != step.claim || got.Location != step.location {
+		if got := table.merge(step.told); got.Claim != step.claim || got.Location != step.location {
 			t.Errorf("step %d: the state is %+v, want claim %q and location %q", i, got, step.claim, step.location)
 		}
 	}
 	for i := range maxOutcomes {
 		clock.now++
-		_, _ = table.merge(t.Context(), outcome{ID: strconv.Itoa(i), Location: "/ui/"})
+		table.merge(outcome{ID: strconv.Itoa(i), Location: "/ui/"})
 	}
 	if len(table.byID) != maxOutcomes || table.get("").Location != "" {
 		t.Errorf("%d outcomes are kept, want the newest %d", len(table.byID), maxOutcomes)
 	}
 	clock.now += outcomeLife + 1
-	if _, _ = table.merge(t.Context(), outcome{}); len(table.byID) != 0 {
+	table.merge(outcome{})
+	if len(table.byID) != 0 {
 		t.Errorf("%d outcomes have outlasted their life", len(table.byID))
 	}
 }
