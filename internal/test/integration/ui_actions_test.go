@@ -2,6 +2,7 @@ package integration
 
 import (
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -41,9 +42,7 @@ func (s supportDesk) act(id, what, set string, texts ...string) {
 		if at < 0 {
 			s.Fatalf("the page of %s has no form %s:\n%s", id, what, textOf(page))
 		}
-		for name, values := range formOf(set) {
-			forms[at].fields[name] = values
-		}
+		maps.Copy(forms[at].fields, formOf(set))
 		asks = forms[at].fields.Has("ask")
 		page = s.page(forms[at].action, forms[at].fields, http.StatusOK)
 	}
