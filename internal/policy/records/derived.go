@@ -61,7 +61,7 @@ func (c *Client) share(access policy.Access) bool {
 	d := c.get()
 	hasEnds := c.AccessUntil != nil || c.TierUntil != nil || c.Expires != nil
 	parts := len(c.Labels) + len(c.Limits) + len(c.Overrides) + len(c.Grants) + len(d.past) + len(d.exemptions) + len(d.aliases)
-	if hasEnds || parts > 0 || c.Month != (terms.Month{}) {
+	if hasEnds || parts > 0 || d.previous != nil || c.Month != (terms.Month{}) {
 		return false
 	}
 	shared.Lock()
