@@ -2,6 +2,7 @@
 #
 #   make image && docker-compose up -d      start them; `docker-compose ps` shows when all are healthy
 #   weir check shop-api client=acme path=/v1/orders/7 --addr 127.0.0.1:7170
+#   docker-compose --profile sidecar up -d  also two web servers behind sidecars, at 127.0.0.1:8100 and :8200
 #   docker-compose logs -f n2               what a node says
 #   docker-compose down                     stop; the volumes stay (down -v: forget the cluster too)
 #
@@ -63,6 +64,40 @@ x-node: &node
     driver: json-file
     options: {max-size: 10m, max-file: "3"}
 
+# A small service that knows nothing of weir. It listens on loopback, so only its sidecar reaches it.
+x-hello: &hello
+  image: ${HELLO_IMAGE:-python:3.13-alpine}
+  profiles: [sidecar]
+  command: python3 -m http.server 8080 --bind 127.0.0.1 --directory /var/lib/hello
+  volumes: ["./deploy/compose/hello:/var/lib/hello:ro"]
+  networks: [clients]
+  init: true # as process 1, Python would ignore SIGTERM
+  user: "65532"
+  restart: unless-stopped
+  read_only: true
+  cap_drop: [ALL]
+  security_opt: ["no-new-privileges:true"]
+
+# A sidecar shares the network of its service, which therefore publishes the sidecar's port. The image has the health check.
+x-sidecar: &sidecar
+  image: ${WEIR_IMAGE:-weir:dev}
+  profiles: [sidecar]
+  command:
+    - proxy
+    - --listen=:8000
+    - --upstream=http://127.0.0.1:8080
+    - --addr=n1:7070,n2:7070,n3:7070
+    - --domain=hello
+    - "--attribute=user=basic:"
+    # Clients connect directly. Behind a load balancer, give its network.
+    - --trusted-proxies=
+  restart: unless-stopped
+  # Requests in flight get 20 s.
+  stop_grace_period: 30s
+  read_only: true
+  cap_drop: [ALL]
+  security_opt: ["no-new-privileges:true"]
+
 services:
   n1:
     <<: *node
@@ -111,6 +146,22 @@ services:
       peers: {ipv4_address: "${WEIR_PEERS_NET:-10.30.71}.13"}
     ports: ["127.0.0.1:7270:7070", "127.0.0.1:7272:7072"]
     volumes: ["n3-data:/data", "./deploy/compose/policies:/etc/weir/policies:ro"]
+
+  hello1:
+    <<: *hello
+    ports: ["127.0.0.1:8100:8000"]
+
+  sidecar1:
+    <<: *sidecar
+    network_mode: service:hello1
+
+  hello2:
+    <<: *hello
+    ports: ["127.0.0.1:8200:8000"]
+
+  sidecar2:
+    <<: *sidecar
+    network_mode: service:hello2
 
   redis:
     image: ${REDIS_IMAGE:-redis:7}
