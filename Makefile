@@ -201,6 +201,11 @@ examples-test: ## Integrations: run the example middleware and the configuration
 proxy-production: ## Integrations: the production example of weir proxy behind HAProxy and nginx, with 50 visitors for five minutes
 	$(GO) test -tags slow -count=1 -v -timeout 20m ./deploy/examples -run TestProductionExample -production 5m
 
+.PHONY: sidecar-test
+sidecar-test: ## Integrations: docs/sidecar.md before Gitea, SeaweedFS and etcd, behind HAProxy, while nodes join, leave and crash; RUN=tcp for one mode
+	deploy/examples/fetch-services.sh
+	$(GO) test -tags slow -count=1 -v -timeout 20m ./deploy/examples -run 'TestSidecarGuide/$(RUN)' -args -sidecar
+
 SPELLINGS ?= 10000
 
 .PHONY: spellings

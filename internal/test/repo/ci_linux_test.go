@@ -68,6 +68,7 @@ func TestPlainRunOfCIHasAllStepsInTheOrderOfTheChanges(t *testing.T) {
 	dir := repositoryWith(t, read(t, ".ci/run"))
 	all := regexp.MustCompile(`(?m)^\w+`).FindAllString(runBash(t, dir, "bash .ci/run --list"), -1)
 	slices.Sort(all)
+	all = slices.DeleteFunc(all, func(step string) bool { return step == "sidecar" }) // only .ci/run all has it
 	const core = "format needs test docs sim chaos race compat swarm lint"
 	for _, c := range []struct{ change, first string }{
 		{"touch README.md; commit 2020-01-02T00:00:00", core + " browser sdk"},

@@ -1,0 +1,20 @@
+#!/usr/bin/env bash
+# Puts Gitea, SeaweedFS, etcd and their clients into dist/services, for the test of docs/sidecar.md. It needs micromamba.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
+programs=(gitea=1.25.5 git=2.56.0 seaweedfs=4.18 etcd=3.4.16 python=3.13 pip)
+libraries=(boto3==1.43.11 botocore==1.43.11 jmespath==1.1.0 python-dateutil==2.9.0.post0 s3transfer==0.17.0 six==1.17.0 urllib3==2.7.0)
+
+dir=$PWD/dist/services
+versions="${programs[*]} ${libraries[*]}"
+if [[ -f $dir/versions && $(<"$dir/versions") == "$versions" ]]; then exit; fi
+if ! command -v micromamba >/dev/null; then
+	echo "micromamba is not installed, so the test of docs/sidecar.md skips, or fails with CI=true"
+	exit
+fi
+
+rm -rf "$dir"
+micromamba create --quiet --yes --override-channels --channel conda-forge --prefix "$dir" "${programs[@]}"
+echo 'module services' >"$dir/go.mod" # keeps the folder out of ./...
+"$dir/bin/python" -m pip install --quiet --root-user-action=ignore --no-deps --only-binary :all: "${libraries[@]}"
+echo "$versions" | tee "$dir/versions"
