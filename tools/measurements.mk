@@ -27,6 +27,10 @@ bench-protocol: build ## Measurements: what replication and leases cost, on agai
 bench-proxies: build ## Measurements: nginx, HAProxy and weir proxy before a service, beside limit_req (see deploy/examples/fetch.sh)
 	$(GO) test -tags slow ./deploy/examples -run='^$$' -bench=Proxies -benchtime=25x -v
 
+.PHONY: bench-proxy-cost
+bench-proxy-cost: build ## Measurements: the processor time of weir proxy for a request, beside that of httputil.ReverseProxy; needs Linux
+	$(GO) test -tags slow ./deploy/examples -run='^$$' -bench=ProcessorTime -benchtime=25x -v
+
 .PHONY: bench-client
 bench-client: build ## Measurements: the Go client at separate and embedded nodes, also 1 ms apart, beside the last release and go-redis; ROUNDS=25, OLD=path for that release's binary
 	GO='$(GO)' deploy/bench/client.sh '$(abspath $(OLD))'
