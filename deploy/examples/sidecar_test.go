@@ -227,7 +227,8 @@ func (s *sidecarSite) changeNodes(services []*guidedService) (crash time.Time) {
 		}
 		time.Sleep(8 * time.Second)
 		for i, service := range services {
-			poll.Eventually(s.t, "a round of "+service.domain, poll.True(func() bool { return service.rounds.Load() > before[i]+1 }))
+			done := func() bool { return service.rounds.Load() > before[i]+1 }
+			poll.Within(s.t, 3*poll.Patience, "two rounds of "+service.domain, poll.True(done)) // a push to Gitea starts many processes
 		}
 	}
 	settle := func(members int) {

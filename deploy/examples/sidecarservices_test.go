@@ -203,7 +203,7 @@ func startSeaweedFS(t *testing.T, addr string) *process.Process {
 		"-volume.max=32", "-volume.minFreeSpace=0", "-filer.localSocket=filer.sock",
 		"-s3", "-s3.config=" + keys, "-s3.port=" + portOf(addr), "-s3.port.iceberg=0", "-s3.localSocket=s3.sock",
 	}
-	for _, name := range strings.Fields("master.port master.port.grpc volume.port volume.port.grpc filer.port filer.port.grpc s3.port.grpc") {
+	for name := range strings.FieldsSeq("master.port master.port.grpc volume.port volume.port.grpc filer.port filer.port.grpc s3.port.grpc") {
 		args = append(args, "-"+name+"="+portOf(process.Addr(t)))
 	}
 	server := process.Launch(t, tool(t, dir, "weed", args...))
