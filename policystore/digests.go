@@ -2,7 +2,6 @@ package policystore
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,7 +10,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/internal/policy"
@@ -95,15 +93,12 @@ func (s *Store) hashSome(ctx context.Context) (hashed bool, err error) {
 	if secrets == nil {
 		return false, nil
 	}
-	o := Origin{Actor: "weir", Reason: "store credentials as SHA-256 digests", Time: s.cfg.Clock.Now()}
-	o.Plan = []string{fmt.Sprintf("~ %d clients and %d lists are hashed", len(secrets.GetClients()), len(secrets.GetLists()))}
-	_, _ = rand.Read(o.ID[:]) // it never fails
-	entry, err := state.HashSecretsEntry(&o, secrets)
+	entry, err := state.HashSecretsEntry(secrets)
 	if err == nil {
 		entry, err = s.worded(entry, func(*state.State) *weirv1.AuditWords {
 			return &weirv1.AuditWords{
-				Actor: o.Actor, Action: "records.hash", Object: strings.Join(secrets.GetDomains(), ", "), After: o.Plan[0],
-				Reason: o.Reason, ChangeId: o.ID[:], TimeNanos: o.Time,
+				Actor: "weir", Action: "records.hash", Object: strings.Join(secrets.GetDomains(), ", "),
+				After: fmt.Sprintf("%d clients and %d lists have digests", len(secrets.GetClients()), len(secrets.GetLists())),
 			}
 		})
 	}
@@ -119,9 +114,8 @@ func (s *Store) hashSome(ctx context.Context) (hashed bool, err error) {
 
 // watchHashed erases credentials from raft's files once the leader has stopped hashing them.
 func (s *Store) watchHashed() {
-	stored, _ := s.group.disk.GetUint64([]byte(erasedKey)) // without the key, nothing was erased
-	erased, seen := bucket.PolicyVersion(stored), bucket.PolicyVersion(0)
-	failed := false
+	erased, _ := s.group.disk.GetUint64([]byte(erasedKey)) // without the key, nothing was erased
+	seen, failed := uint64(0), false
 	await.Loop(s.ctx, time.After, hashEvery, func() {
 		hashed := s.applied.Load().Hashed
 		settled := hashed == seen
@@ -132,7 +126,7 @@ func (s *Store) watchHashed() {
 		case err == nil:
 			erased, failed = hashed, false
 			condition.End(s.log, &failed)
-			s.log.Info("readable credentials were erased from raft's log; earlier backups still hold them", "policy_version", hashed)
+			s.log.Info("readable credentials were erased from raft's log; earlier backups still hold them")
 		case s.ctx.Err() == nil && !failed:
 			failed = true
 			s.log.Warn("readable credentials were not erased from raft's log, and that is tried again", "err", err, condition.Until(&failed))
@@ -142,7 +136,7 @@ func (s *Store) watchHashed() {
 
 // eraseLog replaces all entries and snapshots up to the present state by one snapshot. It writes a new log file, because
 // free pages keep old bytes.
-func (s *Store) eraseLog(hashed bucket.PolicyVersion) error {
+func (s *Store) eraseLog(hashed uint64) error {
 	g := s.group
 	err := s.wait(s.ctx, func() error { return g.raft.Snapshot().Error() })
 	if err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
@@ -162,7 +156,7 @@ func (s *Store) eraseLog(hashed bucket.PolicyVersion) error {
 	if err != nil {
 		return fmt.Errorf("rewrite %s: %w", s.cfg.Dir.RaftLog(), err)
 	}
-	return g.disk.SetUint64([]byte(erasedKey), uint64(hashed))
+	return g.disk.SetUint64([]byte(erasedKey), hashed)
 }
 
 // replaceLog replaces the file of the log by a copy. It returns the store that is open afterwards, also with an error.

@@ -142,7 +142,8 @@ func (s *Store) activate(st *state.State) {
 		broadcast.Notify(s.unsaved)
 		s.news.Send()
 	}
-	if st.Version <= s.triedVersion() {
+	hashed := st.Version == s.triedVersion() && st.Hashed > s.force.Load().State.Hashed
+	if st.Version <= s.triedVersion() && !hashed {
 		if force := s.force.Load(); !s.namingInForce() {
 			s.enforce(force, force.State)
 			s.news.Send()

@@ -67,7 +67,8 @@ func (m *machine) publish(before, after *state.State) {
 	if after.Table != before.Table {
 		m.tables <- after.Table // deliver receives until raft is down
 	}
-	if after.Version != before.Version || after.InlineHash != before.InlineHash || !before.Founded() && after.Founded() {
+	changed := after.Version != before.Version || after.Hashed != before.Hashed || after.InlineHash != before.InlineHash
+	if changed || (!before.Founded() && after.Founded()) {
 		broadcast.Notify(m.recompile)
 		broadcast.Notify(m.unsaved)
 	}

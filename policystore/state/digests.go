@@ -3,7 +3,6 @@ package state
 import (
 	"encoding/binary"
 
-	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/policy"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -12,23 +11,20 @@ import (
 const HashSecretsKind Kinds = 1 << 51
 
 // HashSecretsEntry returns the log entry that replaces some credentials by their digests.
-func HashSecretsEntry(o *Origin, secrets *weirv1.HashSecrets) ([]byte, error) {
-	return encode(&weirv1.Command{Kind: &weirv1.Command_HashSecrets{HashSecrets: secrets}, Origin: o.proto()})
+func HashSecretsEntry(secrets *weirv1.HashSecrets) ([]byte, error) {
+	return encode(&weirv1.Command{Kind: &weirv1.Command_HashSecrets{HashSecrets: secrets}})
 }
 
-func (st *State) hashSecrets(o Origin, secrets *weirv1.HashSecrets) Result {
+// hashSecrets takes no policy version, because the records mean what they meant before.
+func (st *State) hashSecrets(secrets *weirv1.HashSecrets) Result {
 	e := st.Records.Edit()
 	for _, c := range secrets.GetClients() {
 		e.HashClient(c.GetDomain(), c.GetId(), policy.Aliases(c.GetAliases()))
 	}
-	kind := weirv1.ChangeKind_CHANGE_KIND_CLIENTS
 	for _, l := range secrets.GetLists() {
 		e.HashList(l.GetDomain(), l.GetName())
-		kind = weirv1.ChangeKind_CHANGE_KIND_LISTS
 	}
-	st.Records = e.Table()
-	st.record(&o, &Revision{Kind: kind, Domains: secrets.GetDomains()})
-	st.Hashed = st.Version
+	st.Records, st.Hashed = e.Table(), st.Index
 	return st.result()
 }
 
@@ -37,6 +33,6 @@ func (st *State) addHashed(payload []byte) error {
 	if len(payload) != 8 {
 		return errDamaged
 	}
-	st.Hashed = bucket.PolicyVersion(binary.BigEndian.Uint64(payload))
+	st.Hashed = binary.BigEndian.Uint64(payload)
 	return nil
 }

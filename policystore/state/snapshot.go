@@ -98,7 +98,7 @@ func (st *State) Encode() ([]byte, error) {
 		put(recordSpending, st.encodeSpending())
 	}
 	if st.Hashed != 0 {
-		put(recordHashed, binary.BigEndian.AppendUint64(nil, uint64(st.Hashed)))
+		put(recordHashed, binary.BigEndian.AppendUint64(nil, st.Hashed))
 	}
 	members, rows := TableToProto(st.Table)
 	message(recordTable, &weirv1.StoredTable{Epoch: uint64(st.Table.Epoch), MembersEpoch: uint64(st.Table.MembersEpoch), Members: members, Rows: rows})

@@ -45,7 +45,7 @@ type State struct {
 	Principals  *auth.Table               // never nil
 	Regions     *weirv1.StoredRegions     // nil if the cluster has never invited or joined another
 	Spending    *spending.Table           // the checkpoints of prepaid balances; nil if there never was one
-	Hashed      bucket.PolicyVersion      // of the last change that replaced stored credentials by digests; 0 = none
+	Hashed      uint64                    // index of the last entry that replaced stored credentials by digests; 0 = none
 
 	principalChanges []ID // of the newest changes of principals
 
@@ -118,7 +118,7 @@ func (st *State) apply(at Position, entry []byte, c *weirv1.Command) (*State, Re
 	case *weirv1.Command_Checkpoint:
 		return &next, next.checkpoint(kind.Checkpoint)
 	case *weirv1.Command_HashSecrets:
-		return &next, next.hashSecrets(originOf(c.GetOrigin()), kind.HashSecrets)
+		return &next, next.hashSecrets(kind.HashSecrets)
 	case *weirv1.Command_Note:
 		return &next, next.result()
 	default:

@@ -1212,10 +1212,10 @@ func (x *KeepHistory) GetAliases() map[uint32][]byte {
 	return nil
 }
 
-// Replaces stored credentials by their digests. Each node then erases its log up to this entry.
+// Replaces stored credentials by their digests. It takes no policy version. Each node then erases its log up to this entry.
 type HashSecrets struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The domains of the clients and the lists, for the history.
+	// The domains of the clients and the lists, for the audit log.
 	Domains []string `protobuf:"bytes,1,rep,name=domains,proto3" json:"domains,omitempty"`
 	// The clients whose ids are replaced.
 	Clients []*SecretClient `protobuf:"bytes,2,rep,name=clients,proto3" json:"clients,omitempty"`
