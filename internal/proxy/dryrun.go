@@ -100,7 +100,7 @@ func (p *Proxy) describeUnambiguous(r *http.Request, parsed httpsource.Parsed) (
 			kept = with
 		}
 	}
-	parsed.Read(r, own, kept, p.cfg.Proxies, func(name, value string) {
+	_ = parsed.Read(r, own, kept, p.cfg.Proxies, func(name, value string) { // it has accepted these sources
 		if hasPath || name != httpattr.NamePath {
 			attributes = append(attributes, client.Attr(name, value))
 		}

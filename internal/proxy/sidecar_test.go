@@ -50,8 +50,11 @@ func TestGraceEndsAnUpgradeThatOnlyTheServiceHasClosed(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		s := start(t, 0, func(w http.ResponseWriter, _ *http.Request) { _ = acceptUpgrade(w).Close() }, nil)
 		s.headOf(t, upgradeRequest)
-		stopped := make(chan error, 1)
-		go func() { stopped <- s.stop() }()
+		stopped := make(chan struct{})
+		go func() {
+			defer close(stopped)
+			_ = s.stop() // it may report the request that it has cancelled
+		}()
 		select {
 		case <-stopped:
 		case <-time.After(3 * time.Second):
