@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -111,6 +112,16 @@ func testOperationsGuide(t *testing.T, l layout, commands []string) {
 	hosts[2].stopNode(nodes[2])
 	hosts[0].await(nodes[0], "weir cluster remove c")
 	wantOneCluster(t, []*host{hosts[0], hosts[1], hosts[3]}, "bob")
+}
+
+// The README adds a node to the cluster of the guide on operations.
+func testReadmeAddsANode(t *testing.T, l layout, commands []string) {
+	hosts := newNetwork(t, l, "a", "b", "c", "d")
+	printed := commandsIn(read(t, "docs/operations.md"))
+	founder := printed[slices.IndexFunc(printed, func(c string) bool { return strings.Contains(c, "--join") })]
+	startAll(hosts[:3], func(h *host) string { return strings.Replace(l.adapt(founder), "--node-id a", "--node-id "+h.name, 1) })
+	startAll(hosts[3:], func(*host) string { return l.adapt(only(t, commands)) })
+	wantOneCluster(t, hosts, "ann")
 }
 
 // The guide founds the cluster of an autoscaling group from a machine outside it, which then leaves.

@@ -78,6 +78,7 @@ const statelessGuide = "docs/stateless.md"
 
 // clusterTests has a test for each file that prints commands with --join. It runs all those commands of the file.
 var clusterTests = map[string]func(*testing.T, layout, []string){
+	"README.md":          testReadmeAddsANode,
 	"docs/operations.md": testOperationsGuide,
 	"docs/fleets.md":     testFleetsGuide,
 	"docs/commands.md":   testClusterOfTheHelp,
