@@ -228,6 +228,9 @@ func (p Patch) restore(c *records.Client) {
 	before := c.Previous()
 	if p.hasWord("tier_until", Previous) {
 		delete(p, "tier_until")
+		if p["tier"] == c.Tier { // it would remove the end that is restored
+			delete(p, "tier")
+		}
 		if end := before.End; end != nil {
 			c.TierUntil, c.NextTier, c.NextAccess = nil, end.NextTier, end.NextAccess
 			if !end.Until.IsZero() {
