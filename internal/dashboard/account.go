@@ -24,19 +24,21 @@ const maxPlanLimits = 100
 // A plan tells which policies of a domain one client can meet.
 type plan struct {
 	// record is the client's, or has only its id. That may be a secret.
-	record  *records.Client
+	record *records.Client
+	// history has the terms that the client's records have had. Only planOf sets it.
+	history terms.History
 	values  policy.Reader
 	choice  policy.Choice
-	tracked bool // tiers come from records
+	tracked bool // the domain has records
 }
 
 func planOf(q *request, domain, id string) *plan {
 	clients, snapshot, facts := q.clients(domain), q.cfg.Policies(), q.cfg.Limiter.Facts()
 	p := &plan{record: &records.Client{Domain: domain, ID: id}, tracked: id != "" && clients.Table.HasClients(domain)}
 	if record := clients.Find(id); record != nil {
-		p.record = record.InForce(facts.Now)
+		p.record, p.history = record.InForce(facts.Now), record.History()
 	} else if former := clients.Known(id); former != nil {
-		p.record.ID, p.record.Grants = former.ID, former.Grants
+		p.record.ID, p.record.Grants, p.history = former.ID, former.Grants, former.History()
 	}
 	p.load(snapshot, facts, p.record)
 	return p
@@ -75,7 +77,7 @@ func (w withoutAccess) Client(string, string, int64) *policy.Client { return w.c
 
 func (withoutAccess) ListAccess(string, policy.Values, int64) *policy.ActingList { return nil }
 
-// excludes reports whether the client's record keeps all its requests from a policy, as it does after an upgrade.
+// excludes reports whether the client's record keeps it from a policy, if its requests send no tier and no labels.
 func (p *plan) excludes(c *policy.CompiledPolicy) bool {
 	spec := c.Spec()
 	byRecordAlone := spec.When == nil && spec.Schedules == nil && spec.Routes == nil &&
@@ -89,6 +91,41 @@ func (p *plan) excludes(c *policy.CompiledPolicy) bool {
 	}
 	return p.tracked && byRecordAlone && slices.ContainsFunc(p.choice.Winners, func(w policy.Winner) bool {
 		return !w.Shadow && w.Policy.Domain == c.Domain && w.Policy.Name != c.Name && w.Policy.Spec().Group == spec.Group
+	})
+}
+
+// hasLeft reports whether the client's record keeps it from a policy that it has met, as it does after an upgrade.
+// It is false if the client has met the policy by a tier or a label that its requests send.
+func (p *plan) hasLeft(c *policy.CompiledPolicy) bool {
+	sent := false
+	for _, m := range c.Spec().Match {
+		if !p.tracked || !reserved.OfClient(m.Attribute) || m.Kind == pattern.Named {
+			continue
+		}
+		switch value := p.values.Value(m.Attribute); {
+		case value == "" && !p.hasHad(m.Attribute):
+			sent = true
+		case value == "" || !m.Matches(value, new(pattern.Address)):
+			return true
+		}
+	}
+	return !sent && p.excludes(c)
+}
+
+// ownsRowsOf reports whether the client's rows in the ledger of a policy are those of its present plan. The rows of a
+// shared count do not say which policy the client has met, so the record decides.
+func (p *plan) ownsRowsOf(c *policy.CompiledPolicy) bool {
+	if c.Spec().Shares {
+		return !p.excludes(c)
+	}
+	return !p.hasLeft(c)
+}
+
+// hasHad reports whether a record of the client has had the tier or the label that an attribute names.
+func (p *plan) hasHad(attribute string) bool {
+	name, isLabel := strings.CutPrefix(attribute, reserved.LabelPrefix)
+	return slices.ContainsFunc(p.history, func(e terms.Entry) bool {
+		return (isLabel && e.Labels[name] != "") || (!isLabel && e.Tier != "")
 	})
 }
 
@@ -115,6 +152,9 @@ type account struct {
 	// Blocks are the entries of lists that block the client's id.
 	Blocks []keyBlock
 
+	// suspended is set if the record has the access allow, and the end of its tier has blocked the client.
+	suspended bool
+
 	search string            // the parameter that has revealed the secret id of a client without a record
 	units  map[string]string // of the domain's limits, by POLICY/LIMIT with the policy's name or id
 }
@@ -123,7 +163,7 @@ type account struct {
 func (a *account) Blocked() bool { return a.Access == "block" || len(a.Blocks) > 0 }
 
 // WasExempt reports whether lifting the block of the record gives the client its exemption back.
-func (a *account) WasExempt() bool { return a.record.Previous().Exempt }
+func (a *account) WasExempt() bool { return a.suspended || a.record.Previous().Exempt }
 
 // EndBefore says how the tier was to end before its cancellation. It is "" if the tier began with its end.
 func (a *account) EndBefore() string {
@@ -178,6 +218,9 @@ func accountOf(q *request, domain, id string) *account {
 	}
 	if r.AccessUntil == nil || r.AccessUntil.After(q.Now()) {
 		a.Access, a.AccessUntil = r.Access, r.AccessUntil
+	}
+	if stored := clients.Find(id); stored != nil && stored.Access == "allow" && a.Access == "block" {
+		a.suspended = stored.AccessUntil == nil || stored.AccessUntil.After(q.Now())
 	}
 	monthly := r.Month.Day != 0
 	units, present := map[string]string{}, map[string]document.Limit{}
@@ -266,6 +309,11 @@ func (a *account) own(l document.Limit, numbers policy.LimitFields) (_ shownLimi
 // Address returns that of the client's page, or of an action below it.
 func (a *account) Address(action string) string {
 	return address(customersPath+action, url.Values{}, []string{"domain", a.Domain, "value", a.ID, searchParameter, a.search})
+}
+
+// Overridable returns the limits that can get an override.
+func (a *account) Overridable() []planLimit {
+	return slices.DeleteFunc(slices.Clone(a.Limits), func(l planLimit) bool { return l.Prepaid() })
 }
 
 // Quotas returns the limits that can get a grant.

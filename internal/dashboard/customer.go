@@ -218,7 +218,7 @@ func (c *customer) findViolations(ctx context.Context, keys *keyCollector, text 
 	for _, list := range lists {
 		for _, v := range list.GetViolations() {
 			byID[v.GetId()] = v
-			keys.add(customerKey{policy: keys.policy(v.GetDomain(), v.GetPolicy()), key: v.GetKey()})
+			keys.add(customerKey{policy: keys.policy(v.GetDomain(), v.GetPolicy()), key: v.GetKey(), met: true})
 		}
 	}
 	newestFirst := func(a, b *weirv1.Violation) int { return b.GetSince().AsTime().Compare(a.GetSince().AsTime()) }

@@ -280,6 +280,8 @@ func (a *account) unblocking() fields {
 	switch {
 	case a.Access != "block":
 		return nil
+	case a.suspended:
+		return fields{"next_access": nil}
 	case a.WasExempt():
 		return fields{"access": recordpatch.Previous}
 	}

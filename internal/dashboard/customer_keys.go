@@ -28,8 +28,15 @@ type customerKey struct {
 	policy *policy.CompiledPolicy
 	key    map[string]string // as labels
 	hash   *bucket.Hash      // is nil if it is not known yet
-	former bool              // the client's record excludes the policy
+	former bool              // the client has left the policy
 	guess  bool              // the key is listed only if it may have used something
+	met    bool              // a ranking or a violation has the key under this very policy
+	sent   bool              // only a tier or a label that requests send selects the policy
+}
+
+// countID is the same for the keys of policies that share a count.
+func (k *customerKey) countID() string {
+	return keyAddress(k.policy.Domain, k.policy.Spec().CountName(), k.key)
 }
 
 // A customerLimit is the state of a key in one limit. Its LimitStatus is nil if that is unknown.
@@ -41,7 +48,7 @@ type customerLimit struct {
 	CountName string
 	// Customer is the name and Tier the tier in the record of the key's client.
 	ClientID, Customer, Tier string
-	// Former is set if that record excludes the policy, and paying if there is a record or the policy is metered.
+	// Former is set if the client has left the policy, and paying if there is a record or the policy is metered.
 	Former, paying bool
 }
 
@@ -105,14 +112,16 @@ func (c *keyCollector) add(k customerKey) {
 	if k.policy == nil || len(k.key) != len(k.policy.Spec().Key) || slices.ContainsFunc(k.policy.Spec().Key, lacks) {
 		return
 	}
-	k.former = c.planOf(k.policy.Domain, k.key).excludes(k.policy)
-	if k.former && k.policy.Spec().Shares {
+	own := c.planOf(k.policy.Domain, k.key)
+	k.former = own.hasLeft(k.policy)
+	k.sent = !k.former && own.excludes(k.policy)
+	if k.policy.Spec().Shares && (k.former || (k.sent && !k.met)) {
 		return // its counts are those of the present plan
 	}
 	id := keyAddress(k.policy.Domain, k.policy.Name, k.key)
 	switch known := c.seen[id]; {
 	case known != nil:
-		known.hash, known.guess = cmp.Or(known.hash, k.hash), known.guess && k.guess
+		known.hash, known.guess, known.met = cmp.Or(known.hash, k.hash), known.guess && k.guess, known.met || k.met
 	case len(c.keys) == maxInspected:
 		c.q.notice(fmt.Sprintf("Only %d keys were looked at. Choose a domain to see others.", maxInspected))
 	default:
@@ -127,7 +136,7 @@ func (c *keyCollector) addTop(ctx context.Context, window watch.Window, most uin
 		c.q.optional(err)
 		for _, k := range top.GetKeys() {
 			if test(k.GetKey()) {
-				c.add(customerKey{policy: c.policy(k.GetDomain(), k.GetPolicy()), key: k.GetKey()})
+				c.add(customerKey{policy: c.policy(k.GetDomain(), k.GetPolicy()), key: k.GetKey(), met: true})
 			}
 		}
 	}
@@ -141,7 +150,7 @@ func (c *keyCollector) planOf(domain string, key map[string]string) *plan {
 // it takes the most specific one that the client can meet.
 func (c *keyCollector) addRow(domain string, row *weirv1.LedgerRow) (present bool) {
 	p, own := c.policy(domain, row.GetPolicy()), c.planOf(domain, row.GetKey())
-	present = p != nil && !own.excludes(p)
+	present = p != nil && own.ownsRowsOf(p)
 	for _, o := range c.policies {
 		shares := o.Domain == domain && o.Spec().Shares && o.Spec().ID == row.GetPolicy() && ledger.KeyHash(o, row) != nil
 		if shares && !own.excludes(o) && (!present || len(o.Spec().Match) > len(p.Spec().Match)) {
@@ -156,7 +165,15 @@ func (c *keyCollector) addRow(domain string, row *weirv1.LedgerRow) (present boo
 
 // limits asks the owners of all keys, and returns their limits by weight.
 func (c *keyCollector) limits(ctx context.Context) (limits []*customerLimit) {
+	hasSentPlan := map[string]bool{}
 	for _, k := range c.keys {
+		hasSentPlan[k.countID()] = hasSentPlan[k.countID()] || k.sent
+	}
+	for _, k := range c.keys {
+		// Records keep their history in a metered domain. Elsewhere the client may have left the plan that seems to be sent.
+		if k.policy.Spec().Shares && !k.met && hasSentPlan[k.countID()] && metered(k.policy) {
+			continue
+		}
 		s := c.subjectOf(k)
 		row := customerLimit{Domain: s.Domain, Policy: s.Policy, Key: k.key, Address: s.Address(""), Former: k.former, paying: metered(k.policy)}
 		row.CountName = k.policy.Spec().CountName()

@@ -78,7 +78,7 @@ func quotaImpact(ctx context.Context, q *request, old *document.Policy, l docume
 	at := slices.IndexFunc(policies, func(p *policy.CompiledPolicy) bool { return p.Domain == domain && p.Name == old.Name })
 	for row := range ledgerRows(ctx, q, &weirv1.GetLedgerRequest{Domain: domain, Policy: old.CountName(), Period: "current"}) {
 		isAbove := at >= 0 && row.GetLimitName() == l.Name && row.GetUsed() > l.Numbers.Count
-		if isAbove && !planOf(q, domain, row.GetClientId()).excludes(policies[at]) {
+		if isAbove && planOf(q, domain, row.GetClientId()).ownsRowsOf(policies[at]) {
 			over++
 		}
 	}

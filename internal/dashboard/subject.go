@@ -86,7 +86,7 @@ func subjectOf(ctx context.Context, q *request) (*subject, error) {
 	s.makeRequest(s.reveal(newRevealer(q), given))
 	s.Uncounted = cmp.Or(s.Unasked, s.whyUncounted(snapshot, q.cfg.Limiter.Facts()))
 	left := func(p *policy.CompiledPolicy) bool {
-		return p.Spec() == s.spec && s.spec.Shares && planOf(q, s.In, s.value(snapshot.ClientAttribute(s.In))).excludes(p)
+		return p.Spec() == s.spec && s.spec.Shares && planOf(q, s.In, s.value(snapshot.ClientAttribute(s.In))).hasLeft(p)
 	}
 	if slices.ContainsFunc(snapshot.Policies, left) { // inspecting the shared buckets would give them this plan's numbers
 		s.Uncounted = "The client has left this plan. Its counts went on to the present one, which the customer's page shows."

@@ -242,3 +242,67 @@ func TestACustomerWithoutARecordKeepsHerCounts(t *testing.T) {
 		}
 	})
 }
+
+func TestATierThatRequestsSendIsNoFormerPlan(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		s := startSupportDesk(t)
+		s.changeClient(`"id":"sk-bob","grants":{"pi_1":{"limit":"wallet/credit","amount":5000000}}`)
+		s.next(keysOK, "api_key=sk-bob", "client.tier=prepaid", "microusd=1000000")
+		if page := s.search("sk-bob", "$1.00 of $5.00"); strings.Contains(strings.ToLower(page), "former") {
+			t.Errorf("the plan that the requests select is a former one:\n%s", textOf(page))
+		}
+
+		s.next(keysOK, "api_key=sk-ann", "client.tier=pro", "microusd=9000000")
+		page := s.search("sk-ann", "$9.00 of $20.00")
+		if strings.Count(page, `"customer-limit"`) != 1 {
+			t.Errorf("plans that share a count have several rows:\n%s", textOf(page))
+		}
+		key := s.page(s.find(page, `href="([^"]*)" data-test="change"`), nil, http.StatusOK, "$9.00 of $20.00")
+		s.page(s.action(key, "reset"), url.Values{"confirm": {"yes"}}, http.StatusOK, "$0.00 of $20.00")
+
+		// A tier that the record has had is no sent one.
+		s.changeClient(`"id":"sk-eve","tier":"pro"`)
+		s.next(keysOK, "api_key=sk-eve", "microusd=1000000")
+		s.act("sk-eve", "tier", "tier=", "$1.00 of $5.00")
+		if page := s.search("sk-eve"); strings.Contains(page, "of $20.00") {
+			t.Errorf("a customer still has the plan that she has left:\n%s", textOf(page))
+		}
+	})
+}
+
+func TestLiftingTheBlockOfACancellationKeepsAnExemption(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		s := startSupportDesk(t)
+		s.changeClient(`"id":"sk-ann","tier":"pro","access":"allow"`)
+		s.act("sk-ann", "cancel", "then=block")
+		s.clock.skipTo("2027-02-02")
+		s.search("sk-ann", `denied">blocked`, "is exempt again afterwards")
+		s.act("sk-ann", "unblock", "", "exempt and not metered")
+	})
+}
+
+func TestAnUndoThatRepeatsTheTierKeepsTheEndOfATrial(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		s := startSupportDesk(t)
+		s.changeClient(`"id":"sk-ann","tier":"pro","tier_until":"2027-01-23T00:00:00Z"`)
+		before := s.record("sk-ann")
+		s.changeClient(`"id":"sk-ann","tier_until":"period","next_access":"block"`)
+		for range 2 {
+			s.changeClient(`"id":"sk-ann","tier":"pro","tier_until":"previous"`)
+			if after := s.record("sk-ann"); after != before {
+				t.Errorf("the undo has changed\n%s to\n%s", before, after)
+			}
+		}
+	})
+}
+
+func TestABalanceIsOfferedNoOverride(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		s := startSupportDesk(t)
+		s.clock.cluster.Apply(s.node, namedPlans[:strings.Index(namedPlans, "  - {name: partner")])
+		s.changeClient(`"id":"sk-bob","tier":"prepaid"`)
+		if page := s.search("sk-bob", "Give a grant"); strings.Contains(page, "Override a limit") {
+			t.Error("the page has a form without a limit to choose")
+		}
+	})
+}
