@@ -57,6 +57,8 @@ func (c *Client) Replacing(was *Client, now int64) (p Previous) {
 		p.Exempt, p.ExemptUntil = true, was.AccessUntil
 	}
 	switch end := c.tierEnd(); {
+	case c.TierUntil != nil && was.tierEnded(now) && was.NextAccess == "" && c.Tier == was.NextTier:
+		p.End = new(TierEnd) // the tier has followed another one, and had no end
 	case c.TierUntil == nil || c.Tier != was.Tier:
 	case end == was.tierEnd():
 		p.End = before.End
