@@ -1225,7 +1225,7 @@ components:
         mode: {type: string, enum: [enforce, shadow]}
         partition: {type: integer, format: int64, minimum: 0}
         owner: {type: string}
-        debt: {type: integer, description: "The hits that the key has used beyond the limit. Absent if there are none, or if the response is degraded."}
+        debt: {type: integer, format: int64, description: "The hits that the key has used beyond the limit. Absent if there are none, or if the response is degraded."}
     Reset:
       type: object
       required: [limits]
