@@ -33,18 +33,21 @@ type guidedService struct {
 	workload           func(t *testing.T, front string) workload
 
 	addr, front string
-	listen      [2]string // has the addresses of the sidecars
-	command     string
-	sidecars    []*process.Process
-	rounds      atomic.Int64 // counts the ordinary user's rounds of work
+	// listen has the addresses of the sidecars.
+	listen   [2]string
+	command  string
+	sidecars []*process.Process
+	rounds   atomic.Int64 // counts the ordinary user's rounds of work
 }
 
 // A greedyCaller sends requests far above its limit.
 type greedyCaller struct {
-	name  string
-	limit int               // is in requests per minute
+	name string
+	// limit is in requests per minute.
+	limit int
 	send  func(n int) error // sends the n-th request
-	extra int               // is the number of requests that it sends beside the first, to reach a high limit
+	// extra is the number of requests that it sends beside the first, to reach a high limit.
+	extra int
 
 	denials  atomic.Int64
 	mu       sync.Mutex // guards admitted
@@ -110,7 +113,8 @@ type sidecarSite struct {
 	t           *testing.T
 	dir, binary string
 	nodes       []*process.Node
-	tcp         bool // is the load balancer's mode
+	// tcp is the load balancer's mode.
+	tcp bool
 }
 
 // shell returns a script as the cluster's admin runs it.
