@@ -155,6 +155,7 @@ func testVerify(t *testing.T) {
 			t.Errorf("%.20q: got %s, want %s", r.Header["Authorization"], got, fault)
 		}
 	}
+	synctest.Wait() // AllocsPerRun counts those of all goroutines, and Run begins with a read of the keys
 	if r := request("Bearer " + token); testing.AllocsPerRun(100, func() { v.Verify(r) }) > 0 {
 		t.Error("a remembered token allocates")
 	}
