@@ -23,7 +23,7 @@ import "embed"
 //go:embed docker-compose.yml docker-compose.secure.yml examples/http/main.go examples/http/*.yaml examples/site/main.go
 //go:embed examples/node/*.cjs examples/node/*.yaml examples/python/*.py examples/python/*.yaml
 //go:embed Dockerfile deploy/compose/policies deploy/grafana/dashboards deploy/prometheus/rules_test.yaml
-//go:embed deploy/release/build.sh deploy/release/nfpm.yaml deploy/bench/run.sh deploy/bench/single/gcra.lua
+//go:embed deploy/release/build.sh deploy/release/nfpm.yaml deploy/bench/run.sh deploy/bench/gcra.lua
 //go:embed sdk/test/cases.json sdk/test/pins/*.txt sdk/test/pins/package.json
 //go:embed internal/attribute/useragent/words.go internal/billing/README.md
 var Manual embed.FS

@@ -86,7 +86,7 @@ func redisClients(b *testing.B, keys []string) []turns.System {
 
 // redisChecks returns a function that runs the script for the n-th key.
 func redisChecks(b *testing.B, c redis.Scripter, keys []string) func(caller, n int) error {
-	source, err := os.ReadFile("../deploy/bench/single/gcra.lua")
+	source, err := os.ReadFile("../deploy/bench/gcra.lua")
 	if err != nil {
 		b.Fatal(err)
 	}

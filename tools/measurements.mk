@@ -2,13 +2,16 @@
 
 TURNS ?= 320
 
+.PHONY: bench-defaults
+bench-defaults: build dist/weir-released ## Measurements: the processor time of a check through each interface, beside the last release and Redis; ROUNDS=5, ROWS=nodes=1, INTERFACES=HTTP
+	GO='$(GO)' deploy/bench/programs.sh
+	$(GO) test -c -tags slow -o dist/bench-defaults/cost.test ./internal/test/cost
+	cd internal/test/cost && taskset -c 1 '$(CURDIR)/dist/bench-defaults/cost.test' -test.bench='Defaults/$(value ROWS)' \
+		-test.benchtime=1x -test.timeout=2h -rounds=$(or $(ROUNDS),5) -columns='$(INTERFACES)'
+
 .PHONY: bench-snapshots
 bench-snapshots: build ## Measurements: what snapshots cost, also while Redis is in trouble for TURNS (320) tenths of a second
 	$(GO) test -tags slow ./internal/test/drill -run='^$$' -bench=. -benchtime=$(TURNS)x -timeout=20m -args -weir='$(CURDIR)/bin/weir'
-
-.PHONY: bench-sdk
-bench-sdk: build ## Measurements: a check from Python and Node.js beside INCR of redis-server
-	GO='$(GO)' sdk/test/run.sh bench
 
 .PHONY: bench-outgoing
 bench-outgoing: build ## Measurements: twenty workers in three languages that share the limits of a mock provider; 3 minutes
@@ -41,15 +44,6 @@ bench-client: build ## Measurements: the Go client at separate and embedded node
 bench-cores: build ## Measurements: one node with 1, 2, 4 and more cores, as far as the machine has them (needs wrk)
 	deploy/bench/run.sh cores bin/weir
 
-.PHONY: bench-cluster
-bench-cluster: build ## Measurements: one node beside three, as processes; OTHER=path/to/weir measures that binary in turns
-	deploy/bench/run.sh cluster bin/weir $(OTHER)
-
-.PHONY: bench-single
-bench-single: build ## Measurements: processor time of one check a call, beside a script in Redis and nginx (needs wrk and Redis)
-	$(GO) build -o dist/constantgrpc ./internal/test/constantgrpc
-	deploy/bench/run.sh single bin/weir dist/constantgrpc
-
 .PHONY: bench-envoy
 bench-envoy: build ## Measurements: requests through Envoy with its own limiter, a constant answer, one node and three (needs wrk and Envoy)
 	$(GO) build -o dist/constantgrpc ./internal/test/constantgrpc
@@ -78,10 +72,6 @@ bench-security: build ## Measurements: what credentials and TLS cost, on one nod
 .PHONY: bench-watch
 bench-watch: build ## Measurements: what watching costs one node, with three pages and five streams open (needs curl)
 	deploy/bench/run.sh watch bin/weir
-
-.PHONY: bench-redis
-bench-redis: build ## Measurements: CL.THROTTLE beside INCR of redis-server
-	deploy/bench/run.sh redis bin/weir
 
 .PHONY: bench
 bench: ## Measurements: all benchmarks, with allocations (PKG=./bucket/ for one package)

@@ -1,20 +1,17 @@
 #!/usr/bin/env bash
 # Measures nodes that run as processes of their own, on addresses of 127.77.0.0/22 (Linux).
 #
-#   run.sh cluster WEIR...   checks/s of one node and of three, for each binary in turn
 #   run.sh cores WEIR        checks/s of one node with 1, 2, 4 and more cores
 #   run.sh envoy WEIR CONSTANT ENVOY
 #                            requests through Envoy with its own limiter, a constant answer, one node and three
-#   run.sh redis WEIR        CL.THROTTLE beside INCR of redis-server
-#   run.sh single WEIR CONSTANT
-#                            processor time of one check a call, beside a script in Redis, nginx's limit_req and
-#                            the program of internal/test/constantgrpc
 #   run.sh security WEIR     checks/s with and without credentials and TLS
 #   run.sh watch WEIR        checks/s with watching on, three pages and five streams open, and with it off
 #
-# The first binary generates the load. ROUNDS (3) and DURATION (1s; for cores, envoy, watch and single 2s) say how long.
+# ROUNDS (3) and DURATION (2s; for security 1s) say how long.
 set -euo pipefail
-policies=$(dirname "${BASH_SOURCE[0]}")/policies.yaml
+files=$(dirname "${BASH_SOURCE[0]}")
+policies=$files/policies.yaml
+keys=20000
 net=127.77.0
 temp=$(mktemp -d)
 pids=()
@@ -27,7 +24,7 @@ stop() {
 }
 trap 'stop; rmdir "$temp"' EXIT
 
-# start WEIR N starts a cluster with every front end open, and sets addrs to its gRPC addresses. If certs
+# start WEIR N starts a cluster, and sets addrs to its gRPC addresses. If certs
 # names a directory of weir cert, the nodes speak TLS.
 start() {
 	local i host join=() tls=() deadline=$((SECONDS + 20))
@@ -39,7 +36,7 @@ start() {
 			"$1" cert node --dir "$certs" --node-id "n$i" --host "$host" >/dev/null
 			tls=(--tls-cert "$certs/n$i.crt" --tls-key "$certs/n$i.key" --gossip-keys "$certs/gossip.keys")
 		fi
-		WEIR_RESP_ADDR=$host:6380 "$1" serve --node-id "n$i" --data-dir "$temp/$i" --policies "$policies" \
+		"$1" serve --node-id "n$i" --data-dir "$temp/$i" --policies "$policies" \
 			--grpc-addr "$host:7070" --peer-addr "$host:7071" --http-addr "$host:7072" --gossip-addr "$host:7946" \
 			"${join[@]}" "${tls[@]}" >"$temp/$i.log" 2>&1 &
 		pids+=($!)
@@ -56,25 +53,6 @@ start() {
 
 # figure NAME prints the whole part of the last number of that name in a report.
 figure() { grep -oE "\"$1\": [0-9]+" | tail -1 | cut -d' ' -f2; }
-
-cluster() {
-	local weir nodes unary bench row='%-16s %5s %10s %10s %12s %12s\n'
-	printf "$row" binary nodes empty unary 'batch 100' 'batch 1000'
-	for _ in $(seq "${ROUNDS:-3}"); do
-		for nodes in 1 3; do
-			for weir in "$@"; do
-				start "$weir" "$nodes"
-				# Six connections in all, so that as many calls share a write with one node as with three.
-				bench=("$1" bench -o json --addr "$addrs" --connections $((6 / nodes)) --duration "${DURATION:-1s}")
-				unary=$("${bench[@]}")
-				printf "$row" "$(basename "$weir")" "$nodes" "$(figure calls_per_second <<<"$unary")" "$(figure checks_per_second <<<"$unary")" \
-					"$("${bench[@]}" --mode batch --batch 100 | figure checks_per_second)" \
-					"$("${bench[@]}" --mode batch --batch 1000 | figure checks_per_second)"
-				stop
-			done
-		done
-	done
-}
 
 # The node gets the first cores, and the generator the others. If none is left, they share all.
 cores() {
@@ -99,21 +77,6 @@ cores() {
 				"$("${bench[@]}" --concurrency $((8 * n)) --mode batch --batch 100 | figure checks_per_second)"
 			stop
 		done
-	done
-}
-
-# pipelines PORT COMMAND... prints the commands/s of pipelines of 100.
-pipelines() {
-	redis-benchmark -h "$net.1" -p "$1" --csv -n 1000000 -P 100 -r 10000 "${@:2}" 2>/dev/null | tail -1 | cut -d'"' -f4
-}
-
-redis() {
-	redis-server --bind "$net.1" --port 6379 --save '' --dir "$temp" >/dev/null &
-	pids+=($!)
-	start "$1" 1
-	for _ in $(seq "${ROUNDS:-3}"); do
-		echo "$(pipelines 6379 INCR key:__rand_int__) $(pipelines 6380 CL.THROTTLE key:__rand_int__ 1000000 1000000 60)" |
-			awk '{ printf "INCR %d/s, CL.THROTTLE %d/s: %.2f\n", $1, $2, $2 / $1 }'
 	done
 }
 
@@ -211,13 +174,11 @@ watch() {
 	done
 }
 
-# shellcheck source=deploy/bench/single/single.sh
-source "$(dirname "${BASH_SOURCE[0]}")/single/single.sh"
 # shellcheck source=deploy/bench/envoy/envoy.sh
 source "$(dirname "${BASH_SOURCE[0]}")/envoy/envoy.sh"
 
-if (($# < 2)) || [[ ! $1 =~ ^(cluster|cores|envoy|redis|single|security|watch)$ ]]; then
-	echo "usage: $0 cluster|cores|envoy|redis|single|security|watch WEIR..." >&2
+if (($# < 2)) || [[ ! $1 =~ ^(cores|envoy|security|watch)$ ]]; then
+	echo "usage: $0 cores|envoy|security|watch WEIR..." >&2
 	exit 2
 fi
 "$@"

@@ -2,7 +2,6 @@
 # Builds both packages, installs them beside the frameworks of sdk/install.sh, and tests them against bin/weir.
 #
 #   run.sh [ARGUMENTS OF PYTEST]
-#   run.sh bench                   compares their latency with that of a Redis INCR
 #   run.sh outgoing                measures workers that share the limits of a provider
 #
 # With RELEASE_TREE, it runs the tests and the READMEs' examples of the release whose source is in that folder.
@@ -45,4 +44,4 @@ npm install --silent --offline --no-audit --no-update-notifier "$work"/packages/
 export PATH=$root/bin:$root/dist/sdk-test:$PATH PYTHONPATH=$work/from-wheel
 export CHECKOUT=$tests TOOLS=$tools PYTHONNOUSERSITE=1
 unset "${!WEIR_@}"
-if [[ ${1:-} == bench || ${1:-} == outgoing ]]; then "$python" "$1.py"; else "$python" -m pytest --quiet --tb=short "$@"; fi
+if [[ ${1:-} == outgoing ]]; then "$python" outgoing.py; else "$python" -m pytest --quiet --tb=short "$@"; fi

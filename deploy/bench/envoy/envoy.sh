@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2154 # run.sh sets net, temp and pids, and single.sh sets files and keys
+# shellcheck shell=bash disable=SC2154 # run.sh sets net, temp, pids, files and keys
 # The part of run.sh that measures requests through one Envoy with one worker. It has a listener for each limiter.
 # wrk, Envoy and the limiters share all cores.
 gateway=127.77.3.2
@@ -81,6 +81,9 @@ counted() {
 	for host in "$@"; do curl -fsS --noproxy '*' "http://$host:7072/metrics"; done |
 		awk '/^weir_checks_total.*"allowed".*"per-key"/ { n += $2 } END { printf "%d", n }'
 }
+
+# ticks PIDS prints the processor time of some processes, whose ids are one argument.
+ticks() { for pid in $1; do cat "/proc/$pid/stat"; done | awk '{ n += $14 + $15 } END { print n }'; }
 
 # through NAME PORT PIDS HOST... records the requests of one turn, and the microseconds that Envoy and the limiter's
 # processes spend on each. The limiter must have counted every request.

@@ -92,7 +92,7 @@ public final class Bench {
 
     private static IntPredicate script(RedisClient lettuce) throws IOException {
         RedisCommands<String, String> commands = lettuce.connect().sync();
-        String digest = commands.scriptLoad(Files.readString(Path.of("deploy/bench/single/gcra.lua")));
+        String digest = commands.scriptLoad(Files.readString(Path.of("deploy/bench/gcra.lua")));
         return key -> {
             List<Long> result = commands.evalsha(
                     digest, ScriptOutputType.MULTI, new String[] {"gcra:" + key}, "1000", "1000000000");
