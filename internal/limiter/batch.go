@@ -160,7 +160,7 @@ type Verdict struct {
 	Wait         time.Duration // the longest of all
 	Deciding     int           // place in Limits of the limit that decided, -1 for none
 	Limits       []LimitStatus // every limit charged, in document order
-	// Description is nil unless the request has asked for it.
+	// Description is nil unless the request has asked for it. Like Limits, it points into the batch.
 	Description *applied.Description
 	// BlockedFor is the time until a record no longer blocks the request, or 0 if its block has no end.
 	BlockedFor time.Duration
@@ -210,6 +210,7 @@ type Batch struct {
 	features features
 	unseen   bool // set during [Limiter.Look]
 
+	described applied.Buffer
 	borrowing borrowing
 	compared  comparisons
 	checked   checked
@@ -259,6 +260,7 @@ func (b *Batch) begin(version bucket.PolicyVersion, at int64) {
 	}
 	b.Verdicts = b.Verdicts[:len(b.Requests)]
 	b.limits = b.limits[:0]
+	b.described.Reset()
 	b.decision.Items, b.decision.Charges = b.decision.Items[:0], b.decision.Charges[:0]
 	b.checked, b.lastInline = checked{}, nil
 }

@@ -298,7 +298,7 @@ func (b *Batch) choose(l *Limiter, snapshot *policy.Snapshot, i int, join bool) 
 			b.noteTrials(i)
 		}
 		if r.Describe && r.Intent == bucket.Ask {
-			v.Description = snapshot.Describe(r.Domain, r.Attributes, &b.choice)
+			v.Description = snapshot.Describe(&b.described, r.Domain, r.Attributes, &b.choice)
 		}
 		if b.choice.PathReadings {
 			v.PathReadings, v.Err = true, b.ambiguousBill(r)

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/attribute/httpattr"
@@ -13,13 +14,23 @@ import (
 	"github.com/weir-io/weir/internal/policy/document"
 )
 
-// A described is the part of a policy's description that is the same for all requests. It is made at its first use.
+// A described holds a policy's description without its limits. It is made at its first use.
 type described struct {
 	rank uint32
 	// These are the entries of the policy's group, from its own best-ranked one on.
 	entries []entry
 	once    sync.Once
-	policy  applied.Policy
+	// scope is the part that is the same for all requests.
+	scope *applied.Scope
+	// last is the variant that the last request had. Most requests have the same one.
+	last atomic.Pointer[variant]
+}
+
+// A variant is a policy's scope as it is described to some requests. It depends on Key and on the other fields here.
+type variant struct {
+	applied.Shared
+	client      string // the attribute that names the client
+	lacksMethod bool
 }
 
 // prepareDescriptions gives each policy its rank, and room for its description.
@@ -33,31 +44,34 @@ func (d *domainPolicies) prepareDescriptions() {
 }
 
 // Describe returns what a client needs in order to apply the last choice of c to further requests of a domain. The
-// place of a limit is its position among the limits of all winners.
-func (s *Snapshot) Describe(domain string, attributes []Attribute, c *Choice) *applied.Description {
+// place of a limit is its position among the limits of all winners. The result is valid until buffer is reset.
+func (s *Snapshot) Describe(buffer *applied.Buffer, domain string, attributes []Attribute, c *Choice) *applied.Description {
 	client, now := s.domains[domain].clientAttribute(), c.scratch.facts.Now
-	out := &applied.Description{Policies: []applied.Policy{}}
+	policies := make([]applied.Policy, 0, 8) // on the stack
 	if c.Access != NoAccess {
-		out.Policies = append(out.Policies, applied.Policy{
+		policies = append(policies, applied.Policy{Shared: &applied.Shared{Scope: applied.Scope{
 			Name: c.By, Access: c.Access.String(), Partial: true, DependsOn: withSources([]string{c.scratch.accessBy}, client),
-		})
+		}}})
 	}
 	for _, p := range c.Unlimited {
-		out.Policies = append(out.Policies, p.describe(client, attributes))
+		policies = append(policies, applied.Policy{Shared: p.describe(client, attributes)})
 	}
 	place := 0
 	for i := range c.Winners {
 		if w := &c.Winners[i]; !w.Shadow && !w.hasOtherSegments() {
-			p := w.Policy.describe(client, attributes)
+			limits := buffer.Limits(len(w.Limits))
 			for j := range w.Limits { // an import has only some of the policy's limits
-				stated := slices.IndexFunc(w.Policy.Limits, func(l CompiledLimit) bool { return l.Name == w.Limits[j].Name })
-				p.Limits = append(p.Limits, w.Policy.Limits[stated].describe(place+j, now))
+				stated := 0
+				for w.Policy.Limits[stated].Name != w.Limits[j].Name {
+					stated++
+				}
+				limits[j] = w.Policy.Limits[stated].describe(place+j, now)
 			}
-			out.Policies = append(out.Policies, p)
+			policies = append(policies, applied.Policy{Shared: w.Policy.describe(client, attributes), Limits: limits})
 		}
 		place += len(c.Winners[i].Limits)
 	}
-	return out
+	return buffer.Add(policies)
 }
 
 // hasOtherSegments reports whether a winner's key has segments of another reading than the attribute path. A client knows
@@ -67,27 +81,34 @@ func (w *Winner) hasOtherSegments() bool {
 }
 
 // describe returns the description of a policy without its limits. client is the attribute that names the client.
-func (p *CompiledPolicy) describe(client string, attributes []Attribute) applied.Policy {
+func (p *CompiledPolicy) describe(client string, attributes []Attribute) *applied.Shared {
 	d := p.described
 	d.once.Do(func() {
-		d.policy = describeSpec(p.spec)
-		d.policy.Group, d.policy.Rank = p.Domain+"/"+p.spec.Group, d.rank
+		d.scope = new(describeSpec(p.spec))
+		d.scope.Group, d.scope.Rank = p.Domain+"/"+p.spec.Group, d.rank
 		if p.spec.Routes != nil {
-			describeRoutes(&d.policy, d.entries)
+			describeRoutes(d.scope, d.entries)
 		}
 	})
-	out := d.policy
-	out.Key, out.DependsOn = nil, withSources(out.DependsOn, client)
-	if !p.Unlimited && p.spec.RoutesName(httpattr.NameMethod) && valueOf(attributes, httpattr.NameMethod) == "" {
-		out = withoutMethod(out)
-	}
-	for _, name := range d.policy.Key {
+	key := make([]string, 0, 8) // on the stack
+	for _, name := range d.scope.Key {
 		if valueOf(attributes, name) == "" {
 			name = sourceOf(name, client)
 		}
-		out.Key = addName(out.Key, name)
+		key = addName(key, name)
 	}
-	return out
+	lacksMethod := !p.Unlimited && valueOf(attributes, httpattr.NameMethod) == "" && p.spec.RoutesName(httpattr.NameMethod)
+	if v := d.last.Load(); v != nil && v.client == client && v.lacksMethod == lacksMethod && slices.Equal(v.Key, key) {
+		return &v.Shared
+	}
+	scope := *d.scope
+	scope.Key, scope.DependsOn = append([]string(nil), key...), withSources(scope.DependsOn, client)
+	if lacksMethod {
+		scope = withoutMethod(scope)
+	}
+	v := &variant{Shared: applied.Shared{Scope: scope}, client: client, lacksMethod: lacksMethod}
+	d.last.Store(v)
+	return &v.Shared
 }
 
 // KeySources returns the attributes of a request from which the key of a policy comes. Bit i stands for attributes[i].
@@ -108,8 +129,8 @@ func (s *Snapshot) KeySources(domain string, p *CompiledPolicy, attributes []Att
 }
 
 // describeSpec describes the key and the conditions of a policy. Derived attributes keep their names.
-func describeSpec(spec *document.Policy) applied.Policy {
-	p := applied.Policy{Name: spec.Name, Match: map[string]string{}, Steps: map[string]string{}}
+func describeSpec(spec *document.Policy) applied.Scope {
+	p := applied.Scope{Name: spec.Name, Match: map[string]string{}, Steps: map[string]string{}}
 	var segments []string
 	for _, part := range spec.Key {
 		if part.Segment > 0 {

@@ -22,7 +22,7 @@ const (
 //
 // A client keeps one description of each policy, so Match covers all routes, and Rank is that of the best. If that is not
 // exact, Routes lists them. The description is then also partial, for the clients of v0.8.0, which ignore Routes.
-func describeRoutes(p *applied.Policy, entries []entry) {
+func describeRoutes(p *applied.Scope, entries []entry) {
 	routes, described := listRoutes(entries, p.Rank)
 	var paths []string
 	byMethod, size := map[string][]string{}, 0
@@ -133,7 +133,7 @@ func inBothCases(letter string) string {
 
 // withoutMethod returns the description for a request that has no method. Its condition on the method moves to Routes,
 // which a request without one matches too.
-func withoutMethod(p applied.Policy) applied.Policy {
+func withoutMethod(p applied.Scope) applied.Scope {
 	if methods, ok := p.Match[httpattr.NameMethod]; ok && p.Routes == nil {
 		for method := range strings.SplitSeq(methods, "|") {
 			p.Routes = append(p.Routes, applied.Route{Method: method, Path: ".*", Rank: p.Rank})

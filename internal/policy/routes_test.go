@@ -233,7 +233,7 @@ func TestRoutesAreDescribed(t *testing.T) {
 		s, request := compile(t, doc("shop", "name: a, "+c.policy)), requestOf(c.request)
 		var choice policy.Choice
 		s.Choose(policy.Facts{}, "shop", request, &choice)
-		got := s.Describe("shop", request, &choice).Policies[0]
+		got := s.Describe(new(applied.Buffer), "shop", request, &choice).Policies[0]
 		if !maps.Equal(got.Match, c.want) || got.Partial != c.partial {
 			t.Errorf("%s: got %q, partial %t; want %q, %t", c.policy, got.Match, got.Partial, c.want, c.partial)
 		}
@@ -263,7 +263,7 @@ func TestRoutesAreDescribedByMethod(t *testing.T) {
 		s, request := compile(t, doc("shop", "name: a, "+c.policy)), requestOf(c.request)
 		var choice policy.Choice
 		s.Choose(policy.Facts{}, "shop", request, &choice)
-		got, paths := s.Describe("shop", request, &choice).Policies[0], map[string]string{}
+		got, paths := s.Describe(new(applied.Buffer), "shop", request, &choice).Policies[0], map[string]string{}
 		for _, r := range got.Routes {
 			paths[r.Method] = r.Path
 		}
@@ -287,7 +287,7 @@ func TestRoutesAreDescribedWithTheirRanks(t *testing.T) {
 		describe := func(path string) applied.Policy {
 			var choice policy.Choice
 			s.Choose(policy.Facts{}, "shop", requestOf("PUT "+path), &choice)
-			return s.Describe("shop", requestOf("PUT "+path), &choice).Policies[0]
+			return s.Describe(new(applied.Buffer), "shop", requestOf("PUT "+path), &choice).Policies[0]
 		}
 		a, b := describe("/2"), describe("/1/2/3")
 		if len(a.Routes) != 2 || a.Routes[0].Rank >= b.Rank || b.Rank >= a.Routes[1].Rank {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/policy"
+	"github.com/weir-io/weir/internal/policy/applied"
 	"github.com/weir-io/weir/internal/policy/document"
 	"github.com/weir-io/weir/internal/test/errtest"
 )
@@ -92,7 +93,7 @@ func TestNamedSegmentsAreDescribedAsStepsOfThePath(t *testing.T) {
 	for _, line := range []string{"GET /a/b/c", "GET /a%2Fb/c/d"} { // a client knows only one reading
 		var c policy.Choice
 		s.Choose(policy.Facts{}, "shop", requestOf(line), &c)
-		described := s.Describe("shop", requestOf(line), &c).Policies
+		described := s.Describe(new(applied.Buffer), "shop", requestOf(line), &c).Policies
 		if len(described) != 1 {
 			t.Errorf("%s: %d policies are described, want 1", line, len(described))
 		}

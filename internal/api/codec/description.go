@@ -1,6 +1,9 @@
 package codec
 
 import (
+	"encoding/binary"
+	"math"
+
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
@@ -8,29 +11,74 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-// fieldDescription is the number of that field in CheckResponse.
-const fieldDescription = 21
+// Tags of the description in CheckResponse, of the limits in AppliedPolicy, and of AppliedLimit.
+const (
+	tagDescription   = 0x80 | 5<<3 | byte(protowire.BytesType) // tag16 follows
+	tagAppliedLimits = 10<<3 | byte(protowire.BytesType)
 
-// appendDescription appends the description of a verdict. It uses the generated code, since checks must ask for one.
+	tagAppliedPlace     = 1<<3 | byte(protowire.VarintType)
+	tagAppliedLimit     = 2<<3 | byte(protowire.VarintType)
+	tagAppliedWindow    = 3<<3 | byte(protowire.Fixed64Type)
+	tagAppliedPrepaid   = 4<<3 | byte(protowire.VarintType)
+	tagAppliedFixedCost = 5<<3 | byte(protowire.VarintType)
+	tagAppliedWeights   = 6<<3 | byte(protowire.BytesType)
+	tagAppliedMetered   = 7<<3 | byte(protowire.VarintType)
+
+	tagWeight = 2<<3 | byte(protowire.Fixed64Type) // of an entry of weights
+)
+
+// appendDescription appends the description of a verdict. The scope of a policy is encoded once, and then copied.
 func appendDescription(b []byte, d *applied.Description) []byte {
-	raw, err := proto.Marshal(descriptionMessage(d))
-	if err != nil { // a pattern is not UTF-8, so the client gets no description
-		return b
+	before := len(b)
+	b, all := open(append(b, tagDescription), tag16)
+	for _, p := range d.Policies {
+		scope := p.Proto.Get(func() []byte { return encodeScope(&p.Scope) })
+		if scope == nil { // the client gets no description
+			return b[:before]
+		}
+		var at int
+		b, at = open(b, byte(bytes1))
+		b = append(b, scope...)
+		for i := range p.Limits {
+			b = appendAppliedLimit(b, &p.Limits[i])
+		}
+		b = closed(b, at)
 	}
-	return protowire.AppendBytes(protowire.AppendTag(b, fieldDescription, protowire.BytesType), raw)
+	return closed(b, all)
+}
+
+// encodeScope returns an AppliedPolicy without limits, or nil if a pattern is not UTF-8.
+func encodeScope(s *applied.Scope) []byte {
+	raw, err := proto.Marshal(scopeMessage(s))
+	if err != nil {
+		return nil
+	}
+	return raw
+}
+
+func appendAppliedLimit(b []byte, l *applied.Limit) []byte {
+	b, at := open(b, tagAppliedLimits)
+	b = appendVarint(b, tagAppliedPlace, uint64(l.Place))
+	b = appendVarint(b, tagAppliedLimit, l.Limit)
+	b = binary.LittleEndian.AppendUint64(append(b, tagAppliedWindow), math.Float64bits(l.Window))
+	b = appendVarint(b, tagAppliedPrepaid, protowire.EncodeBool(l.Prepaid))
+	if l.FixedCost != nil {
+		b = binary.AppendUvarint(append(b, tagAppliedFixedCost), *l.FixedCost)
+	}
+	for attribute, weight := range l.Weights {
+		var entry int
+		b, entry = open(b, tagAppliedWeights)
+		b = protowire.AppendString(append(b, byte(bytes1)), attribute)
+		b = closed(binary.LittleEndian.AppendUint64(append(b, tagWeight), math.Float64bits(weight)), entry)
+	}
+	return closed(appendVarint(b, tagAppliedMetered, protowire.EncodeBool(l.Metered)), at)
 }
 
 // descriptionMessage converts a description. The message shares its slices and maps, so it must not be changed.
 func descriptionMessage(d *applied.Description) *weirv1.Description {
 	out := &weirv1.Description{}
 	for _, p := range d.Policies {
-		policy := &weirv1.AppliedPolicy{
-			Name: p.Name, Group: p.Group, Rank: p.Rank, Key: p.Key, Normalized: p.Normalized, Match: p.Match,
-			Partial: p.Partial, DependsOn: p.DependsOn, Access: p.Access, Steps: p.Steps, Exact: p.Exact, FailMode: p.FailMode,
-		}
-		for _, r := range p.Routes {
-			policy.Routes = append(policy.Routes, &weirv1.AppliedRoute{Method: r.Method, Path: r.Path, Rank: r.Rank})
-		}
+		policy := scopeMessage(&p.Scope)
 		for _, l := range p.Limits {
 			policy.Limits = append(policy.Limits, &weirv1.AppliedLimit{
 				Place: l.Place, Limit: l.Limit, Window: l.Window, Prepaid: l.Prepaid, FixedCost: l.FixedCost, Weights: l.Weights,
@@ -40,4 +88,15 @@ func descriptionMessage(d *applied.Description) *weirv1.Description {
 		out.Policies = append(out.Policies, policy)
 	}
 	return out
+}
+
+func scopeMessage(s *applied.Scope) *weirv1.AppliedPolicy {
+	policy := &weirv1.AppliedPolicy{
+		Name: s.Name, Group: s.Group, Rank: s.Rank, Key: s.Key, Normalized: s.Normalized, Match: s.Match,
+		Partial: s.Partial, DependsOn: s.DependsOn, Access: s.Access, Steps: s.Steps, Exact: s.Exact, FailMode: s.FailMode,
+	}
+	for _, r := range s.Routes {
+		policy.Routes = append(policy.Routes, &weirv1.AppliedRoute{Method: r.Method, Path: r.Path, Rank: r.Rank})
+	}
+	return policy
 }

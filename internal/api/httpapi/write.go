@@ -80,8 +80,7 @@ func appendVerdict(b []byte, batch *limiter.Batch, i int) []byte {
 		b = appendResponse(append(b, `,"response":`...), r)
 	}
 	if v.Description != nil {
-		text, _ := json.Marshal(v.Description) // it has only strings and finite numbers
-		b = append(append(b, `,"description":`...), text...)
+		b = appendDescription(append(b, `,"description":`...), v.Description)
 	}
 	return append(b, '}')
 }

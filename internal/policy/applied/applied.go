@@ -2,6 +2,8 @@
 // The types are those of Description in weir/v1/limiter.proto, which explains each field. The package is pure.
 package applied
 
+import "sync"
+
 // A Description lists the enforcing policies of one verdict.
 type Description struct {
 	Policies []Policy `json:"policies"`
@@ -9,6 +11,31 @@ type Description struct {
 
 // A Policy is one policy, or the record or list that allowed or blocked the request.
 type Policy struct {
+	*Shared
+	Limits []Limit `json:"limits,omitempty"`
+}
+
+// Shared is the part of a Policy that many verdicts have in common. It must not be changed.
+type Shared struct {
+	Scope
+	// Proto and JSON hold the encodings of Scope.
+	Proto, JSON Encoding `json:"-"`
+}
+
+// An Encoding holds bytes that are computed at their first use. It is safe for concurrent use.
+type Encoding struct {
+	once  sync.Once
+	bytes []byte
+}
+
+// Get returns the result of the first call of encode.
+func (e *Encoding) Get(encode func() []byte) []byte {
+	e.once.Do(func() { e.bytes = encode() })
+	return e.bytes
+}
+
+// A Scope says to which requests a policy applies, and by which key it counts them.
+type Scope struct {
 	Name       string            `json:"name"`
 	Group      string            `json:"group,omitempty"`
 	Rank       uint32            `json:"rank,omitempty"`
@@ -18,7 +45,6 @@ type Policy struct {
 	Partial    bool              `json:"partial,omitempty"`
 	DependsOn  []string          `json:"depends_on,omitempty"`
 	Access     string            `json:"access,omitempty"`
-	Limits     []Limit           `json:"limits,omitempty"`
 	Steps      map[string]string `json:"steps,omitempty"`
 	Routes     []Route           `json:"routes,omitempty"`
 	Exact      bool              `json:"exact,omitempty"`
@@ -41,4 +67,37 @@ type Limit struct {
 	FixedCost *uint64            `json:"fixed_cost,omitempty"`
 	Weights   map[string]float64 `json:"weights,omitempty"`
 	Metered   bool               `json:"metered,omitempty"`
+}
+
+// A Buffer holds the descriptions of a batch of verdicts, so that they need no allocation. The zero Buffer is ready.
+type Buffer struct {
+	descriptions []Description
+	policies     []Policy
+	limits       []Limit
+}
+
+// maxKept is the most policies whose memory a Buffer keeps.
+const maxKept = 1 << 14
+
+// Reset invalidates all descriptions. It keeps their memory unless that is large.
+func (b *Buffer) Reset() {
+	if max(cap(b.policies), cap(b.limits)) > maxKept {
+		*b = Buffer{}
+	}
+	b.descriptions, b.policies, b.limits = b.descriptions[:0], b.policies[:0], b.limits[:0]
+}
+
+// Add returns a new description with a copy of policies.
+func (b *Buffer) Add(policies []Policy) *Description {
+	first := len(b.policies)
+	b.policies = append(b.policies, policies...)
+	b.descriptions = append(b.descriptions, Description{b.policies[first:len(b.policies):len(b.policies)]})
+	return &b.descriptions[len(b.descriptions)-1]
+}
+
+// Limits returns room for n limits.
+func (b *Buffer) Limits(n int) []Limit {
+	first := len(b.limits)
+	b.limits = append(b.limits, make([]Limit, n)...)
+	return b.limits[first:len(b.limits):len(b.limits)]
 }

@@ -1,0 +1,35 @@
+package httpapi
+
+import (
+	"encoding/json"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/weir-io/weir/internal/policy/applied"
+)
+
+func TestDescriptionEqualsThatOfEncodingJSON(t *testing.T) {
+	full := applied.Limit{
+		Place: 1, Limit: 300, Window: 0.25, Prepaid: true, FixedCost: new(uint64), Weights: map[string]float64{"in": 0.5, "out": 2},
+		Metered: true,
+	}
+	for field, value := range reflect.ValueOf(full).Fields() {
+		if value.IsZero() {
+			t.Errorf("set the field %s here, and write it in appendAppliedLimit", field.Name)
+		}
+	}
+	long := &applied.Shared{Scope: applied.Scope{Name: "a", Match: map[string]string{"path": strings.Repeat(`\.`, 100)}}}
+	short := &applied.Shared{Scope: applied.Scope{Name: "b", Key: []string{"user"}}}
+	for _, policies := range [][]applied.Policy{
+		{},
+		{{Shared: short}},
+		{{Shared: long, Limits: []applied.Limit{full, {}}}, {Shared: short, Limits: []applied.Limit{full}}},
+	} {
+		d := &applied.Description{Policies: policies}
+		want, err := json.Marshal(d)
+		if got := appendDescription(nil, d); err != nil || string(got) != string(want) {
+			t.Errorf("got %s\nwant %s (%v)", got, want, err)
+		}
+	}
+}
