@@ -39,6 +39,11 @@ type Loader struct {
 // Compose returns the library's nodes for the documents of a text. An alias has only its name. The function line
 // maps the lines of the text to those of the file.
 func (l *Loader) Compose(text string, line func(int) int) (bodies []*yaml.Node, _ *Problem) {
+	return l.compose(text, line, nil)
+}
+
+// compose is Compose. docs is the result of load for the text, or nil if it has not been loaded yet.
+func (l *Loader) compose(text string, line func(int) int, docs []yaml.Node) (bodies []*yaml.Node, _ *Problem) {
 	s := scan(text, l.Legacy)
 	if l.Ambiguous == nil {
 		l.Ambiguous = s.ambiguous.problem(s.text, line)
@@ -46,7 +51,10 @@ func (l *Loader) Compose(text string, line func(int) int) (bodies []*yaml.Node, 
 	if l.Newer == nil {
 		l.Newer = s.newer.problem(s.text, line)
 	}
-	docs, err := l.load(s.text)
+	var err error
+	if docs == nil {
+		docs, err = l.load(s.text)
+	}
 	if len(s.edits) > 0 && (err != nil || l.Legacy) {
 		docs, err = l.load(s.edited())
 	}

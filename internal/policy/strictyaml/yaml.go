@@ -27,6 +27,11 @@ type Piece struct {
 	lines []int // the line in the file of each line of text
 
 	policies []*Piece // that were cut out of this piece
+
+	// batch is set in the first of some policies that are loaded together. It includes that policy.
+	batch []*Piece
+	// loaded is the piece's document from the time when its batch is loaded until the piece is parsed.
+	loaded []yaml.Node
 }
 
 func (p *Piece) add(line string, number int) {
@@ -62,6 +67,7 @@ func (r *Reader) Divide(text []byte, firstLine int) (rest *Piece, policies []*Pi
 		return nil, nil, false
 	}
 	rest.policies, r.size = policies, len(text)
+	makeBatches(policies)
 	return rest, policies, true
 }
 
@@ -183,7 +189,11 @@ func (r *Reader) Parse(p *Piece) *Node {
 			p.text.Len()>>10, maxPart>>10))
 		return nil
 	}
-	bodies, bad := l.Compose(p.text.String(), p.line)
+	if len(p.batch) > 1 {
+		l.loadBatch(p.batch)
+	}
+	bodies, bad := l.compose(p.text.String(), p.line, p.loaded)
+	p.batch, p.loaded = nil, nil
 	if bad != nil {
 		r.refused = true
 		r.ReportAt(bad.Line, bad.Column, bad.Message)
