@@ -23,6 +23,7 @@ import (
 	"github.com/weir-io/weir/internal/api/envoy"
 	"github.com/weir-io/weir/internal/attribute/httpattr"
 	"github.com/weir-io/weir/internal/base/condition"
+	"github.com/weir-io/weir/internal/base/gcpace"
 	"github.com/weir-io/weir/internal/file/jsonlog"
 	"github.com/weir-io/weir/internal/source/follow"
 	"github.com/weir-io/weir/node"
@@ -186,7 +187,9 @@ func (c *serveCmd) Run(ctx context.Context, s *console.Streams, env *environment
 	limitHeap(cfg, logger)
 	compareMemory(cfg, available, logger)
 	signals := catchHangups()
+	loaded := gcpace.Loading()
 	n, err := node.Start(ctx, cfg)
+	loaded()
 	if err != nil {
 		return failedStart(ctx, cfg, err)
 	}

@@ -40,7 +40,7 @@ type clientWriter struct {
 
 // resolve returns the changes for the log. It leaves out a patch that changes nothing.
 func (w *clientWriter) resolve(asked []*weirv1.RecordChange) (changes []*weirv1.RecordChange, err error) {
-	w.written, w.aliases = map[records.Position]*records.Client{}, map[uint32][]byte{}
+	w.written, w.aliases = make(map[records.Position]*records.Client, len(asked)), map[uint32][]byte{}
 	for i, change := range asked {
 		text, needed := change.GetClient(), true
 		w.knownStart = false

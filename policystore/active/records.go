@@ -33,16 +33,8 @@ func (cp *Compiler) dryRunRecords(was *Set, st *state.State, change *state.Chang
 	if len(change.Records) == 0 {
 		return st.Check(change)
 	}
-	after, err := st.EditRecords(change.Records, st.Version+1, change.Time)
-	if err != nil {
+	if err := tryRecords(was, st, change); err != nil {
 		return st.Refuse(state.ErrInvalid, "%v", err)
-	}
-	for _, r := range change.Records {
-		if gone := r.GetRemoveList(); gone != nil {
-			if user := was.userOf(gone.GetDomain(), gone.GetName(), after); user != "" {
-				return st.Refuse(state.ErrInvalid, "list %s of domain %s is in use by the policies of domain %s: change these first", gone.GetName(), gone.GetDomain(), user)
-			}
-		}
 	}
 	if len(w.written) > 0 {
 		domains := map[string]bool{}
@@ -55,6 +47,27 @@ func (cp *Compiler) dryRunRecords(was *Set, st *state.State, change *state.Chang
 	}
 	change.Plan = recordPlan(change.Records)
 	return st.Check(change)
+}
+
+// tryRecords returns why a change of records cannot be made. A clientWriter has resolved it, and so has parsed the clients.
+func tryRecords(was *Set, st *state.State, change *state.Change) error {
+	onlyPutsClients := !slices.ContainsFunc(change.Records, func(r *weirv1.RecordChange) bool { return r.GetClient() == nil })
+	if onlyPutsClients && st.HasRoomFor(len(change.Records)) {
+		return nil
+	}
+	after, err := st.EditRecords(change.Records, st.Version+1, change.Time)
+	if err != nil {
+		return err
+	}
+	for _, r := range change.Records {
+		if gone := r.GetRemoveList(); gone != nil {
+			if user := was.userOf(gone.GetDomain(), gone.GetName(), after); user != "" {
+				const message = "list %s of domain %s is in use by the policies of domain %s: change these first"
+				return fmt.Errorf(message, gone.GetName(), gone.GetDomain(), user)
+			}
+		}
+	}
+	return nil
 }
 
 // userOf returns a domain whose policies name a list that the domain does not see any more,

@@ -14,6 +14,12 @@ import (
 // maxRecords is how many clients there may be, and how many lists.
 const maxRecords = 1_000_000
 
+// HasRoomFor reports whether the state can take so many new clients.
+func (st *State) HasRoomFor(clients int) bool {
+	stored, _ := st.Records.Counts()
+	return stored+clients <= maxRecords
+}
+
 // An outline is what a change of records is about, for the history.
 type outline struct {
 	lists   bool

@@ -20,28 +20,27 @@ func (a *Admin) blocked(domain, id string) *records.Client {
 }
 
 // keepBlocks adds the block that a client or a list has to each whole record that has no access or action. It returns a note
-// if there was such a record. The changes are normalized.
-func (a *Admin) keepBlocks(changes []*weirv1.RecordChange) (notes []string) {
-	for _, change := range changes {
-		if a.keepBlock(change) {
+// if there was such a record. The changes are normalized, and whole has what normalize has returned for each.
+func (a *Admin) keepBlocks(changes []*weirv1.RecordChange, whole []*records.Client) (notes []string) {
+	for i, change := range changes {
+		if a.keepBlock(change, whole[i]) {
 			notes = []string{"a block stays, because its record was sent without access or action: none ends a block"}
 		}
 	}
 	return notes
 }
 
-func (a *Admin) keepBlock(change *weirv1.RecordChange) (kept bool) {
-	var sent struct{ Domain, ID, Name, Access, Action string }
+func (a *Admin) keepBlock(change *weirv1.RecordChange, whole *records.Client) (kept bool) {
 	switch what := change.GetWhat().(type) {
 	case *weirv1.RecordChange_Client:
-		_ = json.Unmarshal(what.Client, &sent) // it is valid
-		if was := a.blocked(sent.Domain, sent.ID); was != nil && sent.Access == "" {
-			c, _ := records.ParseClient(what.Client)
+		if was := a.blocked(whole.Domain, whole.ID); was != nil && whole.Access == "" {
+			c := *whole
 			c.Access, c.AccessUntil = was.Access, was.AccessUntil
-			what.Client, kept = patch.Encode(c), true
+			what.Client, kept = patch.Encode(&c), true
 		}
 	case *weirv1.RecordChange_List:
-		_ = json.Unmarshal(what.List, &sent)
+		var sent struct{ Domain, Name, Action string }
+		_ = json.Unmarshal(what.List, &sent) // it is valid
 		if was, _ := a.cfg.Policies.Records().OwnList(sent.Domain, sent.Name); was == "block" && sent.Action == "" {
 			l, _ := records.ParseList(what.List)
 			l.Action = was

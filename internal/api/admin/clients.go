@@ -86,8 +86,9 @@ func mayChange(ctx context.Context, domain string) bool {
 }
 
 // nameClient makes a change of a client name the record that the client has, whether that is stored under its id or under
-// the hash of that. It returns the name, which is empty for a change of a list. The change is normalized.
-func (a *Admin) nameClient(known *records.Table, change *weirv1.RecordChange) (at records.Position) {
+// the hash of that. It returns the name, which is empty for a change of a list. The change is normalized, and whole is
+// what normalize has returned for it.
+func (a *Admin) nameClient(known *records.Table, change *weirv1.RecordChange, whole *records.Client) (at records.Position) {
 	stored := func(domain, id string) string {
 		if c := a.customers(known, domain).Known(id); c != nil && c.ID != credential.Digest(id) { // the leader needs the id itself
 			id = c.ID
@@ -95,18 +96,20 @@ func (a *Admin) nameClient(known *records.Table, change *weirv1.RecordChange) (a
 		at = records.Position{Domain: domain, Name: id}
 		return id
 	}
-	rename := func(text []byte) []byte {
-		var of struct{ Domain, ID string }
-		if json.Unmarshal(text, &of) != nil || stored(of.Domain, of.ID) == of.ID {
+	rename := func(text []byte, domain, id string) []byte {
+		if stored(domain, id) == id {
 			return text
 		}
 		return active.WithID(text, at.Name)
 	}
 	switch what := change.GetWhat().(type) {
 	case *weirv1.RecordChange_Client:
-		what.Client = rename(what.Client)
+		what.Client = rename(what.Client, whole.Domain, whole.ID)
 	case *weirv1.RecordChange_ClientFields:
-		what.ClientFields = rename(what.ClientFields)
+		var of struct{ Domain, ID string }
+		if json.Unmarshal(what.ClientFields, &of) == nil {
+			what.ClientFields = rename(what.ClientFields, of.Domain, of.ID)
+		}
 	case *weirv1.RecordChange_RemoveClient:
 		if name := what.RemoveClient; name != nil {
 			name.Name = stored(name.GetDomain(), name.GetName())

@@ -36,8 +36,13 @@ func (a *Admin) changeRecords(ctx context.Context, in *weirv1.ChangeRecordsReque
 	if refused := confineRecords(ctx, in.GetChanges(), false); refused != nil {
 		return nil, refused
 	}
+	whole := make([]*records.Client, len(in.GetChanges())) // nil for a change that is not a client's whole record
 	for i, change := range in.GetChanges() {
-		if err := cmp.Or(a.keepsEntries(change.GetList()), normalize(change)); err != nil {
+		err := a.keepsEntries(change.GetList())
+		if err == nil {
+			whole[i], err = normalize(change)
+		}
+		if err != nil {
 			return nil, changeError(ctx, fmt.Errorf("%w: record %d: %w", policystore.ErrInvalid, i+1, err))
 		}
 	}
@@ -47,10 +52,10 @@ func (a *Admin) changeRecords(ctx context.Context, in *weirv1.ChangeRecordsReque
 	if bad := a.awaitStart(ctx); bad != nil {
 		return nil, bad
 	}
-	before, keptBlocks := a.cfg.Policies.Records(), a.keepBlocks(in.GetChanges())
-	var clients []records.Position
-	for _, change := range in.GetChanges() {
-		if at := a.nameClient(before, change); at.Name != "" {
+	before, keptBlocks := a.cfg.Policies.Records(), a.keepBlocks(in.GetChanges(), whole)
+	clients := make([]records.Position, 0, len(whole))
+	for i, change := range in.GetChanges() {
+		if at := a.nameClient(before, change, whole[i]); at.Name != "" {
 			clients = append(clients, at)
 		}
 	}
@@ -95,11 +100,12 @@ func (a *Admin) keepsEntries(list []byte) error {
 	return nil
 }
 
-// normalize rewrites the records of a change as the nodes of every release read them from the log.
-func normalize(change *weirv1.RecordChange) (err error) {
+// normalize rewrites the records of a change as the nodes of every release read them from the log. It returns the
+// client if the change is a client's whole record.
+func normalize(change *weirv1.RecordChange) (whole *records.Client, err error) {
 	switch what := change.GetWhat().(type) {
 	case *weirv1.RecordChange_Client:
-		_, what.Client, err = records.NormalClient(what.Client)
+		whole, what.Client, err = records.NormalClient(what.Client)
 	case *weirv1.RecordChange_ClientFields:
 		_, _, err = patch.Parse(what.ClientFields)
 	case *weirv1.RecordChange_List:
@@ -108,11 +114,11 @@ func normalize(change *weirv1.RecordChange) (err error) {
 		add := what.Entries.GetAdd()
 		for i := range add {
 			if add[i], err = records.NormalEntry(add[i]); err != nil {
-				return fmt.Errorf("add[%d]: %w", i, err)
+				return nil, fmt.Errorf("add[%d]: %w", i, err)
 			}
 		}
 	}
-	return err
+	return whole, err
 }
 
 // GetTime returns the time with which the node compares the ends of records.

@@ -64,6 +64,9 @@ var (
 func ExpandParameters(path string) string { return replaceNamed(path, "*") }
 
 func replaceNamed(path, with string) string {
+	if !strings.ContainsAny(path, "{:") {
+		return path
+	}
 	segments := strings.Split(path, "/")
 	for i, segment := range segments {
 		if namedSegment.MatchString(segment) {

@@ -11,6 +11,7 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -23,7 +24,19 @@ const (
 	minHeap = 4 << 20
 	// defaultPercent is Go's default for GOGC.
 	defaultPercent = 100
+	// loadingPercent is the least GOGC during [Loading].
+	loadingPercent = 200
 )
+
+// loading counts the calls of Loading that are not done.
+var loading atomic.Int32
+
+// Loading halves the number of collections until done is called. It is for a process that reads its state at its start,
+// whose heap is still far from its later size. It has no effect without [Start].
+func Loading() (done func()) {
+	loading.Add(1)
+	return func() { loading.Add(-1) }
+}
 
 // Start adjusts the collector until stop is called, which restores the default. It does nothing if GOGC is set.
 func Start() (stop func()) {
@@ -58,7 +71,11 @@ func adjust(ctx context.Context) {
 		case <-ticker.C:
 		}
 		allocated, live := readHeap()
-		set(percentFor(allocated-before, live))
+		percent := percentFor(allocated-before, live)
+		if loading.Load() > 0 {
+			percent = max(percent, loadingPercent)
+		}
+		set(percent)
 		before = allocated
 	}
 }

@@ -69,6 +69,25 @@ func TestFollowsTheLoad(t *testing.T) {
 	})
 }
 
+func TestCollectsLessOftenWhileLoading(t *testing.T) {
+	t.Setenv("GOGC", "")
+	synctest.Test(t, func(t *testing.T) {
+		defer Start()()
+		done := Loading()
+		time.Sleep(interval)
+		synctest.Wait()
+		if got := percent(); got != loadingPercent {
+			t.Errorf("while loading GOGC is %d, want %d", got, loadingPercent)
+		}
+		done()
+		time.Sleep(interval)
+		synctest.Wait()
+		if got := percent(); got != defaultPercent {
+			t.Errorf("after loading GOGC is %d, want %d", got, defaultPercent)
+		}
+	})
+}
+
 func TestHonoursGOGC(t *testing.T) {
 	t.Setenv("GOGC", "100")
 	synctest.Test(t, func(t *testing.T) {

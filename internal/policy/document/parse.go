@@ -18,6 +18,9 @@ import (
 // maxLimits bounds the limits of one policy: a verdict carries them all.
 const maxLimits = 64
 
+// maxReserved bounds the policies that get memory before they are read, since a list may have many invalid items.
+const maxReserved = 4096
+
 var (
 	documentFields = []string{"domain", "clients", "respond", "detect", "templates", "policies"}
 	policyFields   = []string{
@@ -128,6 +131,7 @@ func (r *reader) document(text []byte, firstLine int) (*Document, Problems) {
 	}
 	d := &Document{File: r.File, Text: text}
 	r.root(d, rest, len(policies) > 0)
+	d.Policies = slices.Grow(d.Policies, min(len(policies), maxReserved))
 	for i, p := range policies {
 		if len(r.Problems) > strictyaml.MaxProblems {
 			break // further ones would not be shown
@@ -273,7 +277,7 @@ func (r *reader) policy(d *Document, n *strictyaml.Node, path string) {
 
 // unique reports names that two policies have, and ids that they cannot share.
 func (r *reader) unique(d *Document) {
-	names, ids := map[string]*Policy{}, map[string][]*Policy{}
+	names, ids := make(map[string]*Policy, len(d.Policies)), make(map[string][]*Policy, len(d.Policies))
 	for i := range d.Policies {
 		p := &d.Policies[i]
 		if p.Name == "" {

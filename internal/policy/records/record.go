@@ -17,6 +17,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 	"unicode/utf8"
 	"unique"
@@ -137,13 +138,29 @@ func (l *List) At(now int64) *List {
 	return &current
 }
 
+// A decoder reads one record after another. A new json.Decoder allocates three times the memory of a client's record.
+type decoder struct {
+	*json.Decoder
+	input bytes.Reader
+}
+
+// decoders has those that have decoded all of their input without an error.
+var decoders = sync.Pool{New: func() any {
+	d := new(decoder)
+	d.Decoder = json.NewDecoder(&d.input)
+	d.DisallowUnknownFields()
+	return d
+}}
+
 // decode reads one JSON object without unknown fields.
 func decode(text []byte, to any) error {
 	if !utf8.Valid(text) {
 		return errors.New("the record is not UTF-8")
 	}
-	d := json.NewDecoder(bytes.NewReader(text))
-	d.DisallowUnknownFields()
+	text = bytes.Trim(text, " \t\r\n")
+	d := decoders.Get().(*decoder)
+	d.input.Reset(text)
+	end := d.InputOffset() + int64(len(text))
 	if err := d.Decode(to); err != nil {
 		var typed *json.UnmarshalTypeError
 		switch {
@@ -154,10 +171,12 @@ func decode(text []byte, to any) error {
 		}
 		return errors.New(strings.TrimPrefix(err.Error(), "json: "))
 	}
-	if len(bytes.TrimLeft(text[d.InputOffset():], " \t\r\n")) > 0 {
+	if d.InputOffset() < end {
 		return errors.New("something follows the record: write one JSON object")
 	}
-	return noRepeats(bytes.TrimSpace(text), true)
+	d.input.Reset(nil)
+	decoders.Put(d)
+	return noRepeats(text, true)
 }
 
 // noRepeats refuses a valid JSON value with an object that has a name twice: encoding/json would keep the last one. It matches

@@ -336,6 +336,7 @@ scan:
 			}
 			s.at = next - 1
 			continue
+		case 'a' <= c && c <= 'z': // most bytes are, and none of the cases below applies to them
 		case c == '#' && s.blank(s.at-1), flow && (oneOf(c, ",[{") || s.closes(c)):
 			break scan
 		case c == ':' && s.braces > 0 && s.last == ':' && !wrapped: // {body: Error: slow}
