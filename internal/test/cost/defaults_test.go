@@ -144,7 +144,7 @@ func (s *bench) row(b *testing.B, w *workload, keys int) (cells, instead []strin
 	var running []*cluster
 	for _, col := range s.columns {
 		// The default memory of an embedded node does not hold many keys.
-		if w.permits && !col.releases || col.embedded && keys == manyKeys {
+		if w.permits && !col.releases || col.embedded && (keys == manyKeys || w.needsDisk) {
 			cells, instead = append(cells, ""), append(instead, "")
 			continue
 		}
@@ -183,7 +183,9 @@ func restart(b *testing.B, running, others []*cluster, w *workload, keys int) {
 	}
 }
 
-func printRow(name string, cells []string) { fmt.Printf("| %s | %s |\n", name, strings.Join(cells, " | ")) }
+func printRow(name string, cells []string) {
+	fmt.Printf("| %s | %s |\n", name, strings.Join(cells, " | "))
+}
 
 // BenchmarkDefaults prints a table in Markdown. It ignores b.N, so run it with -benchtime=1x.
 //

@@ -110,6 +110,9 @@ func (c *cluster) start(b *testing.B, w *workload) {
 		if c.pages == nil {
 			program = "weir"
 			args = append([]string{"serve", "--node-id", fmt.Sprint("n", i), "--data-dir", b.TempDir(), "--resp-addr", c.resp[i]}, args...)
+			if len(c.grpc) > 1 {
+				args = append(args, "--bootstrap-expect", strconv.Itoa(len(c.grpc)))
+			}
 		} else {
 			args = append(args, c.pages[i])
 		}

@@ -45,6 +45,8 @@ type workload struct {
 	// denied has the least and the greatest share of checks that a turn may deny.
 	denied  [2]float64
 	permits bool
+	// needsDisk is set if an embedded node refuses the policies.
+	needsDisk bool
 	// inOrder is set if request takes the number of the check in place of a key.
 	inOrder bool
 }
@@ -75,16 +77,16 @@ var workloads = []workload{
   - {name: login, routes: ["POST /login"], key: [client_ip], limits: [{rate: 5/min}]}
   - name: free
     group: plan
-    routes: ["GET /v1/orders/{id}", "/v1/invoices/**"]
+    routes: ["GET /v1/orders/*", "/v1/invoices/**"]
     key: [client]
     limits: [{name: minute, rate: 100/min}, {name: day, rate: 10000/day}]
   - name: gold
     group: plan
     match: {tier: gold}
-    routes: ["GET /v1/orders/{id}", "/v1/invoices/**"]
+    routes: ["GET /v1/orders/*", "/v1/invoices/**"]
     key: [client]
     limits: [{name: minute, rate: 1000/min}, {name: day, rate: 100000/day}]`},
-	{name: "metered", request: byClient, policies: `
+	{name: "metered", request: byClient, needsDisk: true, policies: `
   - {name: quota, key: [client], meter: true, limits: [{algorithm: fixed_window, rate: 100000/month}]}`},
 	{name: "permits", request: byClient, permits: true, policies: `
   - {name: at-once, key: [client], limits: [{algorithm: concurrency, permits: 10, ttl: 30s}]}`},
