@@ -39,7 +39,7 @@ func (s *Store) Peek(now int64, charges []Charge, statuses []Status) (allowed bo
 const nearBytes = 1 << 20
 
 // farBytes is the size of a store from which fetching the cells of logs gains more than finding them costs.
-const farBytes = 64 << 20
+const farBytes = 2 << 20
 
 // A Lookahead brings what Take will read into the cache while earlier charges are decided. It changes nothing. The zero
 // Lookahead is at the beginning of its charges.
