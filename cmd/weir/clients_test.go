@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -67,4 +68,17 @@ func testPublishedLists(t *testing.T) {
 	at("lists", "remove", "shop", "s3", "--select", "S3").want(t, exitUsage, "-f")
 	at("lists", "get", "shop", "s3").want(t, exitOK, "192.0.2.0/24")
 	at("lists", "put", "shop", "bot:oai-searchbot", "192.0.2.7", "--of", "client_ip").want(t, exitOK, "name it bot:searchbot")
+}
+
+func TestApplyNumbersARefusedRecordAmongAll(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		n := apitest.Open(t, apitest.Shop)
+		var records strings.Builder
+		for i := range 3000 { // two changes
+			fmt.Fprintf(&records, `{"domain":"shop","id":"c%d","note":%q}`+"\n", i, strings.Repeat("x", 300))
+		}
+		records.WriteString(`{"domain":"shop","id":"last","limits":{"nope":{"h":{"rate":"1/h"}}}}`)
+		weir(t, "clients", "apply", "-f", file(t, "clients.ndjson", records.String()), "--addr", n.Addr).
+			want(t, exitError, "of 3001 records were written", "record 3001: limits.nope")
+	})
 }

@@ -37,7 +37,7 @@ type clientApplyCmd struct {
 
 // Help is shown by --help.
 func (clientApplyCmd) Help() string {
-	return `Checks all records first, then writes them in changes of up to 1 MiB. With --replace, removals come last. Without --merge, each record replaces the client's whole record, and the command names the fields that this drops. Grants stay in any case. A dry run does not compare limits and grants with the policies.
+	return `Checks the form of all records first, then writes them in changes of up to 1 MiB. If a node refuses a change, the earlier ones stay. With --replace, removals come last. Without --merge, each record replaces the client's whole record, and the command names the fields that this drops. Grants stay in any case. A dry run does not compare limits and grants with the policies.
 
 A spreadsheet is always merged, and an empty cell changes nothing. Its columns are id, domain, name, account, tier, day, zone, expires, note and label.NAME. The column used, or used.ATTRIBUTE for a cost attribute, has what the client has used in its present period. That is imported without notices, unless weir has counted some use already.
 

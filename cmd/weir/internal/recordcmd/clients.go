@@ -330,7 +330,7 @@ func Write(ctx context.Context, s *console.Streams, flags *nodes.Flags, changes 
 		}
 		r, err := nodes.Call(ctx, flags, nodes.Service.ChangeRecords, &weirv1.ChangeRecordsRequest{Changes: changes[begin : i+1], Actor: input.Actor(), ChangeReason: reason})
 		if err != nil {
-			return fmt.Errorf("%d of %d records were written: %w", begin, len(changes), err)
+			return fmt.Errorf("%d of %d records were written: %w", begin, len(changes), laterRefusal{err, begin})
 		}
 		for _, warning := range r.GetWarnings() {
 			s.Warn("%s", warning)
