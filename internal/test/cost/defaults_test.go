@@ -15,8 +15,8 @@ import (
 )
 
 var (
-	rounds       = flag.Int("rounds", 5, "the turns of each contestant in a cell")
-	turnLength   = flag.Duration("turn", 200*time.Millisecond, "the length of a turn")
+	rounds       = flag.Int("rounds", 10, "the turns of each contestant in a cell")
+	turnLength   = flag.Duration("turn", 100*time.Millisecond, "the length of a turn; a shared machine changes its speed within a second")
 	someColumns  = flag.String("columns", "", "a regular expression that selects the interfaces")
 	buildFolders = []string{"this", "released"}
 )
@@ -69,7 +69,7 @@ func measure(b *testing.B, w *workload, keys int, all []*contestant) [][]float64
 		generators[i] = send
 		// A service may have to connect to new nodes first.
 		poll.Eventually(b, "a turn without a fault", func() error {
-			_, err := c.turn(send, w, keys, max(c.warmUp, *turnLength))
+			_, err := c.turn(send, w, keys, max(c.warmUp, 200*time.Millisecond))
 			c.warmUp = 0
 			return err
 		})
@@ -88,15 +88,17 @@ func measure(b *testing.B, w *workload, keys int, all []*contestant) [][]float64
 	return micros
 }
 
-func median(of []float64) float64 { return slices.Sorted(slices.Values(of))[len(of)/2] }
-
-// cell returns the median of some rounds, and in brackets the median of their ratios to those of others.
-func cell(own, others []float64) string {
-	var ratios []float64
-	for round := range own {
-		ratios = append(ratios, own[round]/others[round])
+func mean(of []float64) (sum float64) {
+	for _, value := range of {
+		sum += value
 	}
-	return fmt.Sprintf("%.3g (%.2f)", median(own), median(ratios))
+	return sum / float64(len(of))
+}
+
+// cell returns the mean of some rounds, and in brackets its ratio to that of others. A median would leave out the rounds in
+// which garbage is collected.
+func cell(own, others []float64) string {
+	return fmt.Sprintf("%.3g (%.2f)", mean(own), mean(own)/mean(others))
 }
 
 // A bench has the contestants for one number of nodes.
