@@ -17,6 +17,8 @@ const (
 	maxEntries  = 50_000 // of each of its tables
 	// evictionSample is the number of entries of which a full table evicts the least used one.
 	evictionSample = 8
+	// lowPressure is the used share of its limits below which an entry ends that sample.
+	lowPressure = 0.05
 )
 
 // A memory has what the last verdicts said, for [FailLocal] and [Async]. docs/sdks.md has its rules.
@@ -66,7 +68,7 @@ func (t table) put(id string, e *entry, now float64) {
 			if pressure := candidate.pressure(now); pressure < lowest {
 				victim, lowest = other, pressure
 			}
-			if looks++; looks == evictionSample {
+			if looks++; looks == evictionSample || lowest < lowPressure {
 				break
 			}
 		}
@@ -222,7 +224,7 @@ func (m *memory) learnAbsent(r *Request, applied []*knownPolicy, now float64) {
 		case slices.Contains(applied, p):
 		case p.GetAccess() != "":
 			delete(m.applies, p.idBy(p.GetDependsOn(), r))
-		case byAccess || slices.ContainsFunc(applied, outranks) || !p.fits(r):
+		case byAccess || !p.fits(r) || slices.ContainsFunc(applied, outranks):
 		case p.isPartial() && !p.undescribed:
 			p.optional = p.optional || placeOfGroup(applied, p) < 0
 			if m.learnApplies(p, r, false, now) && placeOfGroup(applied, p) < 0 && !slices.ContainsFunc(applied, (*knownPolicy).isPlan) {

@@ -41,7 +41,8 @@ export class Count {
     const { allowed, algorithm, limit, remaining, reset, retryAfter } = status;
     const mayBeOlder = asked < this.toldAt;
     if (mayBeOlder && allowed && remaining >= this.remaining) return;
-    [this.algorithm, this.limit, this.window, this.remaining] = [algorithm, limit, status.window, remaining];
+    this.renumber(status);
+    this.remaining = remaining;
     this.toldAt = this.drainedAt = now;
     this.draining = this.windowEnd = this.deniedUntil = 0;
     const earlier = this.slots;

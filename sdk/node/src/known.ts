@@ -37,10 +37,12 @@ function bitsOf(address: string): string {
   return groups.map((group) => parseInt(group, 16).toString(2).padStart(16, "0")).join("");
 }
 
+const isSegment = (step: string): boolean => step.startsWith("segment/");
+
 /** Returns the segments of a path that steps such as "segment/2" name. Without such steps, it returns the value. */
 function segmentsOf(value: string, steps: string[]): string {
-  const positions = steps.filter((step) => step.startsWith("segment/")).map((step) => Number(step.split("/")[1]));
-  if (positions.length === 0) return value;
+  if (!steps.some(isSegment)) return value;
+  const positions = steps.filter(isSegment).map((step) => Number(step.split("/")[1]));
   const segments = withoutParameters(value).split("/");
   return positions.map((position) => segments[position] ?? "").join("/");
 }
@@ -49,7 +51,8 @@ function segmentsOf(value: string, steps: string[]): string {
 function normalised(whole: string, steps: string[]): string {
   const value = segmentsOf(whole, steps);
   if (steps.includes("lower")) return Array.from(value, (letter) => [...letter.toLowerCase()][0]).join("");
-  const address = steps.some((step) => step.startsWith("ipv")) ? addressOf(value) : "";
+  const prefix = value.includes(":") ? "ipv" : "ipv4"; // of the steps that can apply
+  const address = steps.some((step) => step.startsWith(prefix)) ? addressOf(value) : "";
   const network = address && steps.find((step) => step.startsWith(address.includes(":") ? "ipv6/" : "ipv4/"));
   return network ? `${network} ${bitsOf(address).slice(0, Number(network.slice(5)))}` : value;
 }
@@ -132,7 +135,7 @@ export class KnownPolicy {
   planless = 0;
   private readonly match: [string, RegExp][];
   private readonly routes: Route[];
-  private readonly steps: [name: string, steps: string[]][];
+  private readonly steps: Map<string, string[]>;
 
   constructor(readonly id: string, private readonly described: Json, readonly limits: KnownLimit[], readonly version = 0) {
     this.name = described.name;
@@ -146,7 +149,7 @@ export class KnownPolicy {
     this.undescribed = Boolean(described.undescribed);
     this.match = Object.entries(described.match ?? {}).map(([name, expr]) => [name, compile(String(expr))]);
     this.routes = (described.routes ?? []).map(({ method = "", path, rank = 0 }: Json) => ({ method, path: compile(path), rank }));
-    this.steps = Object.entries(described.steps ?? {}).map(([name, words]) => [name, String(words).split(", ")]);
+    this.steps = new Map(Object.entries(described.steps ?? {}).map(([name, words]) => [name, String(words).split(", ")]));
   }
 
   get isPlan(): boolean {
@@ -199,21 +202,20 @@ export class KnownPolicy {
   }
 
   /** Returns an id for some attributes. By default, a path loses its parameters if the policy has limits. */
-  idBy(names: string[], { attributes }: Ask, stripPath = this.limits.length > 0): string {
-    const values = names.map((name) => {
-      const value = attributes.get(name) ?? "";
-      return stripPath && name === "path" ? withoutParameters(value) : value;
-    });
-    const id = JSON.stringify([this.id, ...values]);
+  idBy(names: string[], { attributes }: Ask, stripPath = this.limits.length > 0, stepsOf?: Map<string, string[]>): string {
+    let id = `${this.id.length} ${this.id}`;
+    for (const name of names) {
+      const [sent, steps] = [attributes.get(name) ?? "", stepsOf?.get(name)];
+      const stepped = steps ? normalised(sent, steps) : sent;
+      const value = stripPath && name === "path" ? withoutParameters(stepped) : stepped;
+      id += `${value.length} ${value}`;
+    }
     return id.length <= MAX_ID ? id : sha256(bytesOf(id));
   }
 
   /** Returns the id of a request's key, whose attributes it normalises. */
   keyId(ask: Ask): string {
-    if (this.steps.length === 0) return this.idBy(this.key, ask);
-    const attributes = new Map(ask.attributes);
-    for (const [name, steps] of this.steps) attributes.set(name, normalised(attributes.get(name) ?? "", steps));
-    return this.idBy(this.key, { ...ask, attributes });
+    return this.idBy(this.key, ask, undefined, this.steps);
   }
 
   /**

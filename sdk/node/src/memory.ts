@@ -9,6 +9,7 @@ const MAX_DOMAINS = 1024;
 const MAX_POLICIES = 256; // of a domain
 const MAX_ENTRIES = 50_000; // of each table
 const EVICTION_SAMPLE = 8; // entries, of which a full table evicts the least used one
+const LOW_PRESSURE = 0.05; // an entry that has used less of its limits ends the sample
 const LEAST_TTL = 1; // of a permit that the client gives; a denial shows only a part of a limit's ttl
 
 /** Begins a permit that the client has given by itself, of which no node is told. */
@@ -35,16 +36,16 @@ function lowest<T>(items: T[], score: (item: T) => number): T {
   return items[scores.indexOf(Math.min(...scores))];
 }
 
+/** Says how much would be lost with an entry. */
+const pressureOf = ({ blocked, counts, permit }: Entry, now: number): number =>
+  Math.max(blocked || (permit && permit.expires > now) ? 2 : 0, ...counts.map((count) => count.pressure(now)));
+
 class Table extends Map<string, Entry> {
   /** It goes round the entries. It is made at the first eviction, since it keeps replaced storage alive. */
   private hand?: Iterator<[string, Entry]>;
 
   put(id: string, entry: Entry, now: number): Entry {
-    if (this.size >= MAX_ENTRIES && !this.has(id)) {
-      const pressure = ({ blocked, counts, permit }: Entry) =>
-        Math.max(blocked || (permit && permit.expires > now) ? 2 : 0, ...counts.map((c) => c.pressure(now)));
-      this.delete(lowest(this.sample(), ([, other]) => pressure(other))[0]);
-    }
+    if (this.size >= MAX_ENTRIES && !this.has(id)) this.evict(now);
     this.set(id, entry);
     return entry;
   }
@@ -55,14 +56,19 @@ class Table extends Map<string, Entry> {
     return entry?.counts.length === policy.limits.length ? entry : undefined;
   }
 
-  private sample(): [string, Entry][] {
-    const sample = [];
-    while (sample.length < EVICTION_SAMPLE) {
+  private evict(now: number): void {
+    let [victim, least] = ["", Infinity];
+    for (let looks = 0; looks < EVICTION_SAMPLE && least >= LOW_PRESSURE;) {
       const next = this.hand?.next();
-      if (next && !next.done) sample.push(next.value);
-      else this.hand = this.entries();
+      if (!next || next.done) {
+        this.hand = this.entries();
+        continue;
+      }
+      const pressure = pressureOf(next.value[1], now);
+      if (pressure < least) [victim, least] = [next.value[0], pressure];
+      looks++;
     }
-    return sample;
+    this.delete(victim);
   }
 }
 
@@ -84,7 +90,7 @@ export class Memory {
     const learnCounts = (policy: KnownPolicy, limits: Json[]) => {
       const id = policy.keyId(ask);
       const { counts } = this.told.of(id, policy) ?? this.told.put(id, this.assumed.of(id, policy) ?? unused(policy), now);
-      this.assumed.delete(id);
+      if (this.assumed.size > 0) this.assumed.delete(id);
       limits.forEach(({ place }, i) => {
         const [status, limit] = [statusAt(verdict, place), policy.limits[i]];
         counts[i].learn(status, limit.cost(ask), asked, now);
@@ -96,6 +102,7 @@ export class Memory {
     if (ask.limit) return learnCounts(policyOfLimit(ask.domain, ask.limit), [{ place: 0 }]);
     this.addDomain(ask.domain);
     const description: Json[] | undefined = descriptions.get(verdict)?.policies;
+    descriptions.delete(verdict); // the garbage collector is slow to free the values of a WeakMap
     const applied = (description ?? describeByItself(ask, verdict)).map((described) => {
       const policy = this.learnPolicy(ask.domain, described, verdict);
       policy.seenAt = now;
@@ -213,10 +220,10 @@ export class Memory {
   private learnAbsent(ask: Ask, applied: KnownPolicy[], now: number): void {
     const known = this.policies.get(ask.domain) ?? [];
     for (const policy of known.filter((other) => !applied.includes(other))) {
-      const outranked = applied.some((p) => p.access || (p.group === policy.group && p.rankFor(ask) < policy.rankFor(ask)));
+      const outranks = (p: KnownPolicy) => p.access || (p.group === policy.group && p.rankFor(ask) < policy.rankFor(ask));
       if (policy.access) {
         this.applies.delete(policy.idBy(policy.dependsOn, ask));
-      } else if (outranked || !policy.fits(ask)) {
+      } else if (!policy.fits(ask) || applied.some(outranks)) {
         continue;
       } else if (policy.partial && !policy.undescribed) {
         policy.optional ||= applied.every((p) => p.group !== policy.group);

@@ -110,7 +110,10 @@ class Count:
         if self.permits:
             self.permits = {permit for permit in self.permits if permit.expires > now}
             return sum(permit.places for permit in self.permits)
-        return self.draining + sum(hits for _, hits in self.slots)
+        used = self.draining
+        for _, hits in self.slots:
+            used += hits
+        return used
 
     def time_to_free(self, hits: float, now: float) -> float:
         """Returns the seconds until so many of the used hits have come back. It follows a call of used."""

@@ -35,32 +35,46 @@ def status_at(verdict: Verdict, place: int) -> LimitStatus:
     return verdict.others[place - 1] if place else verdict
 
 
+def without_places(described: Json) -> Json:
+    """Returns the description of a policy without the places of its limits, which differ among verdicts."""
+    return described | {"limits": [limit | {"place": 0} for limit in described.get("limits", ())]}
+
+
 def short(values: tuple[str, ...]) -> Hashable:
     return values if sum(map(len, values)) <= MAX_ID else hashlib.sha256(ascii(values).encode()).digest()
 
 
 def without_parameters(path: str) -> str:
     """Returns a path without parameters such as ";v=1". A segment that has only parameters leaves no doubled slash."""
-    return re.sub("/;[^/]*(?=/)|;[^/]*", "", path) if path.startswith("/") else path
+    return re.sub("/;[^/]*(?=/)|;[^/]*", "", path) if ";" in path and path.startswith("/") else path
 
 
-def normalised(value: str, steps: Sequence[str]) -> str:
-    """Applies the steps of a key that all clients can follow: the segments of a path, lower, and the networks."""
-    positions = [int(step.removeprefix("segment/")) for step in steps if step.startswith("segment/")]
-    if positions:
-        segments = dict(enumerate(without_parameters(value).split("/")))
-        value = "/".join(segments.get(position, "") for position in positions)
-    if "lower" in steps:
-        return "".join(letter.lower()[0] for letter in value)  # letter by letter, as on a node
-    for step in (step for step in steps if step.startswith("ipv")):
+class Steps:
+    """The steps of a key's attribute that all clients can follow: the segments of a path, lower, and the networks."""
+
+    def __init__(self, words: Sequence[str]) -> None:
+        self.lower = "lower" in words
+        self.positions = [int(word.removeprefix("segment/")) for word in words if word.startswith("segment/")]
+        self.networks = {int(word[3]): int(word[5:]) for word in words if word.startswith("ipv")}  # bits by version
+
+    def apply(self, value: str) -> str:
+        if self.positions:
+            segments = dict(enumerate(without_parameters(value).split("/")))
+            value = "/".join(segments.get(position, "") for position in self.positions)
+        if self.lower:
+            return "".join(letter.lower()[0] for letter in value)  # letter by letter, as on a node
+        return self.network_of(value) if 4 in self.networks or (self.networks and ":" in value) else value
+
+    def network_of(self, value: str) -> str:
         try:
             address = ipaddress.ip_address(value)
         except ValueError:
-            break
+            return value
         address = getattr(address, "ipv4_mapped", None) or address
-        if step.startswith(f"ipv{address.version}/"):
-            return f"{step} {int(address) >> (address.max_prefixlen - int(step[5:]))}"
-    return value
+        bits = self.networks.get(address.version)
+        if bits is None:
+            return value
+        return f"ipv{address.version}/{bits} {int(address) >> (address.max_prefixlen - bits)}"
 
 
 class Route(NamedTuple):
@@ -88,6 +102,8 @@ class KnownLimit:
         """Returns what a request costs the limit. A cost that nodes would refuse is infinite."""
         if self.fixed_cost is not None:
             return self.fixed_cost
+        if not self.weights:
+            return ask.hits
         sent = [(ask.attributes[name], price) for name, price in self.weights.items() if name in ask.attributes]
         if not sent:
             return ask.hits
@@ -112,12 +128,12 @@ class KnownPolicy:
         self.access: str = described.get("access", "")
         self.fail_mode: str = described.get("fail_mode", "")
         self.undescribed: bool = described.get("undescribed", False)  # the verdict had no description
-        self.steps = {name: words.split(", ") for name, words in described.get("steps", {}).items()}
+        self.steps = {name: Steps(words.split(", ")) for name, words in described.get("steps", {}).items()}
         self.optional = False  # a verdict on a request that fits it has had no policy of its group
         self.callers = 0  # those that have had it
         self.planless = 0  # the callers that fitted it, and had neither a plan nor a policy of its group
         self.response: Json | None = None  # of its last denial
-        self.content: Json = {}  # what its verdict said of it, to compare with later verdicts
+        self.described = described
 
     def fits(self, ask: Ask) -> bool:
         """Reports whether a request has the key and meets the conditions that the client can evaluate."""
@@ -140,6 +156,9 @@ class KnownPolicy:
         route = self.route_of(ask)
         return route.rank if route else self.rank
 
+    def outranks(self, other: "KnownPolicy", ask: Ask) -> bool:
+        return bool(self.access) or (self.group == other.group and self.rank_for(ask) < other.rank_for(ask))
+
     def matches(self, expr: re.Pattern[str], name: str, value: str) -> bool:
         """Reports whether a value meets its condition. As on a node, a path may do so as sent or without parameters.
 
@@ -157,19 +176,34 @@ class KnownPolicy:
         names_semicolon = not meets(value.replace(";", "\0"))
         return as_sent and (stripped or names_semicolon)
 
-    def id_by(self, names: Sequence[str], ask: Ask, strip_path: bool = False) -> Hashable:
+    def id_by(self, names: Sequence[str], ask: Ask, strip_path: bool = False, normalise: bool = False) -> Hashable:
         """Returns an id for some attributes. A path loses its parameters if the policy has limits, or on request."""
-        values = {name: ask.attributes.get(name, "") for name in names}
-        if "path" in values and (strip_path or self.limits):
-            values["path"] = without_parameters(values["path"])
-        return self.id, short(tuple(values.values()))
+        values = []
+        for name in names:
+            value = ask.attributes.get(name, "")
+            if normalise and name in self.steps:
+                value = self.steps[name].apply(value)
+            values.append(without_parameters(value) if name == "path" and (strip_path or self.limits) else value)
+        return self.id, short(tuple(values))
 
     def key_id(self, ask: Ask) -> Hashable:
         """Returns the id of a request's key, whose attributes it normalises."""
-        if self.steps:
-            changed = {name: normalised(ask.attributes.get(name, ""), steps) for name, steps in self.steps.items()}
-            ask = ask._replace(attributes=ask.attributes | changed)
-        return self.id_by(self.key, ask)
+        return self.id_by(self.key, ask, normalise=True)
+
+    def is_current(self, described: Json, verdict: Verdict) -> bool:
+        """Reports whether a verdict describes the policy as it is known.
+
+        An equal version does not show that: a stateless cluster that starts over numbers its versions from 1 again.
+        """
+        if self.version != verdict.policy_version:
+            return False
+        if described != self.described and without_places(described) != without_places(self.described):
+            return False
+        for limit, newer in zip(self.limits, described.get("limits", ())):
+            status = status_at(verdict, newer["place"])
+            if limit.name != status.limit_name or limit.algorithm != status.algorithm:
+                return False
+        return True
 
     @property
     def is_plan(self) -> bool:

@@ -1,6 +1,5 @@
 """What the last verdicts said, for no_answer="local". docs/sdks.md has the rules."""
 
-import itertools
 import os
 from collections import OrderedDict
 from collections.abc import Hashable, Sequence
@@ -14,6 +13,7 @@ MAX_DOMAINS = 1024
 MAX_POLICIES = 256  # of a domain
 MAX_ENTRIES = 50_000  # of each table
 EVICTION_SAMPLE = 8  # entries, of which a full table evicts the least used one
+LOW_PRESSURE = 0.05  # an entry that has used less of its limits ends the sample
 LOCAL_PREFIX = "local:"  # begins a permit that the client has given by itself, of which no node is told
 LEAST_TTL = 1  # seconds of such a permit; a denial shows only a part of a limit's ttl
 
@@ -34,11 +34,19 @@ class Entry(NamedTuple):
 class Table(OrderedDict[Hashable, Entry]):
     def put(self, id: Hashable, entry: Entry, now: float) -> None:
         if len(self) >= MAX_ENTRIES and id not in self:
-            sample = list(itertools.islice(self, EVICTION_SAMPLE))
-            for looked_at in sample:
-                self.move_to_end(looked_at)
-            del self[min(sample, key=lambda other: self[other].pressure(now))]
+            self.evict(now)
         self[id] = entry
+
+    def evict(self, now: float) -> None:
+        """The entries of the sample that stay become the newest, so that the next sample has others."""
+        sample = {}
+        while len(sample) < EVICTION_SAMPLE:
+            id, entry = next(iter(self.items()))
+            self.move_to_end(id)
+            sample[id] = entry.pressure(now)
+            if sample[id] < LOW_PRESSURE:
+                break
+        del self[min(sample, key=sample.__getitem__)]
 
 
 class Charge(NamedTuple):
@@ -96,18 +104,17 @@ class Memory:
 
     def learn_policy(self, domain: str, described: Json, verdict: Verdict) -> KnownPolicy:
         id = domain, described.get("group"), described["name"], described.get("access")
-        known, limits = self.policies.get(domain, []), described.get("limits", ())
-        earlier = next((policy for policy in known if policy.id == id), None)
-        statuses = [status_at(verdict, limit["place"]) for limit in limits]
-        # An equal version is not enough: a stateless cluster that starts over numbers its versions from 1 again.
-        # The place of a limit differs among verdicts.
-        content = {**described, "limits": [({**limit, "place": 0}, status.limit_name, status.algorithm)
-                                           for limit, status in zip(limits, statuses)]}
-        if earlier and earlier.version == verdict.policy_version and earlier.content == content:
-            return earlier
-        own = [KnownLimit(limit, status.limit_name, status.algorithm) for limit, status in zip(limits, statuses)]
+        known, earlier = self.policies.get(domain, []), None
+        for other in known:
+            if other.id == id:
+                if other.is_current(described, verdict):
+                    return other
+                earlier = other
+        own = []
+        for limit in described.get("limits", ()):
+            status = status_at(verdict, limit["place"])
+            own.append(KnownLimit(limit, status.limit_name, status.algorithm))
         policy = KnownPolicy(id, described, own, verdict.policy_version)
-        policy.content = content
         if earlier:
             policy.response, policy.optional = earlier.response, earlier.optional
             policy.callers, policy.planless = earlier.callers, earlier.planless
@@ -169,11 +176,9 @@ class Memory:
     def learn_absent(self, ask: Ask, applied: list[KnownPolicy], now: float) -> None:
         """Draws conclusions from the known policies that fit a request and were not applied to it."""
         for policy in [p for p in self.policies.get(ask.domain, ()) if p not in applied]:
-            outranked = any(p.access or (p.group == policy.group and p.rank_for(ask) < policy.rank_for(ask))
-                            for p in applied)
             if policy.access:
                 self.applies.pop(policy.id_by(policy.depends_on, ask), None)
-            elif outranked or not policy.fits(ask):
+            elif not policy.fits(ask) or any(p.outranks(policy, ask) for p in applied):
                 continue
             elif policy.partial and not policy.undescribed:
                 policy.optional |= all(p.group != policy.group for p in applied)

@@ -135,6 +135,9 @@ def encode_attributes(attributes: Attributes) -> dict[str, str]:
     """Leaves out empty values, and hashes those that a node would refuse, as the Go package httpattr does."""
     values, hashed = {}, []
     for name, value in attributes.items():
+        if type(value) is str and value.isascii() and 0 < len(value) <= MAX_VALUE:  # as most are
+            values[name] = value
+            continue
         raw = to_bytes(name, value)
         if not is_value(raw):
             hashed.append((f"weir.ends:{name}"[:64], ends(raw)))

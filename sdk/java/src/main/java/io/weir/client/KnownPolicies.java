@@ -141,10 +141,7 @@ final class KnownPolicies {
                 callers.remove(policy.callerId(check));
                 continue;
             }
-            boolean outranked = applied.stream()
-                    .anyMatch(other -> !other.access.isEmpty()
-                            || (other.group.equals(policy.group) && other.rankFor(check) < policy.rankFor(check)));
-            if (outranked || !policy.matches(check)) {
+            if (!policy.matches(check) || applied.stream().anyMatch(other -> other.outranks(policy, check))) {
                 continue;
             }
             if (policy.partial) {

@@ -24,6 +24,8 @@ final class KnownPolicy {
     private static final Pattern PARAMETERS = Pattern.compile("/;[^/]*+(?=/)|;[^/]*");
 
     private static final Pattern SEGMENT_STEP = Pattern.compile("segment/(\\d{1,4})");
+    private static final Pattern IPV4_STEP = Pattern.compile("ipv4/(\\d{1,3})");
+    private static final Pattern IPV6_STEP = Pattern.compile("ipv6/(\\d{1,3})");
 
     final String id;
     final String name;
@@ -158,6 +160,10 @@ final class KnownPolicy {
         return routeOf(check).map(Route::rank).orElse(rank);
     }
 
+    boolean outranks(KnownPolicy other, Check check) {
+        return !access.isEmpty() || (group.equals(other.group) && rankFor(check) < other.rankFor(check));
+    }
+
     /** Returns the first of the described routes that a check matches. */
     private Optional<Route> routeOf(Check check) {
         String method = check.attributes.get("method");
@@ -184,8 +190,9 @@ final class KnownPolicy {
     }
 
     private String idOf(Stream<String> values) {
-        String whole = Json.quote(id) + Json.quote(values.toList());
-        return whole.length() <= MAX_ID ? whole : Digest.of(whole);
+        StringBuilder whole = new StringBuilder().append(id.length()).append(' ').append(id);
+        values.forEach(value -> whole.append(value.length()).append(' ').append(value));
+        return whole.length() <= MAX_ID ? whole.toString() : Digest.of(whole.toString());
     }
 
     private static String valueOf(Check check, String attribute, boolean withoutParameters) {
@@ -242,13 +249,12 @@ final class KnownPolicy {
             int[] letters = value.codePoints().map(Character::toLowerCase).toArray();
             return new String(letters, 0, letters.length);
         }
-        InetAddress address = steps.contains("ipv") ? Addresses.parse(value) : null;
+        InetAddress address = steps.contains(value.contains(":") ? "ipv" : "ipv4") ? Addresses.parse(value) : null;
         if (address == null) {
             return value;
         }
         byte[] bytes = address.getAddress();
-        Matcher step = Pattern.compile((bytes.length == 4 ? "ipv4" : "ipv6") + "/(\\d{1,3})")
-                .matcher(steps);
+        Matcher step = (bytes.length == 4 ? IPV4_STEP : IPV6_STEP).matcher(steps);
         if (!step.find()) {
             return value;
         }

@@ -1,8 +1,6 @@
 package io.weir.client;
 
 import java.util.ArrayList;
-import java.util.Collections;
-import java.util.Comparator;
 import java.util.Iterator;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -14,6 +12,9 @@ import org.jspecify.annotations.Nullable;
 final class Table<V> {
     private static final int MAX_ENTRIES = 50_000;
     private static final int EVICTION_SAMPLE = 8;
+
+    /** An entry that is less important ends the sample. */
+    private static final double LOW_IMPORTANCE = 0.05;
 
     private final Map<String, V> entries = new LinkedHashMap<>();
     private final ToDoubleFunction<V> importance;
@@ -43,12 +44,19 @@ final class Table<V> {
     private void evict() {
         List<Map.Entry<String, V>> sample = new ArrayList<>(EVICTION_SAMPLE);
         Iterator<Map.Entry<String, V>> oldest = entries.entrySet().iterator();
-        while (sample.size() < EVICTION_SAMPLE) {
-            sample.add(Map.Entry.copyOf(oldest.next()));
+        int victim = 0;
+        double least = Double.POSITIVE_INFINITY;
+        while (sample.size() < EVICTION_SAMPLE && least >= LOW_IMPORTANCE) {
+            Map.Entry<String, V> entry = Map.Entry.copyOf(oldest.next());
             oldest.remove();
+            double own = importance.applyAsDouble(entry.getValue());
+            if (own < least) {
+                victim = sample.size();
+                least = own;
+            }
+            sample.add(entry);
         }
-        sample.remove(Collections.min(
-                sample, Comparator.comparingDouble(entry -> importance.applyAsDouble(entry.getValue()))));
+        sample.remove(victim);
         sample.forEach(entry -> entries.put(entry.getKey(), entry.getValue()));
     }
 }

@@ -2,6 +2,8 @@ package io.weir.client.internal;
 
 import java.math.BigDecimal;
 import java.math.RoundingMode;
+import java.util.ArrayList;
+import java.util.Collections;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
@@ -91,7 +93,13 @@ public final class Json {
         if (!(fields.get(name) instanceof List<?> items)) {
             return List.of();
         }
-        return items.stream().filter(type::isInstance).map(type::cast).toList();
+        List<T> typed = new ArrayList<>(items.size());
+        for (Object item : items) {
+            if (type.isInstance(item)) {
+                typed.add(type.cast(item));
+            }
+        }
+        return Collections.unmodifiableList(typed);
     }
 
     /** Reports whether two objects have the same fields, with equal values in all but one. */
