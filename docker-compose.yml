@@ -17,8 +17,8 @@
 # Docker's DNS says. So a cut of `peers` cuts the node off from its peers and leaves
 # its clients, who come in over `clients`, where they are:
 #
-#   docker network disconnect weir_peers weir_n3_1
-#   docker network connect --ip 10.30.71.13 weir_peers weir_n3_1
+#   docker network disconnect weir_peers $(docker-compose ps -q n3)
+#   docker network connect --ip 10.30.71.13 weir_peers $(docker-compose ps -q n3)
 #
 # (`weir` stands for the project's name: the folder's, or what -p says.)
 #
