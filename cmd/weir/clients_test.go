@@ -7,6 +7,7 @@ import (
 
 	"github.com/weir-io/weir/internal/api/apitest"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/node/nodetest"
 )
 
 func TestClients(t *testing.T) { bubble.Run(t, testClients) }
@@ -72,13 +73,14 @@ func testPublishedLists(t *testing.T) {
 
 func TestApplyNumbersARefusedRecordAmongAll(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
-		n := apitest.Open(t, apitest.Shop)
+		c := nodetest.Start(t, 1)
+		c.Apply(c.Nodes[0], "domain: shop\npolicies: [{name: plan, key: [client], limits: [{rate: 9/h}]}]")
 		var records strings.Builder
 		for i := range 3000 { // two changes
 			fmt.Fprintf(&records, `{"domain":"shop","id":"c%d","note":%q}`+"\n", i, strings.Repeat("x", 300))
 		}
 		records.WriteString(`{"domain":"shop","id":"last","limits":{"nope":{"h":{"rate":"1/h"}}}}`)
-		weir(t, "clients", "apply", "-f", file(t, "clients.ndjson", records.String()), "--addr", n.Addr).
+		weir(t, "clients", "apply", "-f", file(t, "clients.ndjson", records.String()), "--addr", c.Nodes[0].Addresses().GRPC).
 			want(t, exitError, "of 3001 records were written", "record 3001: limits.nope")
 	})
 }

@@ -6,11 +6,11 @@ cd "$(dirname "${BASH_SOURCE[0]}")/../../.."
 tools=$(sdk/install.sh)
 export PATH=$tools/newest/bin:$PATH
 modules=$tools/node_modules
-flake8 --config examples/python/.flake8 examples/python sdk deploy/release internal/test/models internal/test/{examples,compat}/testdata deploy/examples/testdata/routers
+flake8 --config examples/python/.flake8 examples/python sdk deploy/release internal/test/models internal/test/{examples,compat,cost}/testdata deploy/examples/testdata/routers
 mypy --strict --cache-dir dist/mypy examples/python deploy/release/pack.py
 mypy --config-file sdk/python/pyproject.toml --cache-dir dist/mypy sdk/python/src
 "$modules/.bin/eslint" --format=unix --max-warnings=0 --ext .cjs,.mjs --config examples/node/.eslintrc.json \
-	examples/node sdk/test internal/test/models internal/test/{examples,compat}/testdata deploy/examples/testdata/routers
+	examples/node sdk/test internal/test/models internal/test/{examples,compat,cost}/testdata deploy/examples/testdata/routers
 tsc() { "$modules/typescript7/bin/tsc" --noEmit --typeRoots "$modules/@types" "$@"; }
 tsc --allowJs --checkJs --strict --skipLibCheck --target es2020 --module node16 --types node examples/node/*.cjs
 tsc --project sdk/node

@@ -39,7 +39,7 @@ class Table(OrderedDict[Hashable, Entry]):
 
     def evict(self, now: float) -> None:
         """The entries of the sample that stay become the newest, so that the next sample has others."""
-        sample = {}
+        sample: dict[Hashable, float] = {}
         while len(sample) < EVICTION_SAMPLE:
             id, entry = next(iter(self.items()))
             self.move_to_end(id)
