@@ -18,9 +18,6 @@ import (
 // maxLimits bounds the limits of one policy: a verdict carries them all.
 const maxLimits = 64
 
-// maxReserved bounds the policies that get memory before they are read, since a list may have many invalid items.
-const maxReserved = 4096
-
 var (
 	documentFields = []string{"domain", "clients", "respond", "detect", "templates", "policies"}
 	policyFields   = []string{
@@ -131,7 +128,6 @@ func (r *reader) document(text []byte, firstLine int) (*Document, Problems) {
 	}
 	d := &Document{File: r.File, Text: text}
 	r.root(d, rest, len(policies) > 0)
-	d.Policies = slices.Grow(d.Policies, min(len(policies), maxReserved))
 	for i, p := range policies {
 		if len(r.Problems) > strictyaml.MaxProblems {
 			break // further ones would not be shown

@@ -49,7 +49,7 @@ func TestPoliciesAreLoadedTogether(t *testing.T) {
 	var r Reader
 	_, policies, _ := r.Divide([]byte("policies:\n- {name: a}\n- name: b\n"), 1)
 	r.Parse(policies[0])
-	if policies[1].loaded == nil {
+	if policies[1].batch.docs[policies[1]] == nil {
 		t.Error("the second policy was not loaded with the first")
 	}
 }

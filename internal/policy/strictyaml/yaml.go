@@ -27,11 +27,7 @@ type Piece struct {
 	lines []int // the line in the file of each line of text
 
 	policies []*Piece // that were cut out of this piece
-
-	// batch is set in the first of some policies that are loaded together. It includes that policy.
-	batch []*Piece
-	// loaded is the piece's document from the time when its batch is loaded until the piece is parsed.
-	loaded []yaml.Node
+	batch    *batch   // nil unless the piece is a policy that has not been parsed
 }
 
 func (p *Piece) add(line string, number int) {
@@ -189,11 +185,7 @@ func (r *Reader) Parse(p *Piece) *Node {
 			p.text.Len()>>10, maxPart>>10))
 		return nil
 	}
-	if len(p.batch) > 1 {
-		l.loadBatch(p.batch)
-	}
-	bodies, bad := l.compose(p.text.String(), p.line, p.loaded)
-	p.batch, p.loaded = nil, nil
+	bodies, bad := l.compose(p.text.String(), p.line, p.leaveBatch(l))
 	if bad != nil {
 		r.refused = true
 		r.ReportAt(bad.Line, bad.Column, bad.Message)

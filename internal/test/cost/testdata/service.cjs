@@ -7,7 +7,9 @@ const { Client, middleware } = require("weir-client");
 function byWeir(nodes) {
   const weir = new Client({ nodes: nodes.split(",").map((node) => `http://${node}`), domain: "bench" });
   const limit = middleware(weir, {
-    attributes: ({ headers }) => ({ client_ip: headers["x-forwarded-for"], client: headers["x-client"], tier: headers["x-tier"] }),
+    attributes: ({ headers }) => ({
+      client_ip: headers["x-forwarded-for"], client: headers["x-client"], tier: headers["x-tier"],
+    }),
   });
   return (req, res) => limit(req, res, () => res.end("ok"));
 }
@@ -16,7 +18,8 @@ function byScript(address, script) {
   const store = require("redis").createClient({ url: `redis://${address}` });
   store.connect();
   return async (req, res) => {
-    const result = await store.evalSha(script, { keys: [req.headers["x-forwarded-for"]], arguments: ["600000", "100"] });
+    const keys = [req.headers["x-forwarded-for"]];
+    const result = await store.evalSha(script, { keys, arguments: ["600000", "100"] });
     res.statusCode = result[0] === 1 ? 200 : 429;
     res.end("ok");
   };
