@@ -117,6 +117,7 @@ func (n *instance) makeAdmin() {
 		RotateGossipKeys: n.security.RotateGossipKeys, Recorder: n.security.Recorder,
 		WithoutGeo: n.sources.WithoutGeo, Followed: n.sources.Followed, NoDataDir: n.storage.Dir == nil,
 		Clock: n.cfg.Clock, Shed: &n.shed, Customers: n.watching.Customers, Stateless: n.cfg.Stateless,
+		PendingSeed: n.sources.PendingSeed,
 	})
 }
 

@@ -29,6 +29,25 @@ func testFirstChangeWaitsForTheStart(t *testing.T) {
 	}
 }
 
+// A cluster that has any change refuses a seed, so the first change must not overtake it.
+func TestFirstChangeLeavesTheSeedItsPlace(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		// The leader refuses this policy until it knows the release of each member, so the seed takes several tries.
+		const seed = "domain: shop\npolicies: [{name: p, routes: ['/{owner}/**'], key: [route.owner], limits: [{rate: 3/h}]}]"
+		n := startChanged(t, "n1", func(cfg *node.Config) { cfg.SeedDocument = seed })
+		admin := weirv1.NewAdminClient(nodetest.Dial(t, n.Addresses().GRPC))
+		client := &weirv1.RecordChange_Client{Client: []byte(`{"domain":"shop","id":"acme"}`)}
+		nodetest.Eventually(t, "the record to be written", func() error {
+			_, err := admin.ChangeRecords(t.Context(), &weirv1.ChangeRecordsRequest{Changes: []*weirv1.RecordChange{{What: client}}})
+			return err
+		})
+		nodetest.Eventually(t, "the node to be ready", n.Ready)
+		if r, err := admin.GetPolicies(t.Context(), &weirv1.GetPoliciesRequest{}); err != nil || len(r.GetDocuments()) != 1 {
+			t.Errorf("got %v, %v, want the seed", r, err)
+		}
+	})
+}
+
 func TestNodeWithoutAClusterSaysThatItIsStarting(t *testing.T) {
 	bubble.Run(t, testNodeWithoutAClusterSaysThatItIsStarting)
 }

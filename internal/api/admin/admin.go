@@ -103,6 +103,8 @@ type Config struct {
 	Clock    clock.Clock
 
 	Regulator *adapt.Regulator // nil = no limit adapts
+	// PendingSeed returns an error while this node has documents for an empty cluster; nil = it has none.
+	PendingSeed func() error
 	// NoDataDir is set if this node has no data directory.
 	NoDataDir bool
 	// Stateless is set if the cluster may start over. The response to each manual change then has a warning.

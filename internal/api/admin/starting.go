@@ -26,6 +26,7 @@ type starter interface {
 
 // awaitStart waits briefly for a node that is not a member yet and does not know that all members run its
 // release, and returns an error if that lasts. Such a node would plan against outdated policies, or wrongly ask for an upgrade.
+// It also waits for the seed of an empty cluster, which any earlier change would make the cluster refuse.
 func (a *Admin) awaitStart(ctx context.Context) *limiter.Error {
 	node, ok := a.cfg.Members.(starter)
 	if !ok {
@@ -36,10 +37,20 @@ func (a *Admin) awaitStart(ctx context.Context) *limiter.Error {
 	for {
 		missing := node.Ready()
 		if missing == nil || node.Protocol() >= format.NewestProtocol {
+			missing = a.pendingSeed()
+		}
+		if missing == nil {
 			return nil
 		}
 		if await.Sleep(ctx, startCheckEvery) != nil {
 			return &limiter.Error{Code: limiter.Shed, Message: "the node is starting: " + missing.Error()}
 		}
 	}
+}
+
+func (a *Admin) pendingSeed() error {
+	if a.cfg.PendingSeed == nil {
+		return nil
+	}
+	return a.cfg.PendingSeed()
 }

@@ -138,6 +138,14 @@ func (s *Sources) seed(ctx context.Context, docs []policystore.Document, warning
 // errNotSeeded is returned by Seeded and InForce while the log has not answered.
 var errNotSeeded = errors.New("the policies that seed an empty cluster are not active yet")
 
+// PendingSeed returns an error while the cluster is empty, and has neither taken nor refused this node's seed.
+func (s *Sources) PendingSeed() error {
+	if !s.seeded.Load() && s.member.Store.State().Version == 0 {
+		return errNotSeeded
+	}
+	return nil
+}
+
 // Seeded returns nil once the cluster has taken or refused the documents that were to
 // seed it. With PoliciesFollow, a cluster that never had a document waits for those of the files.
 func (s *Sources) Seeded() error {
