@@ -56,7 +56,12 @@ func (s keySteps) apply(value string) string {
 	if address.Is4() {
 		bits = s.ipv4
 	}
-	if err != nil || bits == 0 {
+	switch {
+	case err != nil:
+		return value
+	case bits == 0 && address.Is4() && strings.Contains(value, ":"):
+		return address.String()
+	case bits == 0:
 		return value
 	}
 	return netip.PrefixFrom(address, bits).Masked().String()

@@ -27,6 +27,7 @@ policies:
   - {name: banned, match: {path: /plan/**, client.tier: banned}, key: [client], limits: [{algorithm: token_bucket, rate: 0/h}]}
   - {name: login, match: {path: /login}, key: [{client: [trim, lower]}], limits: [{algorithm: token_bucket, rate: 5/h}]}
   - {name: network, match: {path: /network}, key: [{client_ip: [ipv4/24, ipv6/64]}], limits: [{algorithm: token_bucket, rate: 5/h}]}
+  - {name: address, match: {path: /address}, key: [client_ip], limits: [{algorithm: token_bucket, rate: 5/h}]}
   - {name: jobs, match: {path: /jobs}, key: [client], limits: [{algorithm: concurrency, permits: 2, ttl: 1h}]}
   - {name: short, match: {path: /short}, key: [client], limits: [{algorithm: concurrency, permits: 1, ttl: 3s}]}
   - {name: search, match: {path: /search}, key: [client], limits: [{algorithm: token_bucket, rate: 5/h}]}

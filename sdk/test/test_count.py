@@ -41,3 +41,7 @@ def test_counts_replay_the_shared_steps(language: str) -> None:
     assert STEPS
     for step, got in zip(STEPS, results, strict=True):
         assert got == pytest.approx(step["want"], abs=1e-4), step
+
+
+def test_node_memory():
+    subprocess.run(["node", "memory.test.cjs"], check=True, timeout=300)

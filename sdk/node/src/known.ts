@@ -54,7 +54,8 @@ function normalised(whole: string, steps: string[]): string {
   const prefix = value.includes(":") ? "ipv" : "ipv4"; // of the steps that can apply
   const address = steps.some((step) => step.startsWith(prefix)) ? addressOf(value) : "";
   const network = address && steps.find((step) => step.startsWith(address.includes(":") ? "ipv6/" : "ipv4/"));
-  return network ? `${network} ${bitsOf(address).slice(0, Number(network.slice(5)))}` : value;
+  if (network) return `${network} ${bitsOf(address).slice(0, Number(network.slice(5)))}`;
+  return address.includes(".") ? address : value; // an IPv4 address may have come in the form of IPv6
 }
 
 /** Compares parts of two descriptions. It ignores the places of limits, which differ among verdicts. */

@@ -41,7 +41,7 @@ const pressureOf = ({ blocked, counts, permit }: Entry, now: number): number =>
   Math.max(blocked || (permit && permit.expires > now) ? 2 : 0, ...counts.map((count) => count.pressure(now)));
 
 class Table extends Map<string, Entry> {
-  /** It goes round the entries. It is made at the first eviction, since it keeps replaced storage alive. */
+  /** It stands at the oldest entry. It is made at the first eviction, since it keeps replaced storage alive. */
   private hand?: Iterator<[string, Entry]>;
 
   put(id: string, entry: Entry, now: number): Entry {
@@ -56,6 +56,7 @@ class Table extends Map<string, Entry> {
     return entry?.counts.length === policy.limits.length ? entry : undefined;
   }
 
+  /** The entries of the sample that stay become the newest, so that the next sample has the oldest of the others. */
   private evict(now: number): void {
     let [victim, least] = ["", Infinity];
     for (let looks = 0; looks < EVICTION_SAMPLE && least >= LOW_PRESSURE;) {
@@ -64,8 +65,11 @@ class Table extends Map<string, Entry> {
         this.hand = this.entries();
         continue;
       }
-      const pressure = pressureOf(next.value[1], now);
-      if (pressure < least) [victim, least] = [next.value[0], pressure];
+      const [id, entry] = next.value;
+      const pressure = pressureOf(entry, now);
+      if (pressure < least) [victim, least] = [id, pressure];
+      this.delete(id);
+      this.set(id, entry);
       looks++;
     }
     this.delete(victim);

@@ -73,7 +73,7 @@ class Steps:
         address = getattr(address, "ipv4_mapped", None) or address
         bits = self.networks.get(address.version)
         if bits is None:
-            return value
+            return str(address) if address.version == 4 else value
         return f"ipv{address.version}/{bits} {int(address) >> (address.max_prefixlen - bits)}"
 
 

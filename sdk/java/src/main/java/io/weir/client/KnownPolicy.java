@@ -256,7 +256,7 @@ final class KnownPolicy {
         byte[] bytes = address.getAddress();
         Matcher step = (bytes.length == 4 ? IPV4_STEP : IPV6_STEP).matcher(steps);
         if (!step.find()) {
-            return value;
+            return bytes.length == 4 ? address.getHostAddress() : value;
         }
         int hostBits = Math.max(8 * bytes.length - Integer.parseInt(step.group(1)), 0);
         return step.group() + " " + new BigInteger(1, bytes).shiftRight(hostBits);
