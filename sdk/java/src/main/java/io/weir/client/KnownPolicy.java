@@ -190,7 +190,7 @@ final class KnownPolicy {
     }
 
     private String idOf(Stream<String> values) {
-        StringBuilder whole = new StringBuilder().append(id.length()).append(' ').append(id);
+        StringBuilder whole = new StringBuilder(id.length() + " " + id);
         values.forEach(value -> whole.append(value.length()).append(' ').append(value));
         return whole.length() <= MAX_ID ? whole.toString() : Digest.of(whole.toString());
     }
