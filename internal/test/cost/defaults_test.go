@@ -65,7 +65,7 @@ func measure(b *testing.B, w *workload, keys int, all []*contestant) [][]float64
 		if err != nil {
 			b.Fatal(err)
 		}
-		defer disconnect() //nolint:revive // the connections serve all rounds
+		defer disconnect() // the connections serve all rounds
 		generators[i] = send
 		// A service may have to connect to new nodes first.
 		poll.Eventually(b, "a turn without a fault", func() error {
