@@ -2,6 +2,7 @@ package ring
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -20,13 +21,22 @@ type hasher struct{}
 
 func (hasher) Sum64(b []byte) uint64 { return xxh3.HashSeed(b, hashSeed) }
 
-// A point is a member's name on the ring. Virtual points are made by appending a
-// number to it: '#', which no id may hold, keeps n-1's points from being n-11's.
+// A point is a member's id on the ring.
 type point string
 
-func (p point) String() string { return string(p) + "#" }
+func (p point) String() string { return string(p) }
 
-// SettingsHash tells two nodes whether they would place alike.
+// virtualPoint names a member's i-th virtual point. '#', which no id may hold, keeps n-1's points from being n-11's.
+func virtualPoint(id string, i int) []byte { return fmt.Appendf(nil, "%s#%d", id, i) }
+
+// loadOf returns the load factor that bounds each of n members at load times the whole rows of an even share.
+// The library rounds its bound up, so half a row less is safe from errors of floating point.
+func loadOf(n int) float64 {
+	most := math.Ceil(float64(Partitions/n) * load)
+	return (most - 0.5) * float64(n) / Partitions
+}
+
+// SettingsHash tells two nodes whether they would place alike. Its text names the placement, not the library in use.
 func SettingsHash() uint64 {
 	return xxh3.HashString(fmt.Sprintf("consistent v0.10 xxh3 %x partitions %d replication %d load %v", hashSeed, Partitions, replicationFactor, load))
 }
@@ -89,11 +99,11 @@ func place(members []Member, places []int16) *[Partitions]int16 {
 	points := make([]consistent.Member, len(places))
 	byName := make(map[string]int16, len(places))
 	for i, at := range places {
-		name := point(members[at].ID)
-		points[i], byName[name.String()] = name, at
+		points[i], byName[members[at].ID] = point(members[at].ID), at
 	}
 	ring := consistent.New(points, consistent.Config{
-		Hasher: hasher{}, PartitionCount: Partitions, ReplicationFactor: replicationFactor, Load: load,
+		Hasher: hasher{}, PartitionCount: Partitions, ReplicationFactor: replicationFactor,
+		Load: loadOf(len(places)), ReplicaKey: virtualPoint,
 	})
 	for p := range rows {
 		rows[p] = byName[ring.GetPartitionOwner(p).String()]

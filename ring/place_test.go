@@ -2,6 +2,7 @@ package ring_test
 
 import (
 	"fmt"
+	"hash/fnv"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -223,5 +224,18 @@ func BenchmarkPlace(b *testing.B) {
 				ring.Place(ms)
 			}
 		})
+	}
+}
+
+// With many members the bound on each member's rows decides, so its rounding must not change either.
+func TestPlacementOfLargerClustersIsPinned(t *testing.T) {
+	sum := fnv.New64a()
+	var ids []string
+	for i := range 14 {
+		ids = append(ids, fmt.Sprint("node-", i))
+		fmt.Fprint(sum, owners(ring.Place(members(ids...))))
+	}
+	if got, want := sum.Sum64(), uint64(0x9ca2275c850596a5); got != want {
+		t.Errorf("hash of all owners %#x, want %#x", got, want)
 	}
 }

@@ -9,7 +9,7 @@
 # VERSION            v1.2.3 or v1.2.3-rc.1; optional for image and sbom
 # PLATFORMS          some of the six below, separated by spaces or commas
 # SOURCE_DATE_EPOCH  the time of all files, in seconds; that of the last commit by default
-# LEAST_GO           the oldest Go that may build a release; by default the first without a known fault that affects weir
+# LEAST_GO           the oldest Go that may build a release; by default the one that weir is tested with
 # TRIMPATH           empty to build without -trimpath, which shares Go's usual build cache
 # CGO                1 to link statically with the C library, for the same reason; for tests only
 set -euo pipefail
@@ -48,9 +48,9 @@ read_platforms() {
 	done
 }
 
-# check_go refuses a toolchain that is older than LEAST_GO. Earlier ones can crash in net/http's server for HTTP/2.
+# check_go refuses a toolchain that is older than LEAST_GO. A release contains the standard library of its Go, faults included.
 check_go() {
-	local least=${LEAST_GO:-1.26.9} found
+	local least=${LEAST_GO:-1.27.5} found
 	found=$("${go[@]}" env GOVERSION | grep -Eo '[0-9]+(\.[0-9]+)+' | sed -n 1p)
 	printf '%s\n' "${least#go}" "$found" | sort --version-sort --check=quiet ||
 		fail "a release needs Go $least or later, and this is $found: install a newer one, or set LEAST_GO=$found"
