@@ -9,7 +9,6 @@ import (
 	"net/http/httputil"
 	"reflect"
 	"slices"
-	"strings"
 )
 
 // keepFields returns next, but keeps the fields that are set so far for the final answer. An
@@ -82,11 +81,10 @@ func withKeeper(w http.ResponseWriter, always bool) (http.ResponseWriter, *keepe
 // isServers reports whether the type of w is one of Go's HTTP servers, which no program can name.
 func isServers(w http.ResponseWriter) bool {
 	t := reflect.TypeOf(w)
-	if t.Kind() != reflect.Pointer {
-		return false
+	if t.Kind() == reflect.Pointer {
+		t = t.Elem()
 	}
-	path := t.Elem().PkgPath()
-	return path == "net/http" || strings.HasPrefix(path, "net/http/internal/") || path == "golang.org/x/net/http2"
+	return t.PkgPath() == "net/http" || t.PkgPath() == "golang.org/x/net/http2"
 }
 
 // The writers of HTTP/1 and HTTP/2, by what only one of them or not every writer has.
