@@ -102,9 +102,14 @@ func (p *pipes) Close() error {
 
 func (p *pipes) dial() net.Conn {
 	client, server := net.Pipe()
-	p.give(server)
+	p.give(pipeEnd{server})
 	return client
 }
+
+// A pipeEnd lets its client see the end of the answers as soon as the server has closed its sending half, as with TCP.
+type pipeEnd struct{ net.Conn }
+
+func (p pipeEnd) CloseWrite() error { return p.Close() }
 
 type server interface {
 	Serve(net.Listener) error
