@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"crypto/tls"
-	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -12,7 +11,6 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"sync/atomic"
 
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/internal/attribute/httpattr"
@@ -26,6 +24,7 @@ import (
 type exchange struct {
 	http.ResponseWriter
 	request      *http.Request
+	body         io.Reader // of the request, as the server has made it
 	attributes   []client.Attribute
 	knowsInterim bool        // false for a client of HTTP/1.0, which takes the first answer for the final one
 	upload       *upload     // nil unless a body of HTTP/1 is forwarded
@@ -99,6 +98,7 @@ func (x *exchange) sendHead(status int) {
 	header := x.Header()
 	if !x.fromService {
 		cors.ExposeRefusal(header, x.request)
+		x.discardChunks()
 	}
 	if x.redirect != nil { // a client without quota would wait before it follows
 		header["Ratelimit"], header["Ratelimit-Policy"] = x.redirect["Ratelimit"], x.redirect["Ratelimit-Policy"]
@@ -142,20 +142,6 @@ func (x *exchange) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 
 // Unwrap lets http.ResponseController reach the server's writer.
 func (x *exchange) Unwrap() http.ResponseWriter { return x.ResponseWriter }
-
-// An upload is the body of a request on its way to the service.
-type upload struct {
-	io.ReadCloser
-	ended atomic.Bool
-}
-
-func (u *upload) Read(p []byte) (int, error) {
-	n, err := u.ReadCloser.Read(p)
-	if errors.Is(err, io.EOF) {
-		u.ended.Store(true)
-	}
-	return n, err
-}
 
 // newTransport returns the transport to the service.
 func (p *Proxy) newTransport() http.RoundTripper {

@@ -274,7 +274,8 @@ func (p *Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			r.Body = withoutStallGuard(r.Body)
 		}
 	}
-	x := &exchange{ResponseWriter: w, knowsInterim: r.ProtoAtLeast(1, 1), api: p.classify(r)}
+	x := &exchange{ResponseWriter: w, body: body, knowsInterim: r.ProtoAtLeast(1, 1), api: p.classify(r)}
+	defer x.endUpload()
 	p.answer(x, r)
 	if !x.fromService && x.upload == nil {
 		linger(w, r, body)
@@ -310,6 +311,9 @@ func (p *Proxy) answer(x *exchange, r *http.Request) {
 		writeMalformed(x, cause)
 	default:
 		checked := r.WithContext(context.WithValue(r.Context(), exchangeKey{}, x))
+		if r.ContentLength != 0 {
+			checked.Body = &borrowedBody{reader: r.Body}
+		}
 		p.handler.ServeHTTP(x, checked)
 		if p.cfg.DryRun {
 			p.serveRefused(x, checked)

@@ -69,6 +69,18 @@ func (p *Proxy) sendOwn(x *exchange) {
 	_, _ = x.ResponseWriter.Write(a.body) // an error means that the client has disconnected
 }
 
+// discardChunks reads the rest of a small chunked body that is refused, so that its connection stays open. The server would
+// do that too, but would close a larger body before linger has read it.
+func (x *exchange) discardChunks() {
+	r := x.request
+	if r.ProtoMajor != 1 || r.ContentLength >= 0 || x.upload != nil || r.Header.Get("Expect") != "" {
+		return
+	}
+	if _, err := io.CopyN(io.Discard, x.body, serverDiscards); !errors.Is(err, io.EOF) {
+		x.Header().Set("Connection", "close")
+	}
+}
+
 // linger discards the rest of a large body that was refused. Many clients read no response before they have sent their
 // request, and would see only a broken connection. body is the one that the server has made.
 func linger(w http.ResponseWriter, r *http.Request, body io.Reader) {

@@ -3,6 +3,7 @@ package proxy_test
 import (
 	"bufio"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -162,6 +163,35 @@ func testARefusalReachesAClientThatFirstSendsItsWholeBody(t *testing.T) {
 			t.Errorf("got %d %s", resp.StatusCode, text)
 		}
 	}
+}
+
+func TestARefusedRequestWithASmallChunkedBodyKeepsItsConnection(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		w := start(t, 1, echoTarget, nil).dial(t)
+		for range 3 {
+			resp, _ := w.send("POST /none HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n1\r\na\r\n0\r\n\r\n").answer()
+			if resp.StatusCode != http.StatusTooManyRequests || resp.Close {
+				t.Fatalf("status %d, close %v; want 429 and the connection kept", resp.StatusCode, resp.Close)
+			}
+		}
+	})
+}
+
+func TestAStalledUploadEndsAfterAnEarlyResponse(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		early := func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Connection", "close")
+			w.WriteHeader(http.StatusRequestEntityTooLarge)
+		}
+		w := start(t, 1, early, func(cfg *proxy.Config) { cfg.StallTimeout = time.Second }).dial(t)
+		if resp, _ := w.send("POST /a HTTP/1.1\r\nHost: a\r\nContent-Length: 1000\r\n\r\na").answer(); !resp.Close {
+			t.Errorf("status %d keeps the connection", resp.StatusCode)
+		}
+		_ = w.conn.SetReadDeadline(time.Now().Add(3 * time.Second))
+		if _, err := w.in.ReadByte(); !errors.Is(err, io.EOF) {
+			t.Errorf("got %v, want the connection closed after the stall timeout", err)
+		}
+	})
 }
 
 // The eviction of a body interrupts its read, and a chunked body cannot be read after that.

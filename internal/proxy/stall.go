@@ -62,8 +62,10 @@ func (g *stallGuard) end() {
 	defer g.cancel()
 	g.ended = true
 	select {
-	case <-g.gone: // a deadline would keep a closed stream of HTTP/2 in memory
-		return
+	case <-g.gone: // also after an interrupted read of HTTP/1
+		if !g.drains {
+			return // a deadline would keep a closed stream of HTTP/2 in memory
+		}
 	default:
 	}
 	at := time.Now().Add(g.timeout)

@@ -69,11 +69,14 @@ func TestAClientThatLeavesAtTheEndOfTheText(t *testing.T) {
 				weir, cfg.Domain, cfg.API, cfg.Attributes = cfg.Checker, "llm", "llm", nil
 			})
 			s.cluster.Apply(s.cluster.Nodes[0], tokenPolicies)
-			r := must(http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+s.addr+chatPath, strings.NewReader(streamCall)))
+			ctx, leave := context.WithCancel(t.Context()) // after Body.Close alone, the transport reads on for a while
+			defer leave()
+			r := must(http.NewRequestWithContext(ctx, http.MethodPost, "http://"+s.addr+chatPath, strings.NewReader(streamCall)))
 			r.Header.Set("Authorization", "Bearer ann")
 			resp := must(s.client.Do(r))
+			defer resp.Body.Close()
 			must(io.ReadFull(resp.Body, make([]byte, len("data: "+word+"\n\ndata: "+row.last+"\n\n"))))
-			_ = resp.Body.Close()
+			leave()
 			leftAt := time.Now()
 			close(left)
 			if open := (<-ended).Sub(leftAt); open > row.open+time.Millisecond {
