@@ -1,28 +1,13 @@
 #!/usr/bin/env bash
-# Lints the Java client, and tests it against bin/weir: on Spring Boot 3.5 with the JDK of the PATH, on Spring Boot 4
-# with Java 25, and by the cases of sdk/test. JAVA25_HOME names the second JDK, if it is not in /usr/lib/jvm. With
-# CI=true, micromamba installs it if it is missing.
+# Lints the Java client, and tests it against bin/weir: on Spring Boot 3.5 and 4, and by the cases of sdk/test.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")"
 root=$(cd ../.. && pwd)
 export PATH=$root/bin:$PATH
 unset "${!WEIR_@}"
 
-boot4=(-Dspring-boot.version=4.2.0 -Dmicrometer.version=1.18.0 -Dwebmvc-test=spring-boot-webmvc-test)
+boot4=(-Dspring-boot.version=4.2.1 -Dmicrometer.version=1.18.1 -Dwebmvc-test=spring-boot-webmvc-test)
 pytest_version=9.2.0
-openjdk_version=25.0.2
-
-java25=""
-fetched=$root/dist/java/openjdk-$openjdk_version
-for home in "${JAVA25_HOME:-}" /usr/lib/jvm/*-25-* "$fetched"; do
-	if [[ -z $java25 && -n $home && -x $home/bin/java ]]; then java25=$home/bin/java; fi
-done
-if [[ -z $java25 && ${CI:-} == true ]]; then
-	micromamba create --quiet --yes --prefix "$fetched" --channel conda-forge "openjdk=$openjdk_version"
-	java25=$fetched/bin/java
-elif [[ -z $java25 ]]; then
-	echo "there is no Java 25: install it, and set JAVA25_HOME" >&2
-fi
 
 # shared_cases runs the conformance suite and the cases of the mode "local".
 shared_cases() {
@@ -36,16 +21,6 @@ shared_cases() {
 		test_conformance.py test_answers.py test_names.py test_new_policies.py test_no_answer.py::test_cases
 }
 
-# Only one Maven downloads at a time, so this one follows the run on Spring Boot 3.5.
-boot_4() {
-	if [[ -z $java25 ]]; then
-		echo "skipped: Spring Boot 4"
-		./maven.sh --quiet surefire:test -Dtest=FaultsTest
-		return
-	fi
-	./maven.sh surefire:test "${boot4[@]}" "-Djvm=$java25" -DforkCount=2
-}
-
 rm -rf target
 ./maven.sh -Plint spotless:check test-compile
 
@@ -53,7 +28,8 @@ rm -rf target
 shared_cases >target/shared-cases.log 2>&1 &
 shared=$!
 code=0
-./maven.sh surefire:test '-Dtest=!FaultsTest' && boot_4 || code=$?
+# Only one Maven downloads at a time, so the run on Spring Boot 4 follows the one on 3.5.
+./maven.sh surefire:test '-Dtest=!FaultsTest' && ./maven.sh surefire:test "${boot4[@]}" -DforkCount=2 || code=$?
 wait "$shared" || code=$?
 cat target/shared-cases.log
 cat target/surefire-reports/*FaultsTest-output.txt 2>/dev/null || true
