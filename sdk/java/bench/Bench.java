@@ -62,8 +62,10 @@ public final class Bench {
             compare(
                     Integer.parseInt(arguments[0]),
                     List.of(
-                            new Contestant("weir", node.process(), key -> weir.check(Map.of("key", "k" + key))
-                                    .allowed()),
+                            new Contestant(
+                                    "weir",
+                                    node.process(),
+                                    key -> weir.check(Map.of("key", "k" + key)).allowed()),
                             new Contestant("Bucket4j", redis.toHandle(), bucket4j(lettuce, false)),
                             new Contestant("Bucket4j with batching", redis.toHandle(), bucket4j(lettuce, true)),
                             new Contestant("Lettuce with a script", redis.toHandle(), script(lettuce))));

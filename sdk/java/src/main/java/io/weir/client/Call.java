@@ -98,12 +98,11 @@ class Call {
             throw new WeirException(
                     WeirException.Kind.UNAVAILABLE, "status " + reply.status() + ", and the answer is not a node's");
         }
-        WeirException.Kind kind =
-                switch (reply.status()) {
-                    case 400, 409, 413 -> WeirException.Kind.BAD_REQUEST;
-                    case 401, 403 -> WeirException.Kind.REFUSED;
-                    default -> WeirException.Kind.UNAVAILABLE;
-                };
+        WeirException.Kind kind = switch (reply.status()) {
+            case 400, 409, 413 -> WeirException.Kind.BAD_REQUEST;
+            case 401, 403 -> WeirException.Kind.REFUSED;
+            default -> WeirException.Kind.UNAVAILABLE;
+        };
         throw new NodeError(kind, answer);
     }
 }

@@ -127,13 +127,11 @@ class CheckCall extends Call {
         Json problem =
                 item.has("error") ? item.object("error") : Json.of(Map.of("message", "an answer has no verdict"));
         int code = (int) problem.number("code");
-        Kind kind =
-                switch (code) {
-                    case 3, 8 -> Kind.BAD_REQUEST;
-                    case 7, 16 -> Kind.REFUSED;
-                    default ->
-                        isRepeatable() || NodeError.isOverload(problem) ? Kind.UNAVAILABLE : Kind.UNKNOWN_OUTCOME;
-                };
+        Kind kind = switch (code) {
+            case 3, 8 -> Kind.BAD_REQUEST;
+            case 7, 16 -> Kind.REFUSED;
+            default -> isRepeatable() || NodeError.isOverload(problem) ? Kind.UNAVAILABLE : Kind.UNKNOWN_OUTCOME;
+        };
         boolean mayHaveCounted = unanswered || code == DEADLINE_EXCEEDED;
         return new Outcome(null, new NodeError(kind, problem), mayHaveCounted ? request.id() : "", began);
     }

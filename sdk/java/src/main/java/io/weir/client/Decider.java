@@ -121,13 +121,11 @@ final class Decider {
     }
 
     private Request request(Check check, Action action, double maxWait) {
-        String flags =
-                switch (action) {
-                    case TAKE -> "";
-                    case PEEK -> "\"peek\":true,";
-                    case RESERVE ->
-                        "\"reserve\":true,\"reservation_id\":\"" + Request.newId() + Request.newId() + "\",";
-                };
+        String flags = switch (action) {
+            case TAKE -> "";
+            case PEEK -> "\"peek\":true,";
+            case RESERVE -> "\"reserve\":true,\"reservation_id\":\"" + Request.newId() + Request.newId() + "\",";
+        };
         String booking = maxWait > 0 ? "\"max_wait\":" + Json.decimal(maxWait) + "," : "";
         String fields = flags + booking + (local == null ? "" : "\"describe\":true,") + check.fields(domain);
         return new Request(

@@ -15,7 +15,10 @@ import org.jspecify.annotations.Nullable;
 final class Local {
     /** One check, with what the known policies say of it. The verdict's fields are null if its counts decide. */
     private record Part(
-            Check check, List<Charge> charges, List<Double> waits, @Nullable Map<String, Object> uncounted) {
+            Check check,
+            List<Charge> charges,
+            List<Double> waits,
+            @Nullable Map<String, Object> uncounted) {
         boolean hasRoom() {
             return uncounted == null
                     ? waits.stream().allMatch(wait -> wait == 0)

@@ -64,8 +64,10 @@ final class Denials {
             response.setHeader("X-Should-Retry", "false");
         }
         // Containers send each character of a header as one byte.
-        verdict.response().ifPresent(own -> own.headers()
-                .forEach((name, value) -> response.setHeader(name, new String(value.getBytes(UTF_8), ISO_8859_1))));
+        verdict.response()
+                .ifPresent(own -> own.headers()
+                        .forEach((name, value) ->
+                                response.setHeader(name, new String(value.getBytes(UTF_8), ISO_8859_1))));
     }
 
     /** Writes the body of such a denial. It speaks of requests only if the limit is known to count those. */

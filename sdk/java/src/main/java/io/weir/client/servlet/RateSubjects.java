@@ -16,7 +16,10 @@ import org.jspecify.annotations.Nullable;
  *
  * @param limits gives the checks of a key
  */
-record RateSubjects(Weir weir, Function<String, List<Check>> limits, @Nullable Hook key) implements Subjects {
+record RateSubjects(
+        Weir weir,
+        Function<String, List<Check>> limits,
+        @Nullable Hook key) implements Subjects {
     private static final int MAX_RATES = 8;
 
     /** Checks a name and its rates. As in the other SDKs, each of several rates has its period in its name. */

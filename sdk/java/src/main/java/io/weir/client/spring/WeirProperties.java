@@ -28,7 +28,9 @@ record WeirProperties(
 
     /** The filter that applies policies. The headers are by the names of their attributes. */
     record Filter(
-            @DefaultValue("true") boolean enabled, @Nullable Integer order, @DefaultValue Map<String, String> headers) {
+            @DefaultValue("true") boolean enabled,
+            @Nullable Integer order,
+            @DefaultValue Map<String, String> headers) {
         /** By default the filter follows Spring Security, so that it knows the user. */
         int orderIn(Environment environment) {
             return order == null ? Math.max(securityOrder(environment) + 1, 0) : order;

@@ -214,8 +214,9 @@ class OwnCodeTest {
     @Test
     void aFailedLoginOfAnotherTypeIsReported() {
         Authentication login = new TestingAuthenticationToken("ann", HASH) {};
-        assertThrows(ProviderNotFoundException.class, () -> app.getBean(AuthenticationManager.class)
-                .authenticate(login));
+        assertThrows(
+                ProviderNotFoundException.class,
+                () -> app.getBean(AuthenticationManager.class).authenticate(login));
         assertWarned(
                 "does not count failed logins of the type " + login.getClass().getName());
     }

@@ -63,8 +63,9 @@ public class SetupTest {
         try (var app = Shop.start(List.of(), "weir.enabled=false", "weir.login.rate=5/h")) {
             int port = app.getEnvironment().getRequiredProperty("local.server.port", Integer.class);
             for (String target : List.of("/orders", "/invoices", "/rows")) {
-                assertEquals(Collections.nCopies(8, 200), Nodes.atOnce(8, () -> Http.get(port, target)
-                        .status()));
+                assertEquals(
+                        Collections.nCopies(8, 200),
+                        Nodes.atOnce(8, () -> Http.get(port, target).status()));
             }
             assertTrue(app.getBean(Weir.class).report(Check.limit("ann", "1/h")).allowed());
             // Spring Cloud Stream binds an application's function by itself only if there is no second one.
@@ -98,8 +99,7 @@ public class SetupTest {
     @ParameterizedTest
     @CsvSource({"weir.nodes, 429", "unrelated, 200"})
     void aWebMvcTestThatNamesNodesHasLimits(String property, int fourth, @TempDir Path folder) throws Exception {
-        String source =
-                """
+        String source = """
         @org.springframework.boot.%s.WebMvcTest(properties = {"%s=%s", "weir.domain=jvm", "weir.timeout=20s"})
         @org.springframework.test.context.ContextConfiguration(
                 classes = Slice.Orders.class, initializers = io.weir.client.spring.SetupTest.NoVariables.class)

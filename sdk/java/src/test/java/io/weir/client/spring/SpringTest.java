@@ -204,9 +204,11 @@ class SpringTest {
             assertEquals(
                     path.endsWith("fail") ? 500 : 200,
                     Http.get(port(secured), "/shop" + path, "X-Api-Key: " + key).status());
-            eventually(true, () -> secured.getBean(Weir.class)
-                    .peek(Check.of(Map.of("path", path, "api_key", key)))
-                    .allowed());
+            eventually(
+                    true,
+                    () -> secured.getBean(Weir.class)
+                            .peek(Check.of(Map.of("path", path, "api_key", key)))
+                            .allowed());
         }
     }
 
@@ -271,9 +273,11 @@ class SpringTest {
                         List.of("/shop/code?right=true", "/shop/code?right=false"),
                         basic(user, "right")));
         Http.get(port(secured), "/shop/rows", basic(user, "right"));
-        eventually(60L, () -> secured.getBean(Weir.class)
-                .peek(Check.limit(user, "100/d").name("rows"))
-                .remaining());
+        eventually(
+                60L,
+                () -> secured.getBean(Weir.class)
+                        .peek(Check.limit(user, "100/d").name("rows"))
+                        .remaining());
     }
 
     @Test
@@ -310,9 +314,12 @@ class SpringTest {
             Http.get(port(secured), "/shop/any", basic(newKey(), "guess"), "X-Forwarded-For: 203.0.113.1");
         }
         assertEquals(50, Shop.WRONG_PASSWORDS_TRIED.get());
-        assertEquals(Collections.nCopies(30, 200), Nodes.atOnce(30, () -> Http.get(
-                        port(secured), "/shop/v1/orders", basic("eve", "right"))
-                .status()));
+        assertEquals(
+                Collections.nCopies(30, 200),
+                Nodes.atOnce(
+                        30,
+                        () -> Http.get(port(secured), "/shop/v1/orders", basic("eve", "right"))
+                                .status()));
     }
 
     @Test

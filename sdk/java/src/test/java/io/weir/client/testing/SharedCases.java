@@ -89,12 +89,11 @@ public record SharedCases(Weir weir, int port) {
 
     private long left(String user, String target) {
         String path = target.split("\\?")[0];
-        Check check =
-                switch (path) {
-                    case "/code/twice" -> Check.limit(user, "100/h").name("twice");
-                    case "/code/login" -> Check.limit(user, "3/h").name("passwords");
-                    default -> Check.of(Map.of("user", user, "path", path));
-                };
+        Check check = switch (path) {
+            case "/code/twice" -> Check.limit(user, "100/h").name("twice");
+            case "/code/login" -> Check.limit(user, "3/h").name("passwords");
+            default -> Check.of(Map.of("user", user, "path", path));
+        };
         return weir.peek(check).remaining();
     }
 
