@@ -26,7 +26,7 @@ build() {
 
 	"$1/sdk/java/build.sh" "$3/java"
 	sdk/java/maven.sh --quiet --file sdk/java/bench/pom.xml \
-		org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies "-DoutputDirectory=$3/java"
+		org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies "-DoutputDirectory=$3/java"
 	javac -proc:none -cp "$3/java/*" -d "$3/java" "$services/Service.java"
 }
 

@@ -50,7 +50,9 @@ func TestReleasedTestsOfTheSDKs(t *testing.T) {
 		run(t, sdk, "sed", "-i", "/anchor: first_hit/s/{attribute: tokens}/{attribute: tokens, required: false}/", "test/policies.yaml")
 		must(t, os.RemoveAll(source))
 		must(t, os.CopyFS(source, os.DirFS(filepath.Join(here, "sdk/java/src/main"))))
-		cmd := exec.CommandContext(t.Context(), "bash", filepath.Join(here, "sdk/java/maven.sh"), "test")
+		// The release's POM may name an older Java than this tree's sources need.
+		cmd := exec.CommandContext(t.Context(), "bash", filepath.Join(here, "sdk/java/maven.sh"),
+			"-Dmaven.compiler.release=25", "test")
 		cmd.Dir = filepath.Join(sdk, "java")
 		cmd.Env = append(os.Environ(), "CI=true", "PATH="+filepath.Join(here, "bin")+":"+os.Getenv("PATH"))
 		runReleasedTests(t, cmd)

@@ -11,8 +11,8 @@
   <dependencies>
     <dependency>
       <groupId>com.bucket4j</groupId>
-      <artifactId>bucket4j-redis</artifactId>
-      <version>8.10.1</version>
+      <artifactId>bucket4j_jdk17-lettuce</artifactId>
+      <version>8.19.0</version>
     </dependency>
     <dependency>
       <groupId>io.lettuce</groupId>
@@ -22,7 +22,7 @@
     <dependency>
       <groupId>org.apache.tomcat.embed</groupId>
       <artifactId>tomcat-embed-core</artifactId>
-      <version>10.1.55</version>
+      <version>11.0.30</version>
     </dependency>
   </dependencies>
 </project>

@@ -11,7 +11,7 @@ mkdir -p "$out"
 	--typeRoots "$tools/node_modules/@types" --outDir "$out/weir-client"
 
 cd sdk/java
-./maven.sh --quiet compile org.apache.maven.plugins:maven-dependency-plugin:3.8.1:build-classpath \
+./maven.sh --quiet compile org.apache.maven.plugins:maven-dependency-plugin:3.11.0:build-classpath \
 	-DincludeScope=compile "-Dmdep.outputFile=$out/jars"
 # Spring Security would refuse most spellings before they reach the router.
 jars=$(tr : '\n' <"$out/jars" | grep -v -- -security- | paste -sd :)
