@@ -1,6 +1,5 @@
 package io.weir.client;
 
-import io.weir.client.internal.Mutex;
 import java.util.List;
 import java.util.Queue;
 import java.util.Set;
@@ -43,7 +42,7 @@ final class Background {
     private final Semaphore room = new Semaphore(MAX_SIZE);
 
     /** Is held while kept jobs are sent, so that closing waits for an attempt. */
-    private final Mutex sending = new Mutex();
+    private final Object sending = new Object();
 
     /** A worker serves a caller that waits, a renewal, a probe or an open attempt, so those bound their number. */
     private final ExecutorService workers = Executors.newCachedThreadPool(this::newThread);
@@ -112,14 +111,14 @@ final class Background {
 
     /** Attempts the oldest kept job. If a node responds, several senders go on, each until an attempt fails. */
     private void sendKept() {
-        sending.run(() -> {
+        synchronized (sending) {
             if (sendOldest()) {
                 Stream.generate(() -> CompletableFuture.runAsync(this::sendUntilFailure, this::execute))
                         .limit(SENDERS)
                         .toList()
                         .forEach(CompletableFuture::join);
             }
-        });
+        }
     }
 
     private void sendUntilFailure() {
@@ -151,7 +150,10 @@ final class Background {
             jobs.forEach(job -> Time.await(job.done, until));
         }
         sendKept();
-        int lost = sending.get(() -> jobs.size() + kept.size());
+        int lost;
+        synchronized (sending) {
+            lost = jobs.size() + kept.size();
+        }
         if (lost > 0) {
             warn("closed before " + lost + " settlements and releases were sent");
         }

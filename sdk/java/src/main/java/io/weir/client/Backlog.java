@@ -1,7 +1,6 @@
 package io.weir.client;
 
 import io.weir.client.internal.Json;
-import io.weir.client.internal.Mutex;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.LinkedHashSet;
@@ -71,7 +70,7 @@ final class Backlog {
     private final Thread exitHook = new Thread(() -> flush("exited"), "weir-client-exit");
 
     /** Guards the fields below. The callers of add and withdraw hold it. */
-    private final Mutex lock;
+    private final Object lock;
 
     /** It has each report until a node has confirmed it, the oldest first. */
     private final Set<Report> reports = new LinkedHashSet<>();
@@ -82,7 +81,7 @@ final class Backlog {
     private boolean scheduled;
     private boolean closed;
 
-    Backlog(String domain, Cluster cluster, Returns returns, Mutex lock) {
+    Backlog(String domain, Cluster cluster, Returns returns, Object lock) {
         this.domain = domain;
         this.cluster = cluster;
         this.returns = returns;
@@ -138,7 +137,9 @@ final class Backlog {
     }
 
     void close() {
-        lock.run(() -> closed = true);
+        synchronized (lock) {
+            closed = true;
+        }
         flush("closed");
         try {
             Runtime.getRuntime().removeShutdownHook(exitHook);
@@ -175,7 +176,9 @@ final class Backlog {
         if (scheduled) {
             var unused = cluster.background.after(RETRY_DELAY, () -> {
                 sendAll();
-                lock.run(this::schedule);
+                synchronized (lock) {
+                    schedule();
+                }
             });
         }
     }
@@ -183,13 +186,13 @@ final class Backlog {
     /** Sends what nodes take at once, and logs how many requests are left. */
     private void flush(String ending) {
         sendAll();
-        lock.run(() -> {
+        synchronized (lock) {
             long left = reports.stream().mapToLong(report -> report.requests).sum();
             if (left > 0) {
                 cluster.background.warn(
                         ending + " before " + left + " requests that were admitted without a node were reported");
             }
-        });
+        }
     }
 
     private void sendAll() {
@@ -202,7 +205,9 @@ final class Backlog {
     /** Sends one batch. It returns true if there was one, and none of its reports has to be sent again. */
     private boolean sendOldest() {
         List<Report> batch = new ArrayList<>();
-        lock.run(() -> takeOldest(batch));
+        synchronized (lock) {
+            takeOldest(batch);
+        }
         if (batch.isEmpty()) {
             return false;
         }
@@ -250,13 +255,13 @@ final class Backlog {
         boolean mayPassLater = error == null
                 ? outcome.verdictOrThrow().reason() == Verdict.Reason.UNAVAILABLE
                 : error.lacksAnswer() || (error instanceof NodeError e && e.needsUpgrade());
-        lock.run(() -> {
+        synchronized (lock) {
             boolean wasQueued = reports.contains(report);
             remove(report);
             if (wasQueued && mayPassLater) {
                 push(report);
             }
-        });
+        }
         return !mayPassLater;
     }
 }

@@ -1,6 +1,5 @@
 package io.weir.client;
 
-import io.weir.client.internal.Mutex;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.List;
@@ -27,7 +26,7 @@ final class Batcher {
     private final boolean repeatable;
 
     /** Guards the queue and the slots. The queue has one entry for each caller that waits. */
-    private final Mutex lock = new Mutex();
+    private final Object lock = new Object();
 
     private final Queue<Queued> queue = new ArrayDeque<>();
     private int freeSlots = SLOTS;
@@ -41,7 +40,10 @@ final class Batcher {
 
     Outcome send(Request request) {
         Queued own = new Queued(request, new CompletableFuture<>());
-        boolean hasSlot = lock.get(() -> takeSlotOrQueue(own));
+        boolean hasSlot;
+        synchronized (lock) {
+            hasSlot = takeSlotOrQueue(own);
+        }
         if (hasSlot) {
             SharedCall call = new SharedCall(List.of(own));
             try {
@@ -65,7 +67,7 @@ final class Batcher {
 
     /** Returns the next batch for the holder of a slot. If there is none, the slot becomes free. */
     private List<Queued> nextBatch() {
-        return lock.get(() -> {
+        synchronized (lock) {
             List<Queued> batch = new ArrayList<>(Math.min(queue.size(), MAX_CHECKS));
             int length = 0;
             while (!queue.isEmpty() && batch.size() < MAX_CHECKS) {
@@ -79,7 +81,7 @@ final class Batcher {
                 freeSlots++;
             }
             return batch;
-        });
+        }
     }
 
     private void sendBatches(List<Queued> first) {

@@ -1,7 +1,6 @@
 package io.weir.client;
 
 import io.weir.client.internal.Json;
-import io.weir.client.internal.Mutex;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.HashMap;
@@ -27,7 +26,7 @@ final class Local {
     }
 
     /** Guards the policies, the counts, the backlog and each {@link LocalAdmission}. No call is made under it. */
-    private final Mutex lock = new Mutex();
+    private final Object lock = new Object();
 
     private final Counts counts = new Counts();
     private final KnownPolicies policies = new KnownPolicies(counts);
@@ -50,10 +49,10 @@ final class Local {
                 Check check = checks.get(i);
                 Verdict verdict = outcomes.get(i).verdict();
                 if (verdict != null && verdict.reason() != Verdict.Reason.UNAVAILABLE) {
-                    lock.run(() -> {
+                    synchronized (lock) {
                         awaitsFirstVerdict &= check.limit != null;
                         policies.learn(check, verdict, asked, Time.now());
-                    });
+                    }
                 }
             }
         } catch (PatternSyntaxException e) {
@@ -73,7 +72,7 @@ final class Local {
                 ? List.of(unanswered)
                 : unanswered.stream().map(List::of).toList();
         for (List<Integer> group : groups) {
-            lock.run(() -> {
+            synchronized (lock) {
                 double now = Time.now();
                 Map<Count, Double> sums = new HashMap<>();
                 List<Part> parts = group.stream()
@@ -84,27 +83,33 @@ final class Local {
                     int place = group.get(i);
                     decided.set(place, Outcome.of(conclude(parts.get(i), takes, outcomes.get(place), now)));
                 }
-            });
+            }
         }
         return decided;
     }
 
     void release(List<String> permits) {
         for (String permit : permits) {
-            lock.run(() -> counts.release(permit));
+            synchronized (lock) {
+                counts.release(permit);
+            }
         }
     }
 
     /** Counts permits for another ttl. It returns the time until the first expires, or 0 if one is no longer held. */
     double renew(List<String> permits) {
-        return lock.get(() -> permits.stream()
-                .mapToDouble(permit -> counts.renew(permit, Time.now()))
-                .min()
-                .orElse(0));
+        synchronized (lock) {
+            return permits.stream()
+                    .mapToDouble(permit -> counts.renew(permit, Time.now()))
+                    .min()
+                    .orElse(0);
+        }
     }
 
     void forget(Check check) {
-        lock.run(() -> policies.choose(check).forEach(policy -> counts.forget(policy, check)));
+        synchronized (lock) {
+            policies.choose(check).forEach(policy -> counts.forget(policy, check));
+        }
     }
 
     void close() {

@@ -1,7 +1,6 @@
 package io.weir.client;
 
 import io.weir.client.internal.Json;
-import io.weir.client.internal.Mutex;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -11,7 +10,7 @@ import org.jspecify.annotations.Nullable;
 
 /** A request that was admitted without a node. A settlement changes what is counted and reported of it. */
 final class LocalAdmission {
-    private final Mutex lock;
+    private final Object lock;
     private final Backlog backlog;
     private final Check estimate;
     private final List<Charge> charges;
@@ -21,7 +20,7 @@ final class LocalAdmission {
     private Backlog.@Nullable Report report;
 
     /** The caller holds the lock. */
-    LocalAdmission(Mutex lock, Backlog backlog, Check estimate, List<Charge> charges, Outcome failure) {
+    LocalAdmission(Object lock, Backlog backlog, Check estimate, List<Charge> charges, Outcome failure) {
         this.lock = lock;
         this.backlog = backlog;
         this.estimate = estimate;
@@ -31,7 +30,7 @@ final class LocalAdmission {
     }
 
     void settle(Costs costs) {
-        lock.run(() -> {
+        synchronized (lock) {
             if (costs.equals(settled)) {
                 return;
             }
@@ -45,7 +44,7 @@ final class LocalAdmission {
             }
             counted = actual;
             queueReport("", at);
-        });
+        }
     }
 
     private void queueReport(String checkId, double time) {

@@ -1,6 +1,5 @@
 package io.weir.client;
 
-import io.weir.client.internal.Mutex;
 import java.net.InetAddress;
 import java.net.UnknownHostException;
 import java.security.Security;
@@ -24,7 +23,7 @@ final class Name {
 
     private final Cluster cluster;
     private final Node given;
-    private final Mutex starting = new Mutex();
+    private final Object starting = new Object();
     private volatile List<Node> nodes;
     private volatile double askedAt = Double.NEGATIVE_INFINITY;
     private volatile double awaitedUntil;
@@ -52,7 +51,9 @@ final class Name {
     /** Starts a lookup if one is due. It gets the time at which a node last failed. */
     void refresh(double failedAt) {
         if (isDue(failedAt)) {
-            starting.run(() -> start(failedAt));
+            synchronized (starting) {
+                start(failedAt);
+            }
         }
     }
 

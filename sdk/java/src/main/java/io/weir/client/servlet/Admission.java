@@ -4,7 +4,6 @@ import io.weir.client.Reservation;
 import io.weir.client.Verdict;
 import io.weir.client.Weir;
 import io.weir.client.WeirException;
-import io.weir.client.internal.Mutex;
 import jakarta.servlet.AsyncEvent;
 import jakarta.servlet.AsyncListener;
 import jakarta.servlet.DispatcherType;
@@ -40,7 +39,7 @@ public final class Admission {
     private static final String ATTRIBUTE = Admission.class.getName();
 
     /** Guards all fields. A handler may use its admission on any thread, and after the response. */
-    private final Mutex lock = new Mutex();
+    private final Object lock = new Object();
 
     private final Set<WeirFilter> filters = new HashSet<>();
 
@@ -94,7 +93,7 @@ public final class Admission {
      * @throws IllegalStateException if the request has passed no such filter
      */
     public void setCost(Map<String, ? extends Number> costs) {
-        lock.run(() -> {
+        synchronized (lock) {
             if (filters.stream().anyMatch(filter -> filter.terms.reserve())) {
                 filters.stream()
                         .filter(filter -> filter.terms.reserve())
@@ -105,7 +104,7 @@ public final class Admission {
             } else {
                 throw new IllegalStateException("setCost needs a filter or a @RateLimit with the option reserve");
             }
-        });
+        }
     }
 
     /**
@@ -140,7 +139,7 @@ public final class Admission {
 
     /** Records that the request enters a filter, and reports whether that has counted this passage already. */
     boolean enter(WeirFilter filter, DispatcherType dispatch, Caller caller) {
-        return lock.get(() -> {
+        synchronized (lock) {
             boolean isInside = unfinished.contains(filter);
             unfinished.add(filter);
             filters.add(filter);
@@ -148,28 +147,31 @@ public final class Admission {
             boolean goesOn = dispatch == DispatcherType.ASYNC || (dispatch == DispatcherType.FORWARD && isInside);
             return first != null
                     && (first != dispatch || caller == Caller.CHAIN || (caller == Caller.HANDLER && goesOn));
-        });
+        }
     }
 
     void add(Ticket ticket) {
-        lock.run(() -> {
+        synchronized (lock) {
             tickets.add(ticket);
             ended = false; // an outer filter may dispatch the request again
-        });
+        }
     }
 
     /** Records that a filter lets the request reach its handler. */
     void pass(WeirFilter filter, DispatcherType dispatch) {
-        lock.run(() -> passed.putIfAbsent(filter, dispatch));
+        synchronized (lock) {
+            passed.putIfAbsent(filter, dispatch);
+        }
     }
 
     /** Records that the request leaves a filter. Without an {@link AdmissionListener}, the outermost one ends it. */
     void leave(WeirFilter filter, ServletRequest request, boolean threw) {
-        boolean isOutermost = lock.get(() -> {
+        boolean isOutermost;
+        synchronized (lock) {
             failed |= threw;
             unfinished.remove(filter);
-            return unfinished.isEmpty();
-        });
+            isOutermost = unfinished.isEmpty();
+        }
         if (isOutermost && (request.isAsyncStarted() || !AdmissionListener.watches(request))) {
             endWithResponse(request);
         }
@@ -177,13 +179,14 @@ public final class Admission {
 
     /** Ends the admission now, or when its asynchronous response is complete. */
     void endWithResponse(ServletRequest request) {
-        boolean endsLater = lock.get(() -> {
+        boolean endsLater;
+        synchronized (lock) {
             if (!followsAsync && request.isAsyncStarted()) {
                 request.getAsyncContext().addListener(new Completion());
                 followsAsync = true;
             }
-            return followsAsync;
-        });
+            endsLater = followsAsync;
+        }
         if (!endsLater) {
             end();
         }
@@ -192,7 +195,7 @@ public final class Admission {
     private void end() {
         List<Ticket> ending = new ArrayList<>();
         try {
-            lock.run(() -> {
+            synchronized (lock) {
                 ending.addAll(ended ? List.of() : tickets);
                 ended = true;
                 // The container may not have set the status of an exception yet.
@@ -201,14 +204,16 @@ public final class Admission {
                 boolean handlerSkipped = passed.size() < filters.size();
                 ending.forEach(ticket ->
                         ticket.decideCost(response, status, failed && status == 500, isOptions, handlerSkipped));
-            });
+            }
         } finally {
             ending.forEach(Ticket::close);
         }
     }
 
     private Optional<Ticket> last(Predicate<Ticket> wanted) {
-        return lock.get(() -> tickets.stream().filter(wanted).reduce((earlier, later) -> later));
+        synchronized (lock) {
+            return tickets.stream().filter(wanted).reduce((earlier, later) -> later);
+        }
     }
 
     /** The container also completes a response after a timeout or an error. */

@@ -2,7 +2,6 @@ package io.weir.client.spring;
 
 import io.weir.client.internal.Digest;
 import io.weir.client.internal.Json;
-import io.weir.client.internal.Mutex;
 import java.time.Duration;
 import java.util.Iterator;
 import java.util.LinkedHashMap;
@@ -19,7 +18,7 @@ final class RightLogins {
     private static final int MAX_LOGINS = 10_000;
 
     private final String key = UUID.randomUUID().toString();
-    private final Mutex lock = new Mutex();
+    private final Object lock = new Object();
 
     /** The nanoTime of each hash's last success. The oldest comes first. */
     private final Map<String, Long> successes = new LinkedHashMap<>();
@@ -38,19 +37,19 @@ final class RightLogins {
     }
 
     boolean contains(String hash) {
-        return lock.get(() -> {
+        synchronized (lock) {
             evict();
             return successes.containsKey(hash);
-        });
+        }
     }
 
     void record(String hash, boolean succeeded) {
-        lock.run(() -> {
+        synchronized (lock) {
             successes.remove(hash);
             if (succeeded && !hash.isEmpty()) {
                 successes.put(hash, System.nanoTime());
             }
-        });
+        }
     }
 
     private void evict() {
