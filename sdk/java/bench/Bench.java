@@ -6,7 +6,7 @@ import io.github.bucket4j.distributed.ExpirationAfterWriteStrategy;
 import io.github.bucket4j.distributed.proxy.ProxyManager;
 import io.github.bucket4j.distributed.proxy.RemoteBucketBuilder;
 import io.github.bucket4j.distributed.proxy.optimization.Optimizations;
-import io.github.bucket4j.redis.lettuce.cas.LettuceBasedProxyManager;
+import io.github.bucket4j.redis.lettuce.Bucket4jLettuce;
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.ScriptOutputType;
 import io.lettuce.core.api.sync.RedisCommands;
@@ -76,8 +76,8 @@ public final class Bench {
 
     /** It keeps a proxy for each key, which the batching needs. */
     private static IntPredicate bucket4j(RedisClient lettuce, boolean batching) {
-        ProxyManager<byte[]> proxies = LettuceBasedProxyManager.builderFor(lettuce)
-                .withExpirationStrategy(
+        ProxyManager<byte[]> proxies = Bucket4jLettuce.casBasedBuilder(lettuce)
+                .expirationAfterWrite(
                         ExpirationAfterWriteStrategy.basedOnTimeForRefillingBucketUpToMax(Duration.ofMinutes(1)))
                 .build();
         BucketConfiguration limit = BucketConfiguration.builder()
