@@ -47,8 +47,7 @@ final class Attempt {
     /** Reports whether the calling thread may use a socket. An interrupt closes that of a virtual thread. */
     private static boolean mayUseSocket(Call call) {
         Thread thread = Thread.currentThread();
-        boolean isVirtual = thread.getClass().getName().equals("java.lang.VirtualThread");
-        return !isVirtual || (call.isRepeatable() && !thread.isInterrupted());
+        return !thread.isVirtual() || (call.isRepeatable() && !thread.isInterrupted());
     }
 
     void start(Cluster cluster, Call call, byte[] request, double deadline, boolean onlyAttempt) {

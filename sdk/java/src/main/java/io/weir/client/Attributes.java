@@ -58,19 +58,14 @@ final class Attributes {
 
     /** Refuses other types, because a string such as "User@1b6d3586" would give each request a count of its own. */
     private static String textOf(String name, @Nullable Object value) {
-        if (value == null) {
-            return "";
-        } else if (value instanceof Double number && Double.isFinite(number)) {
-            return Json.decimal(number);
-        } else if (value instanceof CharSequence
-                || value instanceof Number
-                || value instanceof Boolean
-                || value instanceof Enum
-                || value instanceof UUID) {
-            return value.toString();
-        }
-        throw new IllegalArgumentException(
-                "the attribute " + name + " is a " + value.getClass().getName() + ": give a string or a number");
+        return switch (value) {
+            case null -> "";
+            case Double number when Double.isFinite(number) -> Json.decimal(number);
+            case CharSequence _, Number _, Boolean _, Enum<?> _, UUID _ -> value.toString();
+            default ->
+                throw new IllegalArgumentException("the attribute " + name + " is a "
+                        + value.getClass().getName() + ": give a string or a number");
+        };
     }
 
     private static boolean fits(String text, int size) {

@@ -106,7 +106,7 @@ final class Background {
     /** Sends the kept jobs now, and then a second after each round. */
     void keepSending() {
         sendKept();
-        var unused = after(1, this::keepSending);
+        var _ = after(1, this::keepSending);
     }
 
     /** Attempts the oldest kept job. If a node responds, several senders go on, each until an attempt fails. */
@@ -240,7 +240,7 @@ final class Background {
                 return;
             }
             try {
-                var unused = retries.schedule(this, (long) (delay * 1e9), TimeUnit.NANOSECONDS);
+                var _ = retries.schedule(this, (long) (delay * 1e9), TimeUnit.NANOSECONDS);
             } catch (RejectedExecutionException e) {
                 fail("the client is closed");
             }

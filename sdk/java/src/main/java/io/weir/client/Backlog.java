@@ -55,7 +55,7 @@ final class Backlog {
         }
 
         private Request request() {
-            double age = Math.min(Math.max(Time.now() - at, 0.001), MAX_AGE);
+            double age = Math.clamp(Time.now() - at, 0.001, MAX_AGE);
             String kind = isRefund ? "\"refund\":true" : "\"age\":" + Json.decimal(age);
             String amounts = ",\"requests\":" + requests + ",\"hits\":" + Math.min(hits, Check.MAX_HITS);
             return new Request(kind + amounts + ",\"idempotency_key\":\"" + key + "\"," + subject, checkId, false);
@@ -174,7 +174,7 @@ final class Backlog {
     private void schedule() {
         scheduled = !reports.isEmpty();
         if (scheduled) {
-            var unused = cluster.background.after(RETRY_DELAY, () -> {
+            var _ = cluster.background.after(RETRY_DELAY, () -> {
                 sendAll();
                 synchronized (lock) {
                     schedule();

@@ -146,7 +146,7 @@ class CheckCall extends Call {
             }
         }
         for (Attempt attempt : leftOpen) {
-            var unused = attempt.reply.thenAccept(reply -> {
+            var _ = attempt.reply.thenAccept(reply -> {
                 List<Verdict> late =
                         itemsOf(read(reply)).stream().map(Verdict::new).toList();
                 boolean tookNothing = together && !late.stream().allMatch(Verdict::allowed);

@@ -183,7 +183,7 @@ final class Cluster {
         retired.keySet().forEach(Node::closeExpired);
         retired.entrySet()
                 .removeIf(node -> Time.now() > node.getValue() && node.getKey().isUnused());
-        var unused = background.after(1, this::sweep);
+        var _ = background.after(1, this::sweep);
     }
 
     void close() {

@@ -72,7 +72,7 @@ final class Connection {
     boolean isStale() {
         try {
             socket.setSoTimeout(1);
-            var unused = socket.getInputStream().read();
+            var _ = socket.getInputStream().read();
             return true;
         } catch (IOException e) {
             return !(e instanceof SocketTimeoutException);

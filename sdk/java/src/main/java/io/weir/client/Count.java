@@ -133,17 +133,17 @@ final class Count {
 
     private void dropOldest(double hits) {
         double rest = hits;
-        while (!slots.isEmpty() && slots.get(0).hits <= rest) {
-            rest -= slots.remove(0).hits;
+        while (!slots.isEmpty() && slots.getFirst().hits <= rest) {
+            rest -= slots.removeFirst().hits;
         }
         if (!slots.isEmpty() && rest > 0) {
-            slots.get(0).hits -= rest;
+            slots.getFirst().hits -= rest;
         }
     }
 
     /** Adds hits of a sliding limit. They join the last slot if that stays within a share of the limit. */
     private void addSlot(double end, double hits, double share) {
-        Slot last = slots.isEmpty() ? null : slots.get(slots.size() - 1);
+        Slot last = slots.isEmpty() ? null : slots.getLast();
         if (last != null && last.hits + hits <= limit * share) {
             last.end = end;
             last.hits += hits;
@@ -195,7 +195,7 @@ final class Count {
         double windows = Math.floor((now - windowEnd) / window) + 1;
         double end = fixed && windowEnd > 0 ? windowEnd + windows * window : now + window;
         if (fixed && !slots.isEmpty()) {
-            slots.get(slots.size() - 1).hits += rest;
+            slots.getLast().hits += rest;
         } else {
             addSlot(end, rest, SLOT_SHARE);
         }

@@ -83,21 +83,21 @@ final class Failover {
                 return end(attempt);
             }
         }
-        if (open.isEmpty() || (mayRepeat() && Time.now() >= open.get(0).moveOnAt)) {
+        if (open.isEmpty() || (mayRepeat() && Time.now() >= open.getFirst().moveOnAt)) {
             begin(untried.remove());
         } else if (Time.now() >= deadline) {
-            Attempt attempt = open.remove(0);
+            Attempt attempt = open.removeFirst();
             leaveOpen(attempt);
             failed(attempt, "timed out", true);
         } else {
-            CompletableFuture<?> any = CompletableFuture.anyOf(open.get(0).reply, open.get(open.size() - 1).reply);
-            await(any, mayRepeat() ? open.get(0).moveOnAt : deadline);
+            CompletableFuture<?> any = CompletableFuture.anyOf(open.getFirst().reply, open.getLast().reply);
+            await(any, mayRepeat() ? open.getFirst().moveOnAt : deadline);
         }
         return null;
     }
 
     private boolean mayRepeat() {
-        boolean silent = open.size() == 1 && open.get(0).node.heard <= open.get(0).began;
+        boolean silent = open.size() == 1 && open.getFirst().node.heard <= open.getFirst().began;
         return silent && !untried.isEmpty() && call.isRepeatable();
     }
 
@@ -205,7 +205,7 @@ final class Failover {
         }
         cluster.observe(attempt.node, answer);
         if (isRepeat) {
-            cluster.blame(open.get(0).node, true);
+            cluster.blame(open.getFirst().node, true);
             if (call.awaitsEarlier(answer)) {
                 deniedRepeat = answer;
                 untried.clear();

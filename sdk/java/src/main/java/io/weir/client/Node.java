@@ -214,7 +214,7 @@ final class Node {
     /** Records that the client has moved to this node. */
     void startHold() {
         double last = Time.now() > heldUntil + LONGEST_HOLD ? 0 : hold;
-        hold = Math.min(Math.max(2 * last, FIRST_HOLD), LONGEST_HOLD);
+        hold = Math.clamp(2 * last, FIRST_HOLD, LONGEST_HOLD);
         heldUntil = Time.now() + hold;
     }
 

@@ -40,7 +40,7 @@ public final class Permit implements AutoCloseable {
 
     /** Runs an action on one of the client's threads when the permit is lost, or at once if it is lost already. */
     public void onLost(Runnable action) {
-        var unused = lost.thenRun(action);
+        var _ = lost.thenRun(action);
     }
 
     /** Gives the places back. It waits for one attempt. Further ones follow in the background for 15 s. */

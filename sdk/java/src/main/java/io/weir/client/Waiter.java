@@ -57,7 +57,7 @@ record Waiter(String domain, Cluster cluster, Decider decider, Permits permits, 
     }
 
     private Verdict book(Check check, Action action, double deadline) {
-        return decider.book(check, action, Math.min(Math.max(deadline - Time.now(), 1e-6), LONGEST_TURN));
+        return decider.book(check, action, Math.clamp(deadline - Time.now(), 1e-6, LONGEST_TURN));
     }
 
     private Permit sleepUntilTurn(List<Verdict> verdicts) throws InterruptedException {
@@ -135,7 +135,7 @@ record Waiter(String domain, Cluster cluster, Decider decider, Permits permits, 
         try {
             return result.get();
         } catch (InterruptedException e) {
-            var unused = result.thenAccept(onAbandoned);
+            var _ = result.thenAccept(onAbandoned);
             throw e;
         } catch (ExecutionException e) {
             throw e.getCause() instanceof RuntimeException cause ? cause : new IllegalStateException(e);

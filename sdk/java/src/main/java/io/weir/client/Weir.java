@@ -422,7 +422,7 @@ public final class Weir implements AutoCloseable {
         private Node node(String url) {
             Node node = new Node(url.strip(), tls == null ? Builder::defaultTls : tls, null);
             if (tls == null && node.url.startsWith("https://")) {
-                var unused = defaultTls(); // loading it would take the time of the first call
+                var _ = defaultTls(); // loading it would take the time of the first call
             }
             if (tls != null && !node.url.startsWith("https://")) {
                 throw new IllegalArgumentException(

@@ -20,8 +20,6 @@ import org.junit.jupiter.api.DynamicTest;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestFactory;
 import org.junit.jupiter.api.Timeout;
-import org.junit.jupiter.api.condition.EnabledForJreRange;
-import org.junit.jupiter.api.condition.JRE;
 
 /** Servers that are no nodes. The tests run with a heap of 512 MiB, which an endless answer would fill. */
 @Timeout(120)
@@ -70,7 +68,6 @@ class BadAnswerTest {
 
     /** The interrupt closes the new connection while the thread reads. That is no failure of the node. */
     @Test
-    @EnabledForJreRange(min = JRE.JAVA_21)
     void anInterruptedVirtualThreadGetsItsVerdict() throws Exception {
         Case denial = body("{\"allowed\":false,\"reason\":\"limited\"}", "");
         for (int i = 0; i < 5; i++) {
@@ -78,9 +75,7 @@ class BadAnswerTest {
                     Weir weir = Nodes.client("http://127.0.0.1:" + server.getLocalPort(), "jvm")
                             .build()) {
                 FutureTask<Verdict> check = new FutureTask<>(() -> weir.limit("ann", "1/s"));
-                Thread caller = (Thread) Thread.class
-                        .getMethod("startVirtualThread", Runnable.class)
-                        .invoke(null, check);
+                Thread caller = Thread.startVirtualThread(check);
                 try (Socket first = server.accept()) {
                     first.getInputStream().read();
                     caller.interrupt();

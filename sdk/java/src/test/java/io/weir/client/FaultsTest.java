@@ -32,7 +32,7 @@ import org.junit.jupiter.api.condition.EnabledOnOs;
 import org.junit.jupiter.api.condition.OS;
 import org.junit.jupiter.api.io.TempDir;
 
-/** 64 threads in the mode "local", while three nodes are frozen, killed and rolled. Half are virtual if Java has those. */
+/** 64 threads in the mode "local", while three nodes are frozen, killed and rolled. Half are virtual. */
 @EnabledOnOs(OS.LINUX)
 @Timeout(240)
 class FaultsTest {
@@ -102,7 +102,8 @@ class FaultsTest {
     }
 
     private void runTraffic(Weir weir) throws Exception {
-        List<ExecutorService> pools = List.of(Executors.newCachedThreadPool(), virtualThreads());
+        List<ExecutorService> pools =
+                List.of(Executors.newCachedThreadPool(), Executors.newVirtualThreadPerTaskExecutor());
         List<Future<?>> callers = new ArrayList<>();
         try {
             for (int i = 0; i < THREADS; i++) {
@@ -275,14 +276,6 @@ class FaultsTest {
             }
         }
         return wrong;
-    }
-
-    private static ExecutorService virtualThreads() throws Exception {
-        if (Runtime.version().feature() < 21) {
-            return Executors.newCachedThreadPool();
-        }
-        return (ExecutorService)
-                Executors.class.getMethod("newVirtualThreadPerTaskExecutor").invoke(null);
     }
 
     private static Set<Thread> clientThreads() {

@@ -128,7 +128,7 @@ final class Denials {
     }
 
     private static Unit largestUnit(Predicate<Unit> suits) {
-        return UNITS.stream().filter(suits).findFirst().orElse(UNITS.get(UNITS.size() - 1));
+        return UNITS.stream().filter(suits).findFirst().orElse(UNITS.getLast());
     }
 
     private static String plural(long count, String noun) {

@@ -28,7 +28,7 @@ record RateSubjects(
         for (String rate : rates) {
             String own =
                     rates.length == 1 ? name : name + ":" + Rate.parse(rate).periodMillis() + "ms";
-            var unused = Check.limit("key", rate).name(own); // it throws if the name or the rate is malformed
+            var _ = Check.limit("key", rate).name(own); // it throws if the name or the rate is malformed
             byName.put(own, rate);
         }
         if (rates.length == 0 || rates.length > MAX_RATES || byName.size() < rates.length) {

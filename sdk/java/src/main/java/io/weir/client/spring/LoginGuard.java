@@ -78,7 +78,7 @@ final class LoginGuard {
         this.accountRate = accountRate;
         String period = accountRate.substring(accountRate.indexOf('/'));
         this.addressRate = addressRate == null ? (ADDRESS_FACTOR * rate.count()) + period : addressRate;
-        int atOnce = (int) Math.max(Math.min(rate.count() / 2, Integer.MAX_VALUE), 1);
+        int atOnce = Math.clamp(rate.count() / 2, 1, Integer.MAX_VALUE);
         turns = Stream.generate(() -> new Semaphore(atOnce, true))
                 .limit(STRIPES)
                 .toList();

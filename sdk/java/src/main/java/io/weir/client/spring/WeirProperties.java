@@ -49,7 +49,7 @@ record WeirProperties(
 
         private static void requireRate(String property, @Nullable String rate) {
             try {
-                var unused = rate == null ? null : Rate.parse(rate);
+                var _ = rate == null ? null : Rate.parse(rate);
             } catch (IllegalArgumentException e) {
                 throw new IllegalArgumentException(property + ": " + e.getMessage(), e);
             }

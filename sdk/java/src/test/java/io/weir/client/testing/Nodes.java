@@ -105,15 +105,12 @@ public final class Nodes {
 
     /** Runs a task on so many threads at once, and returns the results. */
     public static <T> List<T> atOnce(int threads, Callable<T> task) throws Exception {
-        ExecutorService pool = Executors.newFixedThreadPool(threads);
-        try {
+        try (ExecutorService pool = Executors.newFixedThreadPool(threads)) {
             List<T> results = new ArrayList<>();
             for (Future<T> result : pool.invokeAll(Collections.nCopies(threads, task))) {
                 results.add(result.get());
             }
             return results;
-        } finally {
-            pool.shutdown();
         }
     }
 }
