@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds the Python wheel and the npm archive: build.sh OUT [VERSION]
-# It needs Python 3.11 with pip, and npm. They fetch setuptools and TypeScript.
+# It needs Python 3.15 with pip, and Node.js 26 with npm. They fetch setuptools and TypeScript.
 set -euo pipefail
 mkdir -p "${1:?give the folder for the packages}"
 out=$(cd "$1" && pwd)
@@ -25,7 +25,7 @@ trap 'rm -rf "$work"' EXIT
 mkdir "$work/python" "$work/node"
 
 cp -R ../LICENSE python/{README.md,src} "$work/python"
-sed -e "s/^version = .*/version = \"$python_version\"/" -e 's/"setuptools>=.*"/"setuptools==79.0.1"/' \
+sed -e "s/^version = .*/version = \"$python_version\"/" -e 's/"setuptools>=.*"/"setuptools==84.2.1"/' \
 	python/pyproject.toml >"$work/python/pyproject.toml"
 chmod -R u=rwX,go=rX "$work/python"
 "$python" -m pip wheel --quiet --no-deps --wheel-dir "$out" "$work/python"

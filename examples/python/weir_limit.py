@@ -1,4 +1,4 @@
-"""WSGI middleware that asks weir about each request. Copy this file; it needs only Python 3.11 or later.
+"""WSGI middleware that asks weir about each request. Copy this file; it needs only Python 3.15 or later.
 
     app.wsgi_app = Limit(app.wsgi_app, domain="site", nodes=["http://127.0.0.1:7072"])
 

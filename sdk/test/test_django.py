@@ -28,7 +28,6 @@ from weir_client.django import Limiter, admission_of
 settings.configure(SECRET_KEY="test", ALLOWED_HOSTS=["*"])
 django.setup()
 LOCALE = "django.middleware.locale.LocaleMiddleware"
-recent = pytest.mark.skipif(django.VERSION < (5,), reason="it needs a recent Django")
 
 
 @contextlib.contextmanager
@@ -70,7 +69,6 @@ def test_a_policy_that_a_language_misses_is_named(node):
     assert "policy own matches '/own'" in str(errors)
 
 
-@recent
 @pytest.mark.parametrize("form", ["function", "as_view", "dispatch", "get"])
 @pytest.mark.parametrize("server", ["wsgi", "asgi"])
 def test_async_views(fresh, form, server):
@@ -110,7 +108,6 @@ def test_a_stream_that_is_replaced_ends(node):
     assert (weir.peek(budget).remaining, weir.peek(slot).remaining) == (93, 1)
 
 
-@recent
 def test_a_stream_ends_if_the_client_has_left_before_the_view_returns(node):
     weir, user = Client(node, domain="site", timeout=10), uuid.uuid4()
     budget, slot = {"user": user, "path": "/budget", "tokens": 90}, {"user": user, "path": "/slot"}
@@ -138,7 +135,6 @@ def test_a_stream_ends_if_the_client_has_left_before_the_view_returns(node):
     eventually(lambda: (weir.peek(budget).remaining, weir.peek(slot).remaining), (93, 1), patience=5)
 
 
-@recent
 def test_operations_of_ninja_count_apart(fresh):
     from ninja import NinjaAPI, Router
     from ninja.decorators import decorate_view

@@ -6,7 +6,6 @@ import threading
 from collections.abc import Callable
 from typing import Any, TypeVar, cast
 
-import django
 from asgiref.sync import async_to_sync, sync_to_async
 from django.core.handlers import exception
 from django.core.signals import request_finished
@@ -44,7 +43,7 @@ def _end(visit: Visit, request: Any, response: Any) -> Any:
     # Other middleware may replace the response, but Django closes the request with the one that it sends.
     for closed in (response, getattr(request, "_request", request)):
         closed.close = functools.partial(_close_and_end, closed.close, visit)
-    if django.VERSION >= (5,) and hasattr(request, "scope"):  # it closes neither if the client has left
+    if hasattr(request, "scope"):  # Django closes neither if the client has left
         vars(_thread).setdefault("visits", []).append(visit)
     return response
 
@@ -85,8 +84,7 @@ def _is_async(view: Any) -> bool:
     """Reports whether a view returns a coroutine, as dispatch does in a class with async methods."""
     method = getattr(view, "func", view)  # method_decorator makes a partial
     of_async_class = getattr(getattr(method, "__self__", None), "view_is_async", False)
-    marked = hasattr(view, "_is_coroutine")  # as_view marks its result so before Python 3.12
-    return inspect.iscoroutinefunction(view) or marked or (of_async_class and method.__name__ == "dispatch")
+    return inspect.iscoroutinefunction(view) or (of_async_class and method.__name__ == "dispatch")
 
 
 class Limiter(Gate[Any]):
