@@ -1,5 +1,5 @@
 // Middleware for node:http, Express and Connect that asks weir about each request. Copy this file; it needs only
-// Node.js 18 or later. Options lists its settings. The package in sdk/node of weir does more.
+// Node.js 26 or later. Options lists its settings. The package in sdk/node of weir does more.
 // Add the service's address to the nodes' --trusted-proxies, or they do not accept its client_ip.
 //
 //   app.use(limit({ domain: "site", nodes: ["http://127.0.0.1:7072"] }));

@@ -91,7 +91,7 @@ class Connection implements Link {
     socket.setNoDelay().unref();
     socket.once(socket instanceof tls.TLSSocket ? "secureConnect" : "connect", () => this.wake?.());
     socket.on("error", (error) => this.finish(error)).on("end", () => this.finish(this.answer.end()));
-    socket.on("data", (data) => this.receive(data));
+    socket.on("data", (data: Buffer) => this.receive(data));
   }
 
   /** Takes the next bytes. It returns true, which keeps the socket reading. */

@@ -9,7 +9,7 @@ const DIGEST_SIZE = 71;
 export const MAX_HITS = 2 ** 32 - 1;
 export const COST = /^(\d{1,40}(\.\d{0,40})?|\.\d{1,40})(e[-+]?\d{1,3})?$/i;
 
-/** Returns about 100 random bits. Node.js 18 has no global crypto, and an id need not be secret. */
+/** Returns about 100 random bits. An id need not be secret, and one from randomUUID keeps over 3 times the heap. */
 export const newId = (): string => Math.random().toString(36).slice(2) + Math.random().toString(36).slice(2);
 
 /** An empty value is left out. A list of several values, as of a repeated parameter, is a BadRequest. */
