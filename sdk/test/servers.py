@@ -34,8 +34,7 @@ def command_of(module: str, app: str, address: str) -> list[str]:
         return [python, "-m", "uvicorn", "--factory", f"{module}:{factory}", "--port", address.split(":")[1]]
     if kind in ("flask", "django", "wsgi", "mangum"):
         return [python, "-m", "gunicorn", "--preload", "--workers=2", "--bind", address, f"{module}:{kind}()"]
-    node = str(TOOLS / "oldest/bin/node") if variant == "oldest" else "node"
-    return [node, f"{module}.cjs", app, address]
+    return ["node", f"{module}.cjs", app, address]
 
 
 def workerd_command(script: str, address: str, folder: Path, variables: Mapping[str, str]) -> list[str]:

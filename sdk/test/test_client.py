@@ -343,9 +343,9 @@ def test_node_client(node, relay, secure, file):
 
 
 def test_node_types_and_es_module():
-    options = {"strict": True, "module": "node16", "target": "es2022", "skipLibCheck": True, "types": ["node"],
+    options = {"strict": True, "module": "nodenext", "target": "es2025", "skipLibCheck": True, "types": ["node"],
                "rootDir": "."}
     with open("tsconfig.json", "w") as config:
         json.dump({"compilerOptions": options, "files": ["testdata/consumer.mts"]}, config)
-    subprocess.run(["node", os.environ["TOOLS"] + "/node_modules/typescript7/bin/tsc"], check=True)
+    subprocess.run(["node", os.environ["TOOLS"] + "/node_modules/typescript/bin/tsc"], check=True)
     assert subprocess.check_output(["node", "testdata/consumer.mjs"], timeout=60) == b"9\n"

@@ -47,7 +47,7 @@ def node_examples(node):
     for name, word in NODE.items():
         (FOLDER / f"{name}.ts").write_text(with_word(blocks, word))
     (FOLDER / "paced.ts").write_text(with_word(blocks_of("docs/outgoing.md", "ts"), "OpenAI"))
-    subprocess.run([MODULES / "typescript7/bin/tsc", "--project", FOLDER], check=True)
+    subprocess.run([MODULES / "typescript/bin/tsc", "--project", FOLDER], check=True)
 
 
 def test_python_types(python_examples):

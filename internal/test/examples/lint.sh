@@ -9,8 +9,8 @@ modules=$tools/node_modules
 flake8 --config examples/python/.flake8 examples/python sdk deploy/release internal/test/models internal/test/{examples,compat,cost}/testdata deploy/examples/testdata/routers
 mypy --strict --cache-dir dist/mypy examples/python deploy/release/pack.py
 mypy --config-file sdk/python/pyproject.toml --cache-dir dist/mypy sdk/python/src
-"$modules/.bin/eslint" --format=unix --max-warnings=0 --ext .cjs,.mjs --config examples/node/.eslintrc.json \
+NODE_PATH=$modules "$modules/.bin/eslint" --max-warnings=0 --config internal/test/examples/eslint.config.cjs \
 	examples/node sdk/test internal/test/models internal/test/{examples,compat,cost}/testdata deploy/examples/testdata/routers
-tsc() { "$modules/typescript7/bin/tsc" --noEmit --typeRoots "$modules/@types" "$@"; }
-tsc --allowJs --checkJs --strict --skipLibCheck --target es2020 --module node16 --types node examples/node/*.cjs
+tsc() { "$modules/typescript/bin/tsc" --noEmit --typeRoots "$modules/@types" "$@"; }
+tsc --allowJs --checkJs --strict --skipLibCheck --target es2025 --module nodenext --types node examples/node/*.cjs
 tsc --project sdk/node

@@ -7,7 +7,7 @@ tools=$(sdk/install.sh)
 out=$PWD/dist/routers
 mkdir -p "$out"
 
-"$tools/newest/bin/node" "$tools/node_modules/typescript7/bin/tsc" --project sdk/node \
+"$tools/newest/bin/node" "$tools/node_modules/typescript/bin/tsc" --project sdk/node \
 	--typeRoots "$tools/node_modules/@types" --outDir "$out/weir-client"
 
 cd sdk/java

@@ -3,7 +3,7 @@
 "use strict";
 
 const path = require("node:path");
-const ts = require("typescript");
+const ts = require("@typescript/typescript6"); // TypeScript 7 has no stable compiler API
 
 const folder = path.resolve(process.argv[2]);
 const PRIMITIVE = ts.TypeFlags.StringLike | ts.TypeFlags.NumberLike | ts.TypeFlags.BooleanLike;
