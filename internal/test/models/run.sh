@@ -30,8 +30,8 @@ if [[ $mode == replay ]]; then
 else
 	if [[ ! -f $tools/smol.gguf ]]; then
 		micromamba create --quiet --yes --override-channels --channel conda-forge --prefix "$tools/llama" 'llama.cpp=9222=cpu*'
-		uv pip install --quiet --python "$sdk/oldest/bin/python" --target "$tools/convert" --requirement pins/convert.txt
-		PYTHONPATH=$tools/convert "$sdk/oldest/bin/python" convert.py "$tools/smol.part"
+		uv pip install --quiet --python "$sdk/newest/bin/python" --target "$tools/convert" --requirement pins/convert.txt
+		PYTHONPATH=$tools/convert "$sdk/newest/bin/python" convert.py "$tools/smol.part"
 		mv "$tools/smol.part" "$tools/smol.gguf"
 	fi
 	PATH=$tools/llama/bin:$PATH

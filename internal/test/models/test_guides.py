@@ -147,7 +147,7 @@ def test_mcp(tmp_path: Path) -> None:
 def test_mcp_for_paying_customers(tmp_path: Path) -> None:
     secret = "s" * 32
     (tmp_path / "jwt.secret").write_text(secret, "utf-8")
-    ann, other, bob = (jwt.encode({"sub": name, "jti": str(i), "exp": 2**32}, secret)
+    ann, other, bob = (jwt.encode({"sub": name, "jti": str(i), "exp": 2**32}, jwt.Key.load(secret, "HS256"))
                        for i, name in enumerate(("ann", "ann", "bob")))
     flags = "--jwt-secret-file jwt.secret --require-token '/**' --attribute client=jwt:sub"
     changes = (("--api mcp --", f"{flags} --api mcp --"), ("sk-ann", ann), ("api_key}", "client}"),
