@@ -2,8 +2,8 @@
 # Puts Gitea, SeaweedFS, etcd and their clients into dist/services, for the test of docs/sidecar.md. It needs micromamba.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
-programs=(gitea=1.25.5 git=2.56.0 seaweedfs=4.18 etcd=3.4.16 python=3.13 pip)
-libraries=(boto3==1.43.11 botocore==1.43.11 jmespath==1.1.0 python-dateutil==2.9.0.post0 s3transfer==0.17.0 six==1.17.0 urllib3==2.7.0)
+programs=(gitea=1.25.5 git=2.56.0 seaweedfs=4.18 etcd=3.4.16 python=3.15 pip)
+libraries=(boto3==1.45.15 botocore==1.45.15 jmespath==1.1.0 python-dateutil==4.0.0 s3transfer==0.19.6 six==1.17.0 urllib3==2.8.1)
 
 dir=$PWD/dist/services
 versions="${programs[*]} ${libraries[*]}"
