@@ -3,7 +3,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 programs=(gitea=1.25.5 git=2.56.0 seaweedfs=4.18 etcd=3.4.16 python=3.15 pip)
-libraries=(boto3==1.45.15 botocore==1.45.15 jmespath==1.1.0 python-dateutil==4.0.0 s3transfer==0.19.6 six==1.17.0 urllib3==2.8.1)
+libraries=(boto3==1.45.15 botocore==1.45.15 jmespath==1.1.0 python-dateutil==4.0.0 s3transfer==0.19.6 six==1.17.0 tzdata==2026.6 urllib3==2.8.1)
 
 dir=$PWD/dist/services
 versions="${programs[*]} ${libraries[*]}"
