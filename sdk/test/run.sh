@@ -39,6 +39,8 @@ if [[ -n ${RELEASE_TREE:-} ]]; then # the step of docs/upgrading.md for checks t
 	sed -i '/anchor: first_hit/s/{attribute: tokens}/{attribute: tokens, required: false}/' policies.yaml
 	# That release's tests name programs that sdk/install.sh installs under other paths.
 	sed -i -e 's,typescript7/,typescript/,' -e 's,oldest/bin/node,newest/bin/node,' ./*.py
+	# They also assume that Django 5 comes with Ninja, which the oldest frameworks lack.
+	sed -i 's/^    from ninja import /    pytest.importorskip("ninja")\n&/' test_django.py
 fi
 echo '{}' >package.json
 npm install --silent --offline --no-audit --no-update-notifier "$work"/packages/*.tgz

@@ -136,6 +136,7 @@ def test_a_stream_ends_if_the_client_has_left_before_the_view_returns(node):
 
 
 def test_operations_of_ninja_count_apart(fresh):
+    pytest.importorskip("ninja", reason="it needs Pydantic 2, which the oldest frameworks lack")
     from ninja import NinjaAPI, Router
     from ninja.decorators import decorate_view
 
