@@ -49,7 +49,7 @@ func messages() []*descriptorpb.DescriptorProto {
 			field("behavior", 7, "Behavior"), field("burst", 8, "int64"), field("created_at", 10, "int64"))),
 		withMetadata(6, messageOf("RateLimitResp",
 			field("status", 1, "Status"), field("limit", 2, "int64"), field("remaining", 3, "int64"),
-			field("reset_time", 4, "int64"), field("error", 5, "string"))),
+			field("reset_time", 4, "int64"), field("error", 5, "string"), field("retry_after", 7, "int64"))),
 		messageOf("HealthCheckReq"),
 		messageOf("HealthCheckResp",
 			field("status", 1, "string"), field("message", 2, "string"), field("peer_count", 3, "int32"),

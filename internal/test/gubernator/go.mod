@@ -103,3 +103,9 @@ require (
 )
 
 replace github.com/weir-io/weir => ../../..
+
+// Gubernator's tracing asks for versions that do not compile with the OpenTelemetry of weir.
+replace (
+	github.com/uptrace/opentelemetry-go-extra/otellogrus => github.com/uptrace/opentelemetry-go-extra/otellogrus v0.2.1
+	github.com/uptrace/opentelemetry-go-extra/otelutil => github.com/uptrace/opentelemetry-go-extra/otelutil v0.2.1
+)
