@@ -32,6 +32,8 @@ linters:
           msg: the wall clock may jump; read the date from a clock.Clock
     govet:
       enable: [nilness, unusedwrite]
+    modernize:
+      disable: [embedlit] # a literal may name its embedded struct
     nolintlint:
       require-explanation: true
       require-specific: true

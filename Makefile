@@ -314,7 +314,7 @@ lint-examples: ## Source: lint the Python and Node.js packages and examples, and
 .PHONY: lint-js
 lint-js: ## Source: lint the dashboard's JavaScript and check its types; needs micromamba
 	sdk/install.sh
-	dist/sdk-tools/node_modules/.bin/eslint --config internal/dashboard/.eslintrc.json --format=unix --max-warnings=0 internal/dashboard/static internal/test/browser/testdata
+	NODE_PATH=dist/sdk-tools/node_modules dist/sdk-tools/node_modules/.bin/eslint --config internal/test/examples/eslint.config.cjs --max-warnings=0 internal/dashboard/static internal/test/browser/testdata
 	dist/sdk-tools/node_modules/typescript/bin/tsc --allowJs --checkJs --strict --noEmit --target es2020 --typeRoots internal/dashboard/static internal/dashboard/static/*.js
 
 .PHONY: tidy

@@ -66,7 +66,7 @@ x-node: &node
 
 # A small service that knows nothing of weir. It listens on loopback, so only its sidecar reaches it.
 x-hello: &hello
-  image: ${HELLO_IMAGE:-python:3.13-alpine}
+  image: ${HELLO_IMAGE:-python:3.15-alpine}
   profiles: [sidecar]
   command: python3 -m http.server 8080 --bind 127.0.0.1 --directory /var/lib/hello
   volumes: ["./deploy/compose/hello:/var/lib/hello:ro"]

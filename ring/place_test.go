@@ -233,7 +233,7 @@ func TestPlacementOfLargerClustersIsPinned(t *testing.T) {
 	var ids []string
 	for i := range 14 {
 		ids = append(ids, fmt.Sprint("node-", i))
-		fmt.Fprint(sum, owners(ring.Place(members(ids...))))
+		_, _ = fmt.Fprint(sum, owners(ring.Place(members(ids...))))
 	}
 	if got, want := sum.Sum64(), uint64(0x9ca2275c850596a5); got != want {
 		t.Errorf("hash of all owners %#x, want %#x", got, want)

@@ -195,11 +195,10 @@ func Decode(b []byte) (Info, error) {
 // splitAddr splits host:port, with brackets around a host that has colons. Other text is
 // returned whole as the host.
 func splitAddr(addr string) (host, port string) {
-	i := strings.LastIndexByte(addr, ':')
-	if i < 0 {
+	host, port, found := strings.CutLast(addr, ":")
+	if !found {
 		return addr, ""
 	}
-	host, port = addr[:i], addr[i+1:]
 	if n := len(host); n >= 2 && host[0] == '[' && host[n-1] == ']' {
 		host = host[1 : n-1]
 	}

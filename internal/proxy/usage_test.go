@@ -74,7 +74,7 @@ func TestAClientThatLeavesAtTheEndOfTheText(t *testing.T) {
 			r := must(http.NewRequestWithContext(ctx, http.MethodPost, "http://"+s.addr+chatPath, strings.NewReader(streamCall)))
 			r.Header.Set("Authorization", "Bearer ann")
 			resp := must(s.client.Do(r))
-			defer resp.Body.Close()
+			defer func() { _ = resp.Body.Close() }()
 			must(io.ReadFull(resp.Body, make([]byte, len("data: "+word+"\n\ndata: "+row.last+"\n\n"))))
 			leave()
 			leftAt := time.Now()

@@ -140,13 +140,13 @@ func testABadRequestLeavesItsNeighboursAlone(t *testing.T) {
 	n := apitest.Open(t)
 	const named = `"name":"n","unique_key":"k",`
 	for request, want := range map[string]string{
-		`"name":"n"`:                               "field 'unique_key' cannot be empty",
-		`"unique_key":"k"`:                         "field 'namespace' cannot be empty",
-		named + `"algorithm":2`:                    "field 'algorithm'",
-		named + `"duration":-1`:                    "field 'duration'",
-		named + `"duration":"9223372036854775807"`: "366 days",
-		named + `"duration":6,"behavior":4`:        "DURATION_IS_GREGORIAN",
-		named + `"hits":5e9,"limit":6e9`:           "field 'hits'",
+		`"name":"n"`:                                                   "field 'unique_key' cannot be empty",
+		`"unique_key":"k"`:                                             "field 'namespace' cannot be empty",
+		named + `"algorithm":2`:                                        "field 'algorithm'",
+		named + `"duration":-1`:                                        "field 'duration'",
+		named + `"duration":"9223372036854775807"`:                     "366 days",
+		named + `"duration":6,"behavior":4`:                            "DURATION_IS_GREGORIAN",
+		named + `"hits":5e9,"limit":6e9`:                               "field 'hits'",
 		named + `"limit":1,"duration":1000,"burst":1e12,"algorithm":1`: "ten years",
 	} {
 		got := ask(t, n.URL, request, `"name":"good","unique_key":"k","hits":1,"limit":99,"duration":1000`)

@@ -48,8 +48,8 @@ func dashboards(t *testing.T) (all []dashboard) {
 func (d *dashboard) queries() (all []string) {
 	for _, v := range d.Templating.List {
 		if inner, ok := strings.CutPrefix(v.Query, "label_values("); ok {
-			at := strings.LastIndex(inner, ", ")
-			all = append(all, fmt.Sprintf("count by (%s (%s)", inner[at+2:], inner[:at]))
+			series, label, _ := strings.CutLast(inner, ", ")
+			all = append(all, fmt.Sprintf("count by (%s (%s)", label, series))
 		}
 	}
 	for _, p := range d.Panels {

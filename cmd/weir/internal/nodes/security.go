@@ -202,7 +202,7 @@ func (s *Security) OwnNodeTLS(addr, publicCert string) (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	config.InsecureSkipVerify = true // VerifyConnection verifies
+	config.InsecureSkipVerify = true //nolint:gosec // VerifyConnection verifies
 	config.VerifyConnection = func(state tls.ConnectionState) error {
 		if state.PeerCertificates[0].Equal(own) {
 			return nil
