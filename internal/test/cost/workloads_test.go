@@ -124,6 +124,9 @@ func replayed(b *testing.B) workload {
 			visitors[fields[0]] = len(visitors)
 		}
 		target, _, _ := strings.Cut(fields[6], "?")
+		if strings.ContainsAny(target, "%;") { // a proxy refuses some of these without a check
+			continue
+		}
 		visits = append(visits, visit{visitors[fields[0]], path.Clean(target)})
 	}
 	return workload{
