@@ -97,6 +97,7 @@ func BenchmarkLargeCompany(b *testing.B) {
 			before, began := liveMiB(), time.Now()
 			step()
 			b.ReportMetric(time.Since(began).Seconds(), unit)
+			time.Sleep(5 * time.Second) // the node still writes the change to disk
 			return liveMiB() - before
 		}
 		b.ReportMetric(timed("policies-s", o.applyCompany), "policies-MiB")
