@@ -120,11 +120,14 @@ func TestFleetStatelessSurvivorsKeepWhatTheyKnow(t *testing.T) {
 				if len(held) < shoppers/2 {
 					f.t.Fatalf("the survivors hold only the shoppers %v", held)
 				}
+				lostAt := time.Now() // kill cuts the voters off at once, and may then take seconds
 				f.kill(voters[:2]...)
 				f.grow(c.replacements)
 				defer f.watchVerdicts(3*time.Second, survivors...)()
-				time.Sleep(8 * time.Second)
-				f.shopAll(survivors[len(survivors)-1]) // no owner can count these hits
+				// No owner can count these hits: leases end after 4 s, and the survivors start over after 8 s or more.
+				time.Sleep(time.Until(lostAt.Add(6 * time.Second)))
+				f.shopAll(survivors[len(survivors)-1])
+				f.wantNoStartOver(survivors...)
 				f.converge(time.Minute)
 				time.Sleep(5 * time.Second)
 				f.wantDefended(f.running...)
