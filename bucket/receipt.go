@@ -47,11 +47,13 @@ func (s *Store) place(p *partition, l *Limit, n int64, take bool) limit.Place {
 	return m
 }
 
-// receipt makes what a step says it took the receipt of a bucket. A permit's is whole.
+// receipt makes what a step says it took the receipt of a bucket. A permit's is whole, and is recorded as uncopied.
 func (p *partition) receipt(status *Status, l *Limit, gen uint32) {
-	if l.Algorithm != Concurrency {
-		status.Receipt = stamp(status.Receipt, gen) | p.reserved()
+	if l.Algorithm == Concurrency {
+		p.AddUncopied(status.Receipt)
+		return
 	}
+	status.Receipt = stamp(status.Receipt, gen) | p.reserved()
 }
 
 // reserved returns the bit that the receipts of a partition have.

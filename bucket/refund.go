@@ -132,6 +132,15 @@ func (s *Store) Release(now int64, c *Charge, receipt Receipt) (n int64, in Part
 	return n, Serving
 }
 
+// ReleasedUncopied reports whether the permits of a receipt were given and released between two copies of their
+// partition, so that no copy needs the release. Call it once, after [Store.Release]. It reports false if that is not known.
+func (s *Store) ReleasedUncopied(c *Charge, receipt Receipt) bool {
+	p := s.of(c)
+	p.Lock()
+	defer p.Unlock()
+	return p.RemoveUncopied(receipt)
+}
+
 // ReleaseInCopy frees permits at a node that cannot decide as their owner, so that its verdicts on rights no longer count
 // them. The owner needs the release too. A renewal changes nothing.
 func (s *Store) ReleaseInCopy(now int64, c *Charge, receipt Receipt) {

@@ -126,7 +126,7 @@ func (n *Node) release(ctx context.Context, permits []charge.Permit) (released i
 	}
 	n.releases.add(left, 0)
 	atOwners, _ := r.Released()
-	if atOwners > 0 && !n.awaitOwn(ctx, n.view.Load().AppendReleased(nil, charges)) {
+	if atOwners > 0 && !n.awaitOwn(ctx, n.view.Load().AppendReleased(nil, n.stores.Own, charges, receipts)) {
 		n.repeatAfterLease(permits)
 	}
 	return released + int(atOwners), len(left) == 0

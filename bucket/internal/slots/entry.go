@@ -38,6 +38,7 @@ func (t *Table) CopyOut(e *Entry, s *Slot, at int64, cells []limit.Cell) []limit
 	if t.Forgettable(s, at) {
 		return cells
 	}
+	t.markCopied(s)
 	e.Rule, e.Gen, e.Last, e.Until, e.State = t.ruleOf(s), s.Gen, s.Last, max(s.Until, 0), s.State
 	return e.copyCells(cells, &t.heap.Arena, at)
 }
@@ -68,6 +69,7 @@ func (t *Table) CopyReal(e *Entry, s *Slot, at int64, cells []limit.Cell) []limi
 	if l.Neutral(&st, &heap.Arena, now) {
 		return cells
 	}
+	t.markCopied(s)
 	e.Rule, e.Gen, e.Last, e.State = rule, s.Resets(), s.Last, st
 	return e.copyCells(cells, &heap.Arena, at)
 }

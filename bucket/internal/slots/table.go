@@ -40,7 +40,8 @@ type Table struct {
 	// converter may be nil.
 	converter Converter
 	// hand is the next slot that sweep looks at.
-	hand int32
+	hand     int32
+	uncopied uncopiedPermits
 }
 
 // Commons is what the tables of a store share. It is safe for concurrent use.

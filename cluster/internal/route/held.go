@@ -21,20 +21,23 @@ func needsReplica(c *bucket.Charge) bool {
 
 // AppendAwaited appends the partitions of this node whose replicas must have some charges before those are answered.
 func (v *View) AppendAwaited(partitions []int, charges []bucket.Charge) []int {
-	return v.appendOwn(partitions, charges, needsReplica)
+	return v.appendOwn(partitions, charges, func(i int) bool { return needsReplica(&charges[i]) })
 }
 
-// AppendReleased is AppendAwaited for releases. A replica that lacks one would hold its permit after a failover.
-func (v *View) AppendReleased(partitions []int, charges []bucket.Charge) []int {
-	return v.appendOwn(partitions, charges, func(c *bucket.Charge) bool { return c.Intent != bucket.Renew })
+// AppendReleased is AppendAwaited for releases that a store has applied. A replica that has a permit, and lacks its release,
+// would hold it after a failover. So a release waits unless its permit has never been copied.
+func (v *View) AppendReleased(partitions []int, own *bucket.Store, charges []bucket.Charge, receipts []bucket.Receipt) []int {
+	return v.appendOwn(partitions, charges, func(i int) bool {
+		return charges[i].Intent != bucket.Renew && !own.ReleasedUncopied(&charges[i], receipts[i])
+	})
 }
 
-func (v *View) appendOwn(partitions []int, charges []bucket.Charge, waits func(*bucket.Charge) bool) []int {
+func (v *View) appendOwn(partitions []int, charges []bucket.Charge, waits func(i int) bool) []int {
 	if len(v.Table.Members) < 2 {
 		return partitions
 	}
 	for i := range charges {
-		if c := &charges[i]; waits(c) && v.ownsPartition(c.Hash.Partition()) {
+		if c := &charges[i]; v.ownsPartition(c.Hash.Partition()) && waits(i) {
 			partitions = append(partitions, c.Hash.Partition())
 		}
 	}
@@ -72,7 +75,7 @@ func (r *Receiver) answerOrHold(m *Moment, place uint32, d *decision) {
 	case it.Kind == wire.Refund || (it.Kind == wire.Take && d.Allowed):
 		h.partitions = m.View.AppendAwaited(h.partitions, charges)
 	case it.Kind == wire.Release && d.Released > 0:
-		h.partitions = m.View.AppendReleased(h.partitions, charges)
+		h.partitions = m.View.AppendReleased(h.partitions, r.cfg.Own, charges, r.frame.Receipts[it.First:it.End])
 	}
 	if len(h.partitions) == before {
 		r.answer(place, &d.Answer, d.basis)
