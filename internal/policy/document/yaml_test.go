@@ -169,3 +169,16 @@ func TestNewerYAML(t *testing.T) {
 		}
 	}
 }
+
+func TestAFieldThatIsIndentedTooLittle(t *testing.T) {
+	for text, place := range map[string]string{
+		"domain: a\npolicies:\n  - name: p\n   key: [user]\n":                        "a.yaml:4:4",
+		"domain: a\npolicies:\n  - name: p\n    key: []\n   limits: [{rate: 1/s}]\n": "a.yaml:5:4",
+		"domain: a\npolicies:\n- name: p\n key: [user]\n":                            "a.yaml:4:2",
+	} {
+		want := place + ": not valid YAML: the value before this text has ended: indent this line like the other fields of its mapping"
+		if _, err := document.ParseChange("a.yaml", []byte(text)); !errtest.Contains(err, want) {
+			t.Errorf("%q: got %v, want %s", text, err, want)
+		}
+	}
+}
