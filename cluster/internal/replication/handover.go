@@ -47,6 +47,7 @@ func (m *Machine) HandOver(now event.Time, named []RowAt) []Send {
 func (m *Machine) stop(now event.Time, p int, c *receiver) []Frame {
 	r := &m.rows[p]
 	m.cuts++
+	m.moving = true
 	r.cut, r.cutAt, r.next, r.done, r.asked = m.cuts, now.Mono, c.link.to, false, 0
 	m.store.SetState(p, bucket.Cut)
 	i := 0
@@ -79,12 +80,17 @@ func (m *Machine) takeBack(p int) {
 // replicas, replicas that acknowledged a cut become owners. It is asked again until the
 // row changes. A row that was stopped in vain goes on here.
 func (m *Machine) Moves(now event.Time) []Move {
+	if !m.moving {
+		return nil
+	}
+	m.moving = false
 	var moves []Move
 	for p := range m.rows {
 		r, row := &m.rows[p], &m.table.Rows[p]
 		if r.role != owner || r.cut == 0 && row.Target == ring.None {
 			continue
 		}
+		m.moving = true
 		if r.cut != 0 && !r.done && now.Mono-r.cutAt > int64(m.t.Cut+2*m.t.RoundTrip) {
 			m.takeBack(p)
 		}

@@ -45,6 +45,8 @@ type Machine struct {
 	unleased bool       // see SetLeased
 	stats    Stats
 	changes  []byte // memory in which the entries of a frame grow
+	// moving is false only if no row of this owner is stopped or has a target. A message then needs no loop over all rows.
+	moving bool
 }
 
 // A role is a node's function for a row.
@@ -140,7 +142,7 @@ func process(t *ring.Table, place int16) event.Process {
 // rows it gained are decided here, and those of rows it lost are not.
 func (m *Machine) Apply(now event.Time, t *ring.Table) {
 	before := m.table
-	m.table = t
+	m.table, m.moving = t, true
 	for p := range m.rows {
 		r, row := &m.rows[p], &t.Rows[p]
 		switch m.self {
@@ -339,6 +341,9 @@ func (m *Machine) Serving() []byte {
 
 // Stopped returns how many rows are stopped for a hand-over.
 func (m *Machine) Stopped() (stopped int) {
+	if !m.moving {
+		return 0
+	}
 	for p := range m.rows {
 		if m.rows[p].cut != 0 {
 			stopped++

@@ -22,6 +22,8 @@ type link struct {
 	seen    int64  // when the receiver was last known to answer pings
 	pass    pass
 	unread  []awaited // rows that callers of Await need, and that no flush has yet
+	// lastFill is the number of the newest flush that completes the filling of a row.
+	lastFill uint64
 }
 
 // A pass reads the changes of all rows of a link once. It takes as many flushes as they need.
@@ -257,6 +259,7 @@ func (m *Machine) frame(now event.Time, p, i, most int) (f Frame, more bool) {
 	}
 	if c.phase == filling && !more {
 		c.phase, c.number, f.Filled = filled, c.link.number+1, true
+		c.link.lastFill = c.number
 	}
 	return f, more
 }
@@ -297,6 +300,14 @@ func (m *Machine) Acked(now event.Time, from event.Process, a *Ack) {
 			}
 		}
 	}
+	if m.moving || a.Number <= l.lastFill {
+		m.confirmRows(l, a)
+	}
+	m.acknowledged(confirmed)
+}
+
+// confirmRows records the fillings and the hand-overs that an acknowledgement completes.
+func (m *Machine) confirmRows(l *link, a *Ack) {
 	for p := range m.rows {
 		r := &m.rows[p]
 		for i := range r.to {
@@ -304,11 +315,10 @@ func (m *Machine) Acked(now event.Time, from event.Process, a *Ack) {
 				c.phase, c.failed = inSync, 0
 			}
 		}
-		if r.cut != 0 && r.next == from && slices.Contains(a.Complete, r.cut) {
+		if r.cut != 0 && r.next == l.to && slices.Contains(a.Complete, r.cut) {
 			r.done = true
 		}
 	}
-	m.acknowledged(confirmed)
 }
 
 // Lag returns how far the replicas are behind at most: they have acknowledged every change that is older.
