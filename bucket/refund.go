@@ -132,8 +132,8 @@ func (s *Store) Release(now int64, c *Charge, receipt Receipt) (n int64, in Part
 	return n, Serving
 }
 
-// ReleasedUncopied reports whether the permits of a receipt were given and released between two copies of their
-// partition, so that no copy needs the release. Call it once, after [Store.Release]. It reports false if that is not known.
+// ReleasedUncopied reports whether no copy has had the permits of a receipt so far, and false if that is not known. Call it
+// once, after [Store.Release]: if it reports true, no copy needs that release.
 func (s *Store) ReleasedUncopied(c *Charge, receipt Receipt) bool {
 	p := s.of(c)
 	p.Lock()

@@ -9,7 +9,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 )
 
-// Each way to copy a partition returns the sections of that copy.
+// copiers copy a partition for a replica, for a snapshot and as a whole. They return the sections of the copy.
 var copiers = []func(s *bucket.Store, now int64, partition int) [][]byte{
 	func(s *bucket.Store, now int64, partition int) [][]byte {
 		changes, _ := s.Changes(now, partition, 0, nil, 1<<20)
@@ -39,7 +39,7 @@ func holds(t *testing.T, sections [][]byte, c *bucket.Charge, permit bucket.Rece
 func TestNoCopyHasAPermitThatWasReleasedUncopied(t *testing.T) {
 	r := rule(1, bucket.Limit{Algorithm: bucket.Concurrency, Count: 40, TTL: time.Hour}, 1, bucket.FailLocal)
 	c := bucket.Charge{Hash: key(1), Rule: r}
-	uncopied := 0
+	uncopied, copied := 0, 0
 	for seed := range uint64(4) {
 		random, s, partition := rand.New(rand.NewPCG(seed, 0)), newStore(), c.Hash.Partition()
 		s.Capture(partition, 0, true)
@@ -67,16 +67,31 @@ func TestNoCopyHasAPermitThatWasReleasedUncopied(t *testing.T) {
 			held = slices.Delete(held, i, i+1)
 			s.Release(at, &c, permit)
 			copyAtTimes()
-			if !s.ReleasedUncopied(&c, permit) {
-				continue
-			}
-			uncopied++
-			if holds(t, before, &c, permit) {
+			switch isUncopied, isHeld := s.ReleasedUncopied(&c, permit), holds(t, before, &c, permit); {
+			case isUncopied && isHeld:
 				t.Fatalf("seed %d, step %d: a copy has a permit that was released uncopied", seed, step)
+			case isUncopied:
+				uncopied++
+			case isHeld:
+				copied++
 			}
 		}
 	}
-	if uncopied < 50 {
-		t.Errorf("%d permits were released uncopied, want at least 50", uncopied)
+	if uncopied < 50 || copied < 50 {
+		t.Errorf("%d permits were released uncopied and %d after a copy, want at least 50 of each", uncopied, copied)
+	}
+}
+
+func TestPermitsThatEndWithoutAReleaseLeaveNoRecord(t *testing.T) {
+	s, r := newStore(), rule(1, bucket.Limit{Algorithm: bucket.Concurrency, Count: 1, TTL: time.Hour}, 1, bucket.FailLocal)
+	c := bucket.Charge{Hash: key(1), Rule: r, Hits: 1}
+	s.Capture(c.Hash.Partition(), 0, true)
+	for range 100 {
+		s.Refund(at, &c, take(s, at, c.Hash, r, 1).Receipt)
+		s.Changes(at, c.Hash.Partition(), 0, nil, 1<<20)
+	}
+	permit := take(s, at, c.Hash, r, 1).Receipt
+	if serving(s.Release(at, &c, permit)) != 1 || !s.ReleasedUncopied(&c, permit) {
+		t.Error("a permit that no copy has had was not released uncopied")
 	}
 }

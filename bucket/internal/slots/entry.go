@@ -32,13 +32,13 @@ const (
 	ruleMost  = 300
 )
 
-// CopyOut makes a zero entry that of a slot as of a time, and appends its cells to cells.
+// CopyOut makes a zero entry that of a slot as of a time, and appends its cells to cells. The table's permits then count as copied.
 func (t *Table) CopyOut(e *Entry, s *Slot, at int64, cells []limit.Cell) []limit.Cell {
 	e.Name = s.name
+	t.markCopied(s)
 	if t.Forgettable(s, at) {
 		return cells
 	}
-	t.markCopied(s)
 	e.Rule, e.Gen, e.Last, e.Until, e.State = t.ruleOf(s), s.Gen, s.Last, max(s.Until, 0), s.State
 	return e.copyCells(cells, &t.heap.Arena, at)
 }

@@ -27,7 +27,8 @@ func (t *Table) RemoveUncopied(receipt limit.Receipt) bool {
 	return receipt != 0 && t.uncopied.replace(receipt, 0)
 }
 
-// markCopied records that a slot is being copied out.
+// markCopied removes all records if a slot of a concurrency limit is being copied out. That includes the records of permits
+// that have ended without a release.
 func (t *Table) markCopied(s *Slot) {
 	if t.ruleOf(s).Limit.Algorithm == limit.Concurrency {
 		t.uncopied = uncopiedPermits{}

@@ -45,7 +45,7 @@ type Machine struct {
 	unleased bool       // see SetLeased
 	stats    Stats
 	changes  []byte // memory in which the entries of a frame grow
-	// moving is false only if no row of this owner is stopped or has a target. A message then needs no loop over all rows.
+	// moving is false only if no row of this owner is stopped or has a target. Moves and Stopped then skip their loops.
 	moving bool
 }
 

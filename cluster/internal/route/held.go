@@ -24,8 +24,8 @@ func (v *View) AppendAwaited(partitions []int, charges []bucket.Charge) []int {
 	return v.appendOwn(partitions, charges, func(i int) bool { return needsReplica(&charges[i]) })
 }
 
-// AppendReleased is AppendAwaited for releases that a store has applied. A replica that has a permit, and lacks its release,
-// would hold it after a failover. So a release waits unless its permit has never been copied.
+// AppendReleased is AppendAwaited for releases, and is called after them. A replica that has a permit, and lacks its release,
+// would hold it after a failover. So a release waits unless the store knows that its permit has never been copied.
 func (v *View) AppendReleased(partitions []int, own *bucket.Store, charges []bucket.Charge, receipts []bucket.Receipt) []int {
 	return v.appendOwn(partitions, charges, func(i int) bool {
 		return charges[i].Intent != bucket.Renew && !own.ReleasedUncopied(&charges[i], receipts[i])

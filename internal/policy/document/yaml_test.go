@@ -176,7 +176,7 @@ func TestAFieldThatIsIndentedTooLittle(t *testing.T) {
 		"domain: a\npolicies:\n  - name: p\n    key: []\n   limits: [{rate: 1/s}]\n": "a.yaml:5:4",
 		"domain: a\npolicies:\n- name: p\n key: [user]\n":                            "a.yaml:4:2",
 	} {
-		want := place + ": not valid YAML: the value before this text has ended: indent this line like the other fields of its mapping"
+		want := place + ": not valid YAML: this text is outside of its mapping: indent it like the other fields"
 		if _, err := document.ParseChange("a.yaml", []byte(text)); !errtest.Contains(err, want) {
 			t.Errorf("%q: got %v, want %s", text, err, want)
 		}

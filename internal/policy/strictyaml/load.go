@@ -154,8 +154,7 @@ func (l *Loader) syntaxProblem(err error, text string, line func(int) int) *Prob
 	case inside == "a block mapping", inside == "a block collection":
 		message += ": check the indentation, or quote the whole value"
 	case strings.Contains(e.Message, "<document start>"): // a policy is loaded as a document of its own
-		message = "not valid YAML: the value before this text has ended: indent this line like the other fields of its mapping, " +
-			"or quote the whole value"
+		message = "not valid YAML: this text is outside of its mapping: indent it like the other fields, or quote the whole value"
 	default:
 		message += ": quote the value, or check the indentation"
 	}
