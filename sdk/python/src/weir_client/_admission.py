@@ -233,3 +233,9 @@ class Visit:
         finally:
             for admission in rest:  # the request's task was cancelled
                 admission._gate.core.io.start(admission._end())
+
+    def dispose(self) -> None:
+        """Breaks the reference cycles of a request that has been served, unless it may still get a cost."""
+        if not any(a._gate.reserve for a in self.everyone):
+            self.admissions.clear()
+            self.everyone.clear()

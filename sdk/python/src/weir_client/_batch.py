@@ -228,7 +228,8 @@ class Batcher:
             with self.lock:
                 self.in_flight -= 1
             waiting = []
-            for wake, result in itertools.zip_longest(batch.wakers, batch.results):
+            wakers, batch.wakers = batch.wakers, []  # they refer to the batch, and a cycle waits for the collector
+            for wake, result in itertools.zip_longest(wakers, batch.results):
                 if batch.rest and not (isinstance(result, Verdict) and result.allowed):
                     waiting.append(wake)
                 else:

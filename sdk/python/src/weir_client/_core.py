@@ -147,8 +147,8 @@ class Core:
 
     async def check(self, subject: Subject, hits: int, **flags: bool) -> Verdict:
         try:
-            if self.local:
-                [verdict] = await self.or_locally(self.local, [subject], hits, flags)
+            if local := self.local:
+                [verdict] = await self.or_locally(local, [subject], hits, flags)
             elif flags.get("reserve"):
                 [verdict] = await self.ask([subject], hits, flags)
             else:
@@ -221,7 +221,8 @@ class Core:
 
     async def await_turn(self, verdict: Verdict, on_lost: Callable[[], object] | None = None) -> None:
         """Sleeps until the turn of an allowed request, and renews its permits from now on until finish."""
-        self.renewer.keep(self.io, verdict, on_lost)
+        if verdict.permits:
+            self.renewer.keep(self.io, verdict, on_lost)
         if verdict.wait > 0:
             try:
                 await self.io.sleep(verdict.wait)
@@ -252,9 +253,11 @@ class Core:
 
     async def finish(self, verdict: Verdict, cost: Json | None = None, waits: bool = True) -> None:
         """Releases permits and settles a cost. It may wait for one attempt, and retries go on in the background."""
+        if not (verdict.permits or cost and verdict.reservation):
+            return
         self.renewer.stop(verdict)
-        if self.local:
-            self.local.release(verdict.permits)
+        if local := self.local:
+            local.release(verdict.permits)
         if verdict.local:  # no node knows its permits
             return
         since = self.retries_since()
@@ -270,8 +273,7 @@ class Core:
                 call = settle_call(verdict.reservation, cost)
                 await self.outbox.deliver_call(call, "a cost was not settled", since)
 
-        if verdict.permits or cost and verdict.reservation:
-            await (self.detach(job(), verdict) if waits else self.io.detach(job(), 0))
+        await (self.detach(job(), verdict) if waits else self.io.detach(job(), 0))
 
     def retries_since(self) -> float:
         """Returns the time from which the retries of a new job count. While there are too many jobs, it gets none."""

@@ -1,5 +1,6 @@
 """A verdict in HTTP, as the Go package httpverdict writes it. sdk/test/cases.json keeps the two equal."""
 
+import functools
 from collections.abc import Sequence
 from math import ceil
 from typing import NamedTuple
@@ -39,14 +40,20 @@ UNAVAILABLE = problem(503, PROBLEM_TYPES + "temporary-reduced-capacity", "Tempor
 def named_limits(verdict: Verdict) -> list[tuple[str, LimitStatus]]:
     """Returns the enforcing limits, with names that are unique in any letter case."""
     limits = [s for s in (verdict, *verdict.others) if s.policy and s.mode != "shadow"]
-    names = [f"{s.policy}/{s.limit_name}" if any(o.policy == s.policy and o.limit_name != s.limit_name for o in limits)
-             else s.policy for s in limits]
+    return list(zip(unique_names(*[(s.policy, s.limit_name, s.window, s.limit) for s in limits]), limits))
+
+
+@functools.lru_cache(maxsize=256)
+def unique_names(*limits: tuple[str, str, float, int]) -> Sequence[str]:
+    """Names the first MAX_LIMITS limits. Each is given by its policy, its name, its window and its number of hits."""
+    names = [f"{policy}/{name}" if any(other[0] == policy and other[1] != name for other in limits) else policy
+             for policy, name, _, _ in limits]
     seen: list[str] = []
-    for i in sorted(range(len(limits)), key=lambda i: (limits[i].window, limits[i].limit, names[i])):
+    for i in sorted(range(len(limits)), key=lambda i: (limits[i][2:], names[i])):
         seen.append(names[i].lower())
         if seen.count(seen[-1]) > 1:
             names[i] += f"#{seen.count(seen[-1])}"
-    return list(zip(names, limits))[:MAX_LIMITS]
+    return names[:MAX_LIMITS]
 
 
 def seconds(time: float) -> int:

@@ -26,6 +26,7 @@ Rates = str | Sequence[str]
 
 # Routers disagree on paths with a dot segment, a control character, or no slash in front.
 AMBIGUOUS_PATH = re.compile(r"/\.\.?([/;]|$)|[\x00-\x1f]|^(?!/|\*$)")
+SLASHES = re.compile("//+")
 MAX_RATES = 8
 MAX_COMPARED = 64  # paths in a minute
 
@@ -97,6 +98,10 @@ def read_methods(methods: str | Iterable[str]) -> frozenset[str]:
 
 def policies_of(verdict: Verdict) -> set[str]:
     return {status.policy for status in (verdict, *verdict.others) if status.policy}
+
+
+def malformed() -> list[Verdict]:
+    return [Verdict(allowed=False, reason="malformed")]
 
 
 class Gate(Generic[R]):
@@ -188,12 +193,11 @@ class Gate(Generic[R]):
     async def admit(self, request: R, visit: Visit, seen: Seen, route: str = "", guarded: object = None) -> Admission:
         """guarded stands for the application, router or view behind the limiter. Without it, the call always counts."""
         self.core.serving = True
-        malformed = [Verdict(allowed=False, reason="malformed")]
         if AMBIGUOUS_PATH.search(seen.path):
-            return Admission(self, visit, malformed)
+            return Admission(self, visit, malformed())
         if seen.doubt and not self.rate:
             self.core.report(WeirError(seen.doubt))
-            return Admission(self, visit, malformed)
+            return Admission(self, visit, malformed())
         route = route or self.place
         skip = (self.methods is not None and seen.method.upper() not in self.methods) or \
             (seen.own_preflight and bool(self.rate))
@@ -214,7 +218,7 @@ class Gate(Generic[R]):
             verdicts = await self.decide(subjects, hits)
         except BadRequest as error:
             self.core.report(error)
-            verdicts = malformed
+            verdicts = malformed()
         if not isinstance(subjects[0], Limit) and verdicts[0].reason in ("ok", "no_policy"):
             self.compare_paths(subjects[0], seen, verdicts[0])
         if verdicts[0]:
@@ -261,6 +265,8 @@ class Gate(Generic[R]):
     def compare_paths(self, attributes: Attributes, seen: Seen, verdict: Verdict) -> None:
         """Reports a policy that would apply without the path's prefix or its final slash, or without both."""
         path = str(attributes["path"])
+        if not seen.root and (path == "/" or not path.endswith("/")):  # as for most requests
+            return
         inner = path.removeprefix(seen.root) or "/"
         others = sorted({inner, inner.removesuffix("/"), path.removesuffix("/")} - {path, ""})
         if not others or verdict.degraded_reason == "no_answer":
@@ -301,7 +307,7 @@ class Gate(Generic[R]):
                 self.keys.see({"key": key}, "they were counted by address")
             by_address = not key
             if by_address:
-                key = address_key(str(self.address(seen))).encode()
+                key = address_key(str(self.address(seen.address, seen.forwarded_for))).encode()
 
             def key_in(period: int) -> bytes:
                 rate = self.rate_ids.get(period, period)
@@ -320,18 +326,20 @@ class Gate(Generic[R]):
         if secrets:
             own["weir.secret"] = ",".join([*secrets, str(own.get("weir.secret", ""))]).rstrip(",")
         if "client_ip" in own:
-            seen = seen._replace(address=to_bytes("client_ip", own["client_ip"]).decode("latin-1"), forwarded_for="")
+            address = self.address(to_bytes("client_ip", own["client_ip"]).decode("latin-1"), "")
+        else:
+            address = self.address(seen.address, seen.forwarded_for)
         host = without_port(seen.host).lower().removesuffix(".")
-        return [{"method": seen.method.upper(), "path": re.sub("//+", "/", seen.path), "host": host, **own,
-                 "client_ip": str(self.address(seen))}]
+        return [{"method": seen.method.upper(), "path": SLASHES.sub("/", seen.path), "host": host, **own,
+                 "client_ip": str(address)}]
 
-    def address(self, seen: Seen) -> Address:
-        address = parse_address(without_port(seen.address)[:64])
+    def address(self, given: str, forwarded_for: str) -> Address:
+        address = parse_address(without_port(given)[:64])
         if address is None:
             self.core.report(WeirError("the client's address is not known, as on a unix socket, so all such clients "
                                        "share one limit: make the framework trust your proxy, or set client_ip"))
             return ipaddress.IPv4Address("127.0.0.1")
-        if seen.forwarded_for and seen.address not in seen.forwarded_for and not address.is_global:
+        if forwarded_for and given not in forwarded_for and not address.is_global:
             self.core.report(WeirError("X-Forwarded-For is ignored, so all clients of the proxy share one limit: "
                                        "make the framework trust your proxy before this middleware runs"))
         return address

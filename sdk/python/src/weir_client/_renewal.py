@@ -41,8 +41,6 @@ class Renewer:
     def keep(self, io: IO, verdict: Verdict, on_lost: Callable[[], object] | None = None) -> None:
         """Starts to renew the permits of a verdict that has just arrived."""
         permits = verdict.permits
-        if not permits:
-            return
         # Each permit is the newest of its limit, so the limit is whole again when it expires.
         ttl, now = min(status.reset for status in (verdict, *verdict.others) if status.permit), time.monotonic()
         self.held[permits[0]] = Renewal(weakref.ref(verdict), permits, io, now + ttl / 3, now + ttl, on_lost)

@@ -37,6 +37,7 @@ class Secret(str):
     __slots__ = ()
 
 
+@functools.lru_cache(maxsize=256)
 def holds_credential(header: str) -> bool:
     """Reports whether a header's name is that of a credential, by the rule of weir proxy."""
     name = header.lower()

@@ -27,8 +27,11 @@ def header(scope: Scope, name: str) -> str:
     If the header has the name of a credential, nodes show only a hash of the attribute or key that is this value.
     """
     wanted = name.lower().encode()
-    text = next((str(value, "latin-1") for field, value in scope["headers"] if field.lower() == wanted), "")
-    return Secret(text) if text and holds_credential(name) else text
+    for field, value in scope["headers"]:
+        if field.lower() == wanted:
+            text = str(value, "latin-1")
+            return Secret(text) if text and holds_credential(name) else text
+    return ""
 
 
 def _seen(scope: Scope) -> Seen:
@@ -131,6 +134,7 @@ async def _follow(app: App, scope: Scope, receive: Receive, send: Send) -> None:
     finally:
         scope.pop(VISIT, None)
         await visit.end(failed)
+        visit.dispose()
 
 
 @functools.cache
