@@ -186,6 +186,9 @@ func (s *step) apply(b []byte, value string, ip *pattern.Address) []byte {
 	case template:
 		return append(b[:0], s.templates.Find(b)...)
 	}
+	if s.what == ipv6 && !strings.Contains(value, ":") { // this saves parsing an IPv4 address
+		return b
+	}
 	addr, ok := ip.Of(value)
 	if !ok || addr.Is4() != (s.what == ipv4) || (s.implied && !ofSubscriber(addr)) {
 		return b

@@ -14,6 +14,9 @@ func CanonicalIP(s string) (string, error) {
 	if !ok {
 		return "", fmt.Errorf("%.64q is not an IP address", s)
 	}
+	if strings.IndexByte(s, ':') < 0 { // net/netip accepts only one spelling of an IPv4 address
+		return s, nil
+	}
 	var buf [64]byte
 	if text := ip.AppendTo(buf[:0]); string(text) != s {
 		return string(text), nil
