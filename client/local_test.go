@@ -378,6 +378,37 @@ func testLocalSettlementAfterItsReport(t *testing.T) {
 	o.awaitLedger(t, "ann", 42)
 }
 
+// Concurrent checks share a message, whose verdicts share their descriptions.
+func TestLocalRemembersConcurrentChecks(t *testing.T) {
+	bubble.Run(t, testLocalRemembersConcurrentChecks)
+}
+
+func testLocalRemembersConcurrentChecks(t *testing.T) {
+	o := newOutage(t)
+	const callers = 40
+	check := func(caller int, hits uint32) client.Verdict {
+		step := sharedStep{Path: []string{"/api/#", "/sliding"}[caller%2]}
+		r := step.request(strconv.Itoa(caller), int(hits))
+		r.Hits = hits
+		v, err := o.local.Check(t.Context(), r)
+		if err != nil {
+			t.Error(err)
+		}
+		return v
+	}
+	var all sync.WaitGroup
+	for caller := range callers {
+		all.Go(func() { check(caller, 3) })
+	}
+	all.Wait()
+	o.cut(true)
+	for caller := range callers {
+		if v := check(caller, 1); !v.Local || v.Remaining != 1 {
+			t.Errorf("caller %d: got %+v, want a local verdict with 1 remaining", caller, v)
+		}
+	}
+}
+
 // A node gives no description if a pattern is not UTF-8.
 func TestLocalWithoutADescription(t *testing.T) { bubble.Run(t, testLocalWithoutADescription) }
 

@@ -162,9 +162,12 @@ func (m *memory) awaitsFirstVerdict(r *Request) bool {
 
 // learnPolicy returns the known policy of a description, and adds or renews it if necessary.
 func (m *memory) learnPolicy(domain string, d *weirv1.AppliedPolicy, v *Verdict, undescribed bool) *knownPolicy {
-	id, all := policyID(domain, d), m.policies[domain]
+	all := m.policies[domain]
+	same := func(p *knownPolicy) bool {
+		return p.GetName() == d.GetName() && p.GetGroup() == d.GetGroup() && p.GetAccess() == d.GetAccess()
+	}
 	var earlier *knownPolicy
-	if at := slices.IndexFunc(all, func(p *knownPolicy) bool { return p.id == id }); at >= 0 {
+	if at := slices.IndexFunc(all, same); at >= 0 {
 		earlier = all[at]
 		if earlier.isCurrent(d, v) {
 			return earlier
@@ -174,7 +177,7 @@ func (m *memory) learnPolicy(domain string, d *weirv1.AppliedPolicy, v *Verdict,
 	if earlier == nil && len(all) == maxPolicies {
 		replaced = slices.MinFunc(all, func(a, b *knownPolicy) int { return cmp.Compare(a.seenAt, b.seenAt) })
 	}
-	p := newKnownPolicy(id, d, v, earlier)
+	p := newKnownPolicy(policyID(domain, d), d, v, earlier)
 	p.undescribed = undescribed
 	all = append(slices.DeleteFunc(all, func(p *knownPolicy) bool { return p == replaced }), p)
 	slices.SortStableFunc(all, func(a, b *knownPolicy) int { return cmp.Compare(a.GetRank(), b.GetRank()) })

@@ -350,7 +350,7 @@ func (s *stream) next() *weirv1.CheckStreamRequest {
 		s.waiting, s.urgent = nil, false
 	}
 	s.last++
-	message := &weirv1.CheckStreamRequest{Id: s.last, Requests: make([]*weirv1.CheckRequest, len(frame))}
+	message := &weirv1.CheckStreamRequest{Id: s.last, Requests: make([]*weirv1.CheckRequest, len(frame)), ShareDescriptions: true}
 	for i, q := range frame {
 		message.Requests[i], message.Hints = q.request, message.Hints || q.wantsHint
 		q.sent.Store(true)
@@ -424,6 +424,7 @@ func (s *stream) receive(calls grpc.BidiStreamingClient[weirv1.CheckStreamReques
 		if refused == nil && len(r.GetResponses()) != len(questions) {
 			refused = status.Errorf(codes.Internal, "%d verdicts for %d requests", len(r.GetResponses()), len(questions))
 		}
+		resolveDescriptions(r)
 		hints := r.GetHints() // in the order of their places
 		for i, q := range questions {
 			if refused != nil {
@@ -436,6 +437,16 @@ func (s *stream) receive(calls grpc.BidiStreamingClient[weirv1.CheckStreamReques
 				a.hint, hints = hints[0], hints[1:]
 			}
 			q.deliver(a)
+		}
+	}
+}
+
+// resolveDescriptions gives each verdict that refers to an earlier one the same description.
+func resolveDescriptions(r *weirv1.CheckStreamResponse) {
+	responses := r.GetResponses()
+	for i, earlier := range r.GetSameDescriptionAs() {
+		if i < len(responses) && earlier > 0 && earlier <= uint32(i) {
+			responses[i].Description = responses[earlier-1].GetDescription()
 		}
 	}
 }

@@ -107,18 +107,19 @@ func (f *Frame) decodeBatch(b []byte) *limiter.Error {
 				return errMalformed
 			}
 			f.id, b = v, rest[n:]
-		case t == varint4 && f.kind == Stream:
+		case t == together, f.kind == Stream && (t == varint4 || t == varint5):
 			v, n := protowire.ConsumeVarint(rest)
 			if n < 0 {
 				return errMalformed
 			}
-			f.wantsHints, b = protowire.DecodeBool(v), rest[n:]
-		case t == together:
-			v, n := protowire.ConsumeVarint(rest)
-			if n < 0 {
-				return errMalformed
+			switch b = rest[n:]; t {
+			case varint4:
+				f.wantsHints = protowire.DecodeBool(v)
+			case varint5:
+				f.sharesDescriptions = protowire.DecodeBool(v)
+			default:
+				f.Batch.Together = protowire.DecodeBool(v)
 			}
-			f.Batch.Together, b = protowire.DecodeBool(v), rest[n:]
 		default:
 			if b = skip(t, rest); b == nil {
 				return errMalformed

@@ -12,6 +12,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/base/bounds"
 	"github.com/weir-io/weir/internal/limiter"
+	"github.com/weir-io/weir/internal/policy/applied"
 	"github.com/weir-io/weir/internal/policy/document"
 )
 
@@ -32,7 +33,7 @@ func leastBytes(s *limiter.LimitStatus) int {
 // appendAnswer appends the answer of the frame's kind.
 func (f *Frame) appendAnswer(b []byte) []byte {
 	if f.kind == Check {
-		return f.appendVerdict(b, 0)
+		return f.AppendVerdict(b, 0)
 	}
 	responses := byte(bytes1)
 	if f.kind == Stream {
@@ -42,15 +43,27 @@ func (f *Frame) appendAnswer(b []byte) []byte {
 			return appendError(b, tagStreamError, f.Err)
 		}
 	}
+	var repeats applied.Repeats
+	sameAs, shared := f.sameAs[:0], false
 	for i := 0; i < len(f.Batch.Verdicts) && len(b) <= bounds.MaxAnswer; i++ { // stop early if the answer is too large
 		if i > 0 && len(b) > smallAnswer && cap(b)-len(b) < smallAnswer {
 			whole := min(len(b)/i*len(f.Batch.Verdicts), bounds.MaxAnswer) // if the other verdicts are alike
 			b = append(make([]byte, 0, max(whole+whole/8, 2*len(b))), b...)
 		}
+		described := f.Batch.Verdicts[i].Description
+		if f.sharesDescriptions {
+			earlier := repeats.Earlier(described, i+1)
+			if sameAs = binary.AppendUvarint(sameAs, uint64(earlier)); earlier > 0 {
+				described, shared = nil, true
+			}
+		}
 		var at int
 		b, at = open(b, responses)
-		b = f.appendVerdict(b, i)
+		b = f.appendVerdict(b, i, described)
 		b = closed(b, at)
+	}
+	if f.sameAs = sameAs; shared {
+		b = protowire.AppendBytes(append(b, tagSameDescriptionAs), sameAs)
 	}
 	if f.wantsHints && f.AppendHints != nil {
 		b = f.AppendHints(b, &f.Batch)
@@ -88,15 +101,19 @@ const (
 	tagRepeated = 0x80 | 9<<3 | byte(protowire.VarintType)
 	tag32       = 2
 
-	tagStreamError = 3<<3 | byte(protowire.BytesType) // of CheckStreamResponse
+	// These are of CheckStreamResponse.
+	tagStreamError       = 3<<3 | byte(protowire.BytesType)
+	tagSameDescriptionAs = 6<<3 | byte(protowire.BytesType)
 )
 
 // AppendVerdict appends the i-th verdict as a CheckResponse, for answers that have it among
 // other things.
-func (f *Frame) AppendVerdict(b []byte, i int) []byte { return f.appendVerdict(b, i) }
+func (f *Frame) AppendVerdict(b []byte, i int) []byte {
+	return f.appendVerdict(b, i, f.Batch.Verdicts[i].Description)
+}
 
-// appendVerdict appends the i-th verdict as a CheckResponse.
-func (f *Frame) appendVerdict(b []byte, i int) []byte {
+// appendVerdict appends the i-th verdict as a CheckResponse, with a description unless that is nil.
+func (f *Frame) appendVerdict(b []byte, i int, described *applied.Description) []byte {
 	v := &f.Batch.Verdicts[i]
 	if v.Err != nil {
 		return appendError(append(b, tagError), tag16, v.Err)
@@ -141,8 +158,8 @@ func (f *Frame) appendVerdict(b []byte, i int) []byte {
 		b, at = open(append(b, tagResponse), tag16)
 		b = closed(appendResponse(b, r), at)
 	}
-	if v.Description != nil {
-		b = appendDescription(b, v.Description)
+	if described != nil {
+		b = appendDescription(b, described)
 	}
 	if turn := v.AppendTurn(nil); len(turn) > 0 {
 		b = protowire.AppendBytes(append(b, tagTurn, tag16), turn)

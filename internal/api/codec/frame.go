@@ -57,6 +57,9 @@ type Frame struct {
 	client      *admission.Client // takes the memory
 	hold        admission.Hold
 	turn        fairqueue.Turn
+
+	sharesDescriptions bool
+	sameAs             []byte // same_description_as while the answer is encoded
 }
 
 var _ grpccodec.Reader = (*Frame)(nil)
@@ -172,7 +175,7 @@ func (f *Frame) Release() {
 		f.attributes = nil
 	}
 	f.cost, f.id, f.Err, f.client = 0, 0, nil, nil
-	f.AppendHints, f.wantsHints = nil, false
+	f.AppendHints, f.wantsHints, f.sharesDescriptions = nil, false, false
 	if pool := poolOf(cost); pool != nil {
 		pool.Put(f)
 	} else if !refused {

@@ -1768,9 +1768,11 @@ type CheckStreamRequest struct {
 	// As in CheckBatchRequest.
 	Together bool `protobuf:"varint,3,opt,name=together,proto3" json:"together,omitempty"`
 	// Have the answer carry node and hints. A batch without requests asks only for node.
-	Hints         bool `protobuf:"varint,4,opt,name=hints,proto3" json:"hints,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Hints bool `protobuf:"varint,4,opt,name=hints,proto3" json:"hints,omitempty"`
+	// Let a verdict omit its description if an earlier one of the answer has the same. See same_description_as.
+	ShareDescriptions bool `protobuf:"varint,5,opt,name=share_descriptions,json=shareDescriptions,proto3" json:"share_descriptions,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *CheckStreamRequest) Reset() {
@@ -1831,6 +1833,13 @@ func (x *CheckStreamRequest) GetHints() bool {
 	return false
 }
 
+func (x *CheckStreamRequest) GetShareDescriptions() bool {
+	if x != nil {
+		return x.ShareDescriptions
+	}
+	return false
+}
+
 // The answer to one batch of a stream.
 type CheckStreamResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1843,9 +1852,12 @@ type CheckStreamResponse struct {
 	// If the request has hints: a number that stands for the id of the node that answers. It is never 0.
 	Node uint32 `protobuf:"fixed32,4,opt,name=node,proto3" json:"node,omitempty"`
 	// If the request has hints: one for each exact allow of which another node decided more limits than this one.
-	Hints         []*OwnerHint `protobuf:"bytes,5,rep,name=hints,proto3" json:"hints,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Hints []*OwnerHint `protobuf:"bytes,5,rep,name=hints,proto3" json:"hints,omitempty"`
+	// Empty unless a verdict omits its description because of share_descriptions. It then has a number for each verdict:
+	// the place, from 1, of the earlier verdict that has its description, or else 0.
+	SameDescriptionAs []uint32 `protobuf:"varint,6,rep,packed,name=same_description_as,json=sameDescriptionAs,proto3" json:"same_description_as,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *CheckStreamResponse) Reset() {
@@ -1909,6 +1921,13 @@ func (x *CheckStreamResponse) GetNode() uint32 {
 func (x *CheckStreamResponse) GetHints() []*OwnerHint {
 	if x != nil {
 		return x.Hints
+	}
+	return nil
+}
+
+func (x *CheckStreamResponse) GetSameDescriptionAs() []uint32 {
+	if x != nil {
+		return x.SameDescriptionAs
 	}
 	return nil
 }
@@ -3035,18 +3054,20 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\brequests\x18\x01 \x03(\v2\x15.weir.v1.CheckRequestR\brequests\x12\x1a\n" +
 	"\btogether\x18\x02 \x01(\bR\btogether\"J\n" +
 	"\x12CheckBatchResponse\x124\n" +
-	"\tresponses\x18\x01 \x03(\v2\x16.weir.v1.CheckResponseR\tresponses\"\x89\x01\n" +
+	"\tresponses\x18\x01 \x03(\v2\x16.weir.v1.CheckResponseR\tresponses\"\xb8\x01\n" +
 	"\x12CheckStreamRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x121\n" +
 	"\brequests\x18\x02 \x03(\v2\x15.weir.v1.CheckRequestR\brequests\x12\x1a\n" +
 	"\btogether\x18\x03 \x01(\bR\btogether\x12\x14\n" +
-	"\x05hints\x18\x04 \x01(\bR\x05hints\"\xc3\x01\n" +
+	"\x05hints\x18\x04 \x01(\bR\x05hints\x12-\n" +
+	"\x12share_descriptions\x18\x05 \x01(\bR\x11shareDescriptions\"\xf3\x01\n" +
 	"\x13CheckStreamResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x124\n" +
 	"\tresponses\x18\x02 \x03(\v2\x16.weir.v1.CheckResponseR\tresponses\x12(\n" +
 	"\x05error\x18\x03 \x01(\v2\x12.weir.v1.ItemErrorR\x05error\x12\x12\n" +
 	"\x04node\x18\x04 \x01(\aR\x04node\x12(\n" +
-	"\x05hints\x18\x05 \x03(\v2\x12.weir.v1.OwnerHintR\x05hints\"U\n" +
+	"\x05hints\x18\x05 \x03(\v2\x12.weir.v1.OwnerHintR\x05hints\x12.\n" +
+	"\x13same_description_as\x18\x06 \x03(\rR\x11sameDescriptionAs\"U\n" +
 	"\tOwnerHint\x12\x14\n" +
 	"\x05place\x18\x01 \x01(\rR\x05place\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\aR\x04node\x12\x1e\n" +
