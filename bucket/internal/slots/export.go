@@ -162,13 +162,21 @@ func (x *Exporter) read(t *Table, receiver int, at int64, room int, first bool) 
 }
 
 // touchChanged brings the next batch of slots that a receiver has yet to read into the cache, so that the
-// misses overlap.
+// misses overlap. Then it does the same for the cells of their logs.
 func (t *Table) touchChanged(receiver, from int) {
-	left := BatchEntries
-	for i, at, ok := t.capture.next(receiver, from); ok && left > 0; i, at, ok = t.capture.next(receiver, at+1) {
+	batch := make([]*Slot, 0, BatchEntries) // on the stack
+	for i, at, ok := t.capture.next(receiver, from); ok && len(batch) < BatchEntries; i, at, ok = t.capture.next(receiver, at+1) {
 		if i < len(t.slots) {
 			prefetch(unsafe.Pointer(&t.slots[i].rule))
-			left--
+			batch = append(batch, &t.slots[i])
+		}
+	}
+	for _, s := range batch {
+		if s.rule != 0 {
+			if oldest, newest := t.ruleOf(s).Limit.OuterCells(&s.State, &t.heap.Arena); oldest != nil {
+				prefetch(unsafe.Pointer(oldest))
+				prefetch(unsafe.Pointer(newest))
+			}
 		}
 	}
 }
