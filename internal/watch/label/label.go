@@ -57,12 +57,16 @@ func (c Config) WithDefaultSecrets() Config {
 type Namer struct {
 	attributes []string
 	secrets    credential.Words
-	noText     bool
+	// plain has the watched attributes that secrets does not match. Most labels are theirs, and matching is slow.
+	plain  []string
+	noText bool
 }
 
 // New returns a Namer.
 func New(cfg Config) *Namer {
-	return &Namer{attributes: slices.Clone(cfg.Attributes), secrets: credential.NewWords(cfg.Secrets), noText: cfg.NoText}
+	n := &Namer{attributes: slices.Clone(cfg.Attributes), secrets: credential.NewWords(cfg.Secrets), noText: cfg.NoText}
+	n.plain = slices.DeleteFunc(slices.Clone(cfg.Attributes), n.secrets.Match)
+	return n
 }
 
 // Attributes returns the watched attributes. The caller must not change them.
@@ -72,10 +76,12 @@ func (n *Namer) Attributes() []string { return n.attributes }
 func (n *Namer) NoText() bool { return n.noText }
 
 // Hidden reports whether the values of an attribute are hashed in every check.
-func (n *Namer) Hidden(attribute string) bool { return n.noText || n.secrets.Match(attribute) }
+func (n *Namer) Hidden(attribute string) bool { return n.noText || n.Credential(attribute) }
 
 // Credential reports whether the name of an attribute says that its values are credentials.
-func (n *Namer) Credential(attribute string) bool { return n.secrets.Match(attribute) }
+func (n *Namer) Credential(attribute string) bool {
+	return !slices.Contains(n.plain, attribute) && n.secrets.Match(attribute)
+}
 
 // Value returns the label of an attribute's value, unless a check names that attribute as a credential.
 func (n *Namer) Value(s *policy.Snapshot, attribute, value string) string {
