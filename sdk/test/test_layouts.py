@@ -3,8 +3,10 @@
 import asyncio
 import contextlib
 import functools
+import gc
 import time
 import uuid
+import weakref
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
@@ -747,3 +749,23 @@ def test_a_crash_after_a_caught_denial_stays_status_500(fresh: Fresh) -> None:
     app, resolve = Flask("shop"), flask.Limiter(fresh(Client), "2/h")(home)
     app.get("/")(lambda: served_of_twenty(resolve) / 0)
     assert app.test_client().get("/").status_code == 500
+
+
+def test_a_served_request_is_freed_without_the_garbage_collector(fresh):
+    weir, seen = fresh(AsyncClient), []
+
+    async def page(scope, receive, send):
+        seen.append(weakref.ref(scope["state"]["weir"].verdict))
+        await PlainTextResponse("ok")(scope, receive, send)
+
+    async def serve():
+        async with weir:
+            await headers_of(asgi.Limiter(weir, "4/h")(page))
+            await asyncio.sleep(0)  # the event loop lets go of the batch's task
+            return seen[0]()
+
+    gc.disable()
+    try:
+        assert asyncio.run(serve()) is None
+    finally:
+        gc.enable()
