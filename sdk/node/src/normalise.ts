@@ -13,9 +13,15 @@ export const PRIVATE =
 
 const IPV4 = /^((25[0-5]|2[0-4]\d|1\d\d|[1-9]?\d)(\.(?!$)|$)){4}$/;
 
+/** Returns the text before the first separator, or the whole text. It is faster than split. */
+function before(text: string, separator: string): string {
+  const end = text.indexOf(separator);
+  return end < 0 ? text : text.slice(0, end);
+}
+
 /** Returns the canonical form of an IPv6 address, or "" for another text. */
 function ipv6Of(text: string): string {
-  const address = text.split("%")[0];
+  const address = before(text, "%");
   try {
     return /^[\da-f]*:[\da-f]*:[\da-f:.]*$/i.test(address) ? new URL(`http://[${address}]`).hostname.slice(1, -1) : "";
   } catch {
@@ -24,13 +30,15 @@ function ipv6Of(text: string): string {
 }
 
 export function hostOf(text: string): string {
-  const host = text.startsWith("[") ? text.slice(1).split("]")[0] : ipv6Of(text) ? text : text.split(":")[0];
-  return host.toLowerCase().replace(/\.$/, "");
+  const host = text.startsWith("[") ? before(text.slice(1), "]") : ipv6Of(text) ? text : before(text, ":");
+  const lower = host.toLowerCase();
+  return lower.endsWith(".") ? lower.slice(0, -1) : lower;
 }
 
 /** Returns "" for a text that is no address. */
 export function addressOf(text: string): string {
-  const address = hostOf(text).split("%")[0];
+  if (IPV4.test(text)) return text;
+  const address = before(hostOf(text), "%");
   if (IPV4.test(address)) return address;
   return ipv6Of(address).replace(/^::ffff:(\w+):(\w+)$/, (_, ...halves) =>
     halves.slice(0, 2).flatMap((half) => [parseInt(half, 16) >> 8, parseInt(half, 16) & 255]).join("."));
@@ -54,12 +62,16 @@ export function addressKey(address: string): string {
 const unescape = (raw: string) => raw.replace(/(%[\da-f]{2})+/gi, (escapes) =>
   textOf(Uint8Array.from(escapes.slice(1).split("%"), (digits) => parseInt(digits, 16))));
 
-const asWritten = (target: string) => target.split("?")[0].replace(ORIGIN, "") || "/";
+function asWritten(target: string): string {
+  const raw = before(target, "?");
+  return raw.startsWith("/") ? raw : raw.replace(ORIGIN, "") || "/";
+}
 
 /** Returns the decoded path of a request's target, or "" if it is ambiguous. */
 export function pathOf(target: string): string {
   const raw = asWritten(target);
-  return AMBIGUOUS_PATH.test(raw) ? "" : unescape(raw).replace(/\/{2,}/g, "/");
+  if (AMBIGUOUS_PATH.test(raw)) return "";
+  return /%|\/\//.test(raw) ? unescape(raw).replace(/\/{2,}/g, "/") : raw;
 }
 
 /**
@@ -67,11 +79,14 @@ export function pathOf(target: string): string {
  * A hash would hide the escapes of a long path, so that is decoded first, with U+E000 for "%2F" and "%25" for "%".
  */
 export function rawPathOf(target: string): string {
-  const raw = /%2f/i.test(target) ? asWritten(target) : "";
+  if (!target.includes("%")) return "";
+  const raw = asWritten(target);
   if (!/%2f/i.test(raw)) return "";
   return fits(raw) ? raw : unescape(raw.replace(/%2f/gi, "\ue000")).replace(/\/{2,}/g, "/").replaceAll("%", "%25");
 }
 
+export const withoutSlash = (path: string): string => (path.length > 1 && path.endsWith("/") ? path.slice(0, -1) : path);
+
 /** Returns a path in lower case and without a final slash. */
 export const folded = (path: string): string =>
-  path.replace(/(?!^)\/$/, "").replace(/[A-Z]+/g, (capitals) => capitals.toLowerCase());
+  withoutSlash(/[A-Z]/.test(path) ? path.replace(/[A-Z]+/g, (capitals) => capitals.toLowerCase()) : path);

@@ -1,12 +1,12 @@
 import type { BaseClient } from "./client.js";
 import { WeirError } from "./errors.js";
+import { withoutSlash } from "./normalise.js";
 import type { Attributes } from "./request.js";
 import { limitsOf, Verdict } from "./verdict.js";
 
 const MAX_COMPARED = 64; // paths in a minute
 
 const policiesOf = (verdict: Verdict) => limitsOf(verdict).map(({ policy }) => policy);
-const withoutSlash = (path: string) => path.replace(/(?!^)\/$/, "");
 const quoted = (path: string) => JSON.stringify(path.slice(0, 200));
 
 /** Warns of policies that miss a route only because they write its path in another way. */
@@ -21,12 +21,11 @@ export class PathWatch {
   /** Compares in the background the checked path with the path as it was sent, and with that below a mount. */
   compare(attributes: Attributes, verdict: Verdict, sent: string, root: string): void {
     const checked = String(attributes.path);
-    const inner = checked.startsWith(`${root}/`) ? checked.slice(root.length) : checked;
-    const others = new Set([sent, inner, withoutSlash(inner), withoutSlash(checked)]);
-    others.delete(checked);
-    const due = others.size > 0 && this.admits(`${attributes.method} ${sent}`);
+    const inner = root && checked.startsWith(`${root}/`) ? checked.slice(root.length) : checked;
+    const others = [sent, inner, withoutSlash(inner), withoutSlash(checked)].filter((path) => path !== checked);
+    const due = others.length > 0 && this.admits(`${attributes.method} ${sent}`);
     if (!due) return;
-    for (const path of others) {
+    for (const path of new Set(others)) {
       this.client.keepAlive(this.missed({ ...attributes, path }, verdict).then((policy) => {
         if (!policy || this.reported.has(policy)) return;
         this.reported.add(policy);

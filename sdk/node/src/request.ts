@@ -56,7 +56,7 @@ export function toText(name: string, value: Value): string {
     throw new BadRequest(`${name} is an object, a promise or a list: give one string or number`);
   }
   if (typeof value === "number" && String(value).includes("e-")) return value.toFixed(12).replace(/\.?0+$/, "");
-  return String(value).replace(/\p{Surrogate}/gu, "\ufffd");
+  return String(value).toWellFormed();
 }
 
 const SLASH = 0x2f;
@@ -102,14 +102,18 @@ export function entriesOf(attributes: Attributes): [string, string][] {
   if (Object.prototype.toString.call(attributes) !== "[object Object]") {
     throw new TypeError("weir: attributes must be a plain object; await a promise first");
   }
-  return Object.keys(attributes).map((name): [string, string] => [name, toText(name, attributes[name])])
-    .filter(([, text]) => text);
+  const entries: [string, string][] = [];
+  for (const name of Object.keys(attributes)) {
+    const text = toText(name, attributes[name]);
+    if (text) entries.push([name, text]);
+  }
+  return entries;
 }
 
 /** Returns attributes as nodes get them. It hashes the values that they would refuse, as the Go package httpattr does. */
 export function sentAttributes(attributes: Attributes): Iterable<[string, string]> {
   const entries = entriesOf(attributes);
-  const long = entries.filter(([, text]) => !fits(text));
+  const long = entries.filter((entry) => !fits(entry[1]));
   for (const entry of long) {
     const [name, text] = entry;
     entry[1] = name === "path" || name === "weir.raw_path" ? shortPath(text) : digest(text);
