@@ -106,7 +106,7 @@ export class Gate<A extends unknown[]> {
     const ambiguous = !path || (path === "*" && seen.method !== "OPTIONS"); // Fastify reads "GET *" as "GET /"
     if (ambiguous) return new Ticket(client, options, identity, visit, [malformed()]);
     const route = options.rate && !options.name ? seen.route() : "";
-    const skipped = this.methods?.has(seen.method) === false || await options.skip?.(...args);
+    const skipped = this.methods?.has(seen.method) === false || (options.skip && await options.skip(...args));
     if (skipped) {
       for (const rate of options.name ? [] : this.rateIds.values()) { // later limiters keep their numbers
         this.countName(visit, route, rate, !options.key);
@@ -114,11 +114,12 @@ export class Gate<A extends unknown[]> {
       return new Ticket(client, options, identity, visit, [readVerdict({ reason: "exempt" })]);
     }
     try {
-      const address = toText("clientIp", await options.clientIp?.(...args));
+      const address = options.clientIp && toText("clientIp", await options.clientIp(...args));
       if (address) seen = { ...seen, address, forwardedFor: "" };
-      const [attributes, sent] = options.rate ? [] : await this.attributes(args, seen, path);
+      const given = options.attributes ? await options.attributes(...args) : {};
+      const [attributes, sent] = options.rate ? [] : this.attributes(given, seen, path);
       const subjects = attributes ? [attributes] : await this.limits(args, visit, seen, route);
-      const hits = await options.hits?.(...args) ?? 1;
+      const hits = options.hits ? await options.hits(...args) ?? 1 : 1;
       const outer = (seen.inChain ? visit.tickets : [seen.outer])
         .find((ticket) => ticket?.covers(client, options, subjects, hits));
       if (outer) return Ticket.inside(outer);
@@ -158,7 +159,7 @@ export class Gate<A extends unknown[]> {
     return name;
   }
 
-  private async decide(subjects: Subject[], hits: number, reserve: boolean, signal?: AbortSignal): Promise<Verdict[]> {
+  private decide(subjects: Subject[], hits: number, reserve: boolean, signal?: AbortSignal): Promise<Verdict[]> {
     if (hits !== 0) return this.client.together(subjects, { hits, signal }, { reserve });
     return this.client.together(subjects, { signal }, { reserve, free: true });
   }
@@ -178,17 +179,24 @@ export class Gate<A extends unknown[]> {
   }
 
   /** Returns the attributes, and the path as it was sent unless the application has replaced it. */
-  private async attributes(args: A, seen: Seen, sent: string): Promise<[Attributes, string]> {
-    const given = this.options.attributes ? await this.options.attributes(...args) : {};
-    const own = Object.fromEntries(entriesOf(given));
-    if (this.options.attributes) this.keys.see({ ...given, ...own }, "the policies that need it did not apply");
-    const path = this.foldPaths ? folded(sent) : sent;
-    const raw = own.path ? "" : rawPathOf(seen.target);
-    return [{
-      method: seen.method, path, host: hostOf(seen.host), ...own,
-      ...raw && { "weir.raw_path": this.foldPaths ? folded(raw) : raw },
-      client_ip: this.address(own.client_ip ? { address: own.client_ip, forwardedFor: "" } : seen),
-    }, own.path ? "" : sent];
+  private attributes(given: Attributes, seen: Seen, sent: string): [Attributes, string] {
+    const own = entriesOf(given);
+    if (this.options.attributes && this.keys.watching) {
+      this.keys.see({ ...given, ...Object.fromEntries(own) }, "the policies that need it did not apply");
+    }
+    const attributes: Record<string, string> = { method: seen.method, path: "", host: hostOf(seen.host) };
+    for (const [name, text] of own) {
+      if (name !== "__proto__") attributes[name] = text;
+      else Object.defineProperty(attributes, name, { value: text, enumerable: true }); // an assignment would be ignored
+    }
+    const { path: ownPath, client_ip: ownAddress } = attributes;
+    if (!ownPath) {
+      const raw = rawPathOf(seen.target);
+      attributes.path = this.foldPaths ? folded(sent) : sent;
+      if (raw) attributes["weir.raw_path"] = this.foldPaths ? folded(raw) : raw;
+    }
+    attributes.client_ip = this.address(ownAddress ? { address: ownAddress, forwardedFor: "" } : seen);
+    return [attributes, ownPath ? "" : sent];
   }
 
   private address(seen: Pick<Seen, "address" | "forwardedFor">): string {

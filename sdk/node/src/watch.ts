@@ -12,8 +12,12 @@ export class KeyWatch {
 
   constructor(private readonly warn: Warn) {}
 
+  get watching(): boolean {
+    return this.requests < FIRST_REQUESTS;
+  }
+
   see(values: Readonly<Record<string, unknown>>, effect: string): void {
-    if (this.requests >= FIRST_REQUESTS) return;
+    if (!this.watching) return;
     this.requests++;
     for (const [name, value] of Object.entries(values)) {
       this.found.set(name, this.found.get(name) || (value ?? "") !== "");
