@@ -70,12 +70,13 @@ const visits = new WeakMap<object, Visit>();
 /** One request, and the admissions that its limiters have given it. */
 export class Visit {
   readonly tickets: Ticket[] = [];
-  /** The numbers of those limiters, for each kind of key, rate and route. */
-  readonly counts = new Map<string, Map<Identity, number>>();
+  // Most requests need none of these collections, so each is made at its first use.
+  /** The numbers of the request's limiters, for each kind of key, rate and route. */
+  counts?: Map<string, Map<Identity, number>>;
   /** The options of the functions of withLimit whose handlers are running, and have not called another such function. */
-  readonly calling = new Set<Terms>();
-  private readonly entered = new Set<string>();
-  private readonly stoppedBy = new Set<Identity | undefined>();
+  calling?: Set<Terms>;
+  private entered?: Set<string>;
+  private stoppedBy?: Set<Identity | undefined>;
 
   private constructor(readonly method: string) {}
 
@@ -97,12 +98,14 @@ export class Visit {
 
   /** A limiter that has denied only some of its calls has let the handler run for the others. */
   get handlerSkipped(): boolean {
-    return [...this.stoppedBy].some((limiter) => !this.tickets.some((t) => t.limiter === limiter && t.verdict.allowed));
+    return [...this.stoppedBy ?? []]
+      .some((limiter) => !this.tickets.some((t) => t.limiter === limiter && t.verdict.allowed));
   }
 
   /** Records a call of a limiter from a place. A framework makes one call from each place, so further ones all count. */
   isFirstCall(limiter: Identity, place: unknown = ""): boolean {
     const call = `${place} ${limiter}`;
+    this.entered ??= new Set();
     const first = !this.entered.has(call);
     this.entered.add(call);
     return first;
@@ -110,6 +113,7 @@ export class Visit {
 
   /** Records that a limiter, or something else, does not let the request reach its handler. */
   skipHandler(limiter?: Identity): void {
+    this.stoppedBy ??= new Set();
     this.stoppedBy.add(limiter);
     for (const ticket of this.tickets) void ticket.update();
   }

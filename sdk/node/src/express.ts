@@ -154,9 +154,13 @@ export function middleware<Req extends IncomingMessage = IncomingMessage, Res ex
   function calledByRouter(req: ExpressRequest, next: unknown): boolean {
     const { route } = req;
     // Each router sets its own req.next. That still shows if a tracer or the application has wrapped next.
-    const inNewRouter = !route && req.next !== lastRouters.get(req);
-    lastRouters.set(req, req.next);
-    if (next === req.next || inNewRouter) return true;
+    const inNewRouter = req.next !== lastRouters.get(req);
+    if (inNewRouter) lastRouters.set(req, req.next);
+    if (next === req.next || (inNewRouter && !route)) return true;
+    if (!route) {
+      callsInRoutes.delete(req);
+      return false;
+    }
     const earlier = callsInRoutes.get(req);
     const calls = (earlier && earlier.route === route ? earlier.calls : 0) + 1;
     callsInRoutes.set(req, { route, calls });

@@ -44,18 +44,19 @@ export function withLimit<Req extends Request, Rest extends unknown[]>(
     const host = request.headers.get("host") ?? url.host;
     const seen = { address: "", method, target: url.pathname, host, forwardedFor: "", route: () => place, root: "" };
     const isFirst = visit.isFirstCall(origin.identity);
-    const inChain = visit.calling.delete(options) && isFirst;
+    const calling = visit.calling ??= new Set();
+    const inChain = calling.delete(options) && isFirst;
     const ticket = await gate.admit([request, ...rest], visit, { ...seen, inChain }, signal);
 
     return respond(ticket, request, async () => {
       if (!ticket.verdict.allowed) {
         return options.denied && ticket.limited ? options.denied(request, ticket.verdict) : denialResponse(ticket);
       }
-      visit.calling.add(options);
+      calling.add(options);
       try {
         return await handler(request, ticket, ...rest);
       } finally {
-        visit.calling.delete(options);
+        calling.delete(options);
       }
     });
   }

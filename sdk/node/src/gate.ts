@@ -145,7 +145,8 @@ export class Gate<A extends unknown[]> {
    * address, so the two kinds are numbered apart. Two keys may be equal in different requests. A limiter keeps its
    * number if the request calls it again.
    */
-  private countName({ counts }: Visit, route: string, rate: string, byAddress: boolean): string {
+  private countName(visit: Visit, route: string, rate: string, byAddress: boolean): string {
+    const counts = visit.counts ??= new Map<string, Map<Identity, number>>();
     const numbered = (name: string, kind: string) => {
       const numbers = counts.get(`${kind} ${rate} ${name}`) ?? new Map<Identity, number>();
       const earlier = numbers.get(this.origin.identity) ?? numbers.size;
