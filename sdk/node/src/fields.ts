@@ -26,13 +26,25 @@ const MALFORMED = problem(400, "about:blank", "Bad request", "the path or an att
 const UNAVAILABLE = problem(503, `${PROBLEM_TYPES}temporary-reduced-capacity`, "Temporarily reduced capacity",
   "the request cannot be counted at the moment, and its policy admits nothing uncounted");
 
+interface NamedLimit {
+  name: string;
+  status: LimitStatus;
+}
+
 /** Returns the enforcing limits, with names that are unique in any letter case. */
-function namedLimits(verdict: Verdict): { name: string; status: LimitStatus }[] {
+function namedLimits(verdict: Verdict): NamedLimit[] {
   const limits = limitsOf(verdict).filter((status) => status.mode !== "shadow");
   const named = limits.map((status) => {
     const several = limits.some((other) => other.policy === status.policy && other.limitName !== status.limitName);
     return { name: several ? `${status.policy}/${status.limitName}` : status.policy, status };
   });
+  const hasEqual = (limit: NamedLimit) =>
+    named.some((other) => other !== limit && other.name.toLowerCase() === limit.name.toLowerCase());
+  if (named.some(hasEqual)) numberEqualNames(named);
+  return named.slice(0, MAX_LIMITS);
+}
+
+function numberEqualNames(named: NamedLimit[]): void {
   const ordered = [...named].sort((a, b) => a.status.window - b.status.window || a.status.limit - b.status.limit ||
     Number(a.name > b.name) - Number(a.name < b.name));
   const seen = new Map<string, number>();
@@ -41,7 +53,6 @@ function namedLimits(verdict: Verdict): { name: string; status: LimitStatus }[] 
     seen.set(limit.name.toLowerCase(), number);
     if (number > 1) limit.name += `#${number}`;
   }
-  return named.slice(0, MAX_LIMITS);
 }
 
 const seconds = (time: number) => Math.max(Math.ceil(time - 5e-10), 1);
