@@ -5,7 +5,7 @@ import { Batcher, verdictOf } from "./batch.js";
 import type { Call } from "./call.js";
 import { Cluster, REPEAT_TIME } from "./cluster.js";
 import { BadRequest, Denied, errorLog, messageOf, Refused, Unavailable, UnknownOutcome, WeirError } from "./errors.js";
-import { askOf } from "./known.js";
+import { Ask, askOf } from "./known.js";
 import { Local } from "./local.js";
 import { Credentials, Node, sleep } from "./node.js";
 import { Delivery, deliveryOf, Outbox } from "./outbox.js";
@@ -503,10 +503,10 @@ export class BaseClient {
   }
 
   /** Decides subjects together. Reservations get an id, by which they are cancelled if no answer comes. */
-  private async ask(subjects: Subject[], hits: number | undefined, flags: Json): Promise<Verdict[]> {
+  private async ask(subjects: Subject[], hits: number | undefined, flags: Json, asks?: Ask[]): Promise<Verdict[]> {
     const batcher = flags.reserve ? this.unrepeatable : this.repeatable;
     const own = subjects.map(() => (flags.reserve ? { ...flags, reservation_id: newId() } : flags));
-    const checks = subjects.map((subject, i) => encode(this.domain, subject, hits, own[i]));
+    const checks = subjects.map((subject, i) => encode(this.domain, subject, hits, own[i], asks?.[i].attributes));
     try {
       return checks.length === 1 ? [await batcher.check(checks[0])] : (await batcher.send(checks, true)).map(verdictOf);
     } catch (error) {
@@ -538,7 +538,7 @@ export class BaseClient {
   /** Decides subjects together, by the last verdicts if no node answers. */
   private async orLocally(local: Local, subjects: Subject[], hits: number | undefined, flags: Json): Promise<Verdict[]> {
     const asks = subjects.map((subject) => askOf(this.domain, subject, hits, flags));
-    return (await local.check(asks, (more) => this.ask(subjects, hits, { ...flags, ...more }), true)).map(verdictOf);
+    return (await local.check(asks, (more) => this.ask(subjects, hits, { ...flags, ...more }, asks), true)).map(verdictOf);
   }
 
   private adjust(kind: string, subject: Subject, options: AdjustOptions): Promise<Verdict> {

@@ -19,7 +19,8 @@ export interface Ask {
 
 export function askOf(domain: string, subject: Subject, hits = 1, flags: Json = {}): Ask {
   const limit = subject instanceof Limit ? subject : undefined;
-  const attributes = new Map(subject instanceof Limit ? [] : sentAttributes(subject));
+  const attributes = new Map<string, string>(); // set is faster than the constructor
+  for (const [name, text] of subject instanceof Limit ? [] : sentAttributes(subject)) attributes.set(name, text);
   return { domain, attributes, limit, hits: flags.free ? 0 : hits, peek: Boolean(flags.peek) };
 }
 

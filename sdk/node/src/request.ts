@@ -123,9 +123,9 @@ export function sentAttributes(attributes: Attributes): Iterable<[string, string
 }
 
 /** Returns JSON without its braces. */
-function encodeAttributes(attributes: Attributes): string {
+function encodeAttributes(sent: Iterable<[string, string]>): string {
   let json = "";
-  for (const [name, text] of sentAttributes(attributes)) json += `${json && ","}${quoted(name)}:${quoted(text)}`;
+  for (const [name, text] of sent) json += `${json && ","}${quoted(name)}:${quoted(text)}`;
   return json;
 }
 
@@ -151,13 +151,14 @@ function limitFields(limit: Limit): string {
   return json;
 }
 
-export function encode(domain: string, subject: Subject, hits = 1, flags: Json = {}): string {
+/** sent is the result of sentAttributes for the subject, if the caller has it. */
+export function encode(domain: string, subject: Subject, hits = 1, flags: Json = {}, sent?: Iterable<[string, string]>): string {
   if (!Number.isInteger(hits) || hits < 1 || hits > MAX_HITS) { // a node would read 0 as 1; the flag free means 0
     throw new BadRequest(`hits is ${hits}: give a whole number from 1 to ${MAX_HITS}`);
   }
   let start = `{"domain":${quoted(domain)}${hits > 1 ? `,"hits":${hits}` : ""}`;
   for (const name of Object.keys(flags)) if (flags[name]) start += `,"${name}":${quoted(flags[name])}`;
-  if (!(subject instanceof Limit)) return `${start},"attributes":{${encodeAttributes(subject)}}}`;
+  if (!(subject instanceof Limit)) return `${start},"attributes":{${encodeAttributes(sent ?? sentAttributes(subject))}}}`;
   const [limit, key] = [limitFields(subject), toText("the key", subject.key)];
   return `${start},"limit":{"key":${quoted(fits(key) ? key : digest(key))},${limit}}}`;
 }
