@@ -107,13 +107,13 @@ export class Batcher {
   ): Promise<Result[]> {
     const [route, expect] = checks.length === 1 ? ["POST /v1/check", "allowed"] : ["POST /v1/check/batch", "responses"];
     const join = (parts: string[]) => (parts.length === 1 ? parts[0] : `{"together":${together},"requests":[${parts.join()}]}`);
-    const [body, at] = [join(checks), performance.now() / 1000];
-    const call: Call = !this.repeatable ? { route, body, expect } :
-      { route, body, expect, repeatable: true, together, early, identified: (age) => join(withIds(checks, ids, age)) };
+    const at = performance.now() / 1000;
+    const call: Call = !this.repeatable ? { route, body: join(checks), expect } :
+      { route, body: "", expect, repeatable: true, together, early, identified: (age) => join(withIds(checks, ids, age)) };
     let items: Json[];
     try {
       const answer = this.cluster.call(call, deadline);
-      if (!this.repeatable || body.includes(BOOKS)) call.late = this.lateHandler(answer, together);
+      if (!this.repeatable || checks.some((check) => check.includes(BOOKS))) call.late = this.lateHandler(answer, together);
       items = itemsOf(await answer);
     } catch (error) {
       if (call.unanswered && lacksAnswer(error)) sentChecks.set(error, ids.map((id) => ({ id, at })));

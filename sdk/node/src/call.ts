@@ -7,7 +7,7 @@ import type { Json } from "./verdict.js";
 
 export interface Call {
   route: string;
-  body: string;
+  body: string; // it is not used if identified is set
   repeatable?: boolean; // whether it may be sent again after it may have arrived
   expect?: string; // a field that the answer must have
   sent?: boolean;
