@@ -51,7 +51,8 @@ export class Batcher {
   async check(check: string): Promise<Verdict> {
     const { results, place } = this.join(check);
     try {
-      return verdictOf(await (await results)[place]);
+      const result = (await results)[place];
+      return verdictOf(result instanceof Promise ? await result : result);
     } catch (error) {
       const sent = sentChecks.get(error as object);
       if (!sent || sent.length === 1) throw error;

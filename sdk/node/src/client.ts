@@ -538,7 +538,7 @@ export class BaseClient {
   /** Decides subjects together, by the last verdicts if no node answers. */
   private async orLocally(local: Local, subjects: Subject[], hits: number | undefined, flags: Json): Promise<Verdict[]> {
     const asks = subjects.map((subject) => askOf(this.domain, subject, hits, flags));
-    return (await local.check(asks, (more) => this.ask(subjects, hits, { ...flags, ...more }, asks), true)).map(verdictOf);
+    return (await local.check(asks, (more) => this.ask(subjects, hits, Object.assign({}, flags, more), asks), true)).map(verdictOf);
   }
 
   private adjust(kind: string, subject: Subject, options: AdjustOptions): Promise<Verdict> {

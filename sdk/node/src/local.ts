@@ -110,10 +110,13 @@ export class Local {
 
   /** Has nodes decide requests and remembers their verdicts. It decides those that get no answer. */
   async check(asks: Ask[], send: Send, together: boolean): Promise<Result[]> {
-    const results = await this.remembered(asks, send).catch((error): Result[] => {
+    let results: Result[];
+    try {
+      results = await this.remembered(asks, send);
+    } catch (error) {
       if (!lacksAnswer(error)) throw error;
-      return asks.map(() => error);
-    });
+      results = asks.map(() => error);
+    }
     const cause = results.find(lacksAnswer);
     if (!cause) return results;
     const Kind = cause.constructor as typeof WeirError;
