@@ -160,8 +160,10 @@ export class Count {
     this.draining = Math.max(this.draining - (now - this.drainedAt) * this.rate, 0);
     this.drainedAt = now;
     while (this.slots.length > 0 && this.slots[0].end <= now) this.slots.shift();
-    let used = this.slots.reduce((sum, slot) => sum + slot.hits, this.draining);
-    for (const permit of this.permits ?? []) {
+    let used = this.draining;
+    for (const slot of this.slots) used += slot.hits;
+    if (!this.permits) return used;
+    for (const permit of this.permits) {
       if (permit.expires <= now) this.release(permit);
       else used += permit.places;
     }

@@ -24,7 +24,8 @@ export function askOf(domain: string, subject: Subject, hits = 1, flags: Json = 
   return { domain, attributes, limit, hits: flags.free ? 0 : hits, peek: Boolean(flags.peek) };
 }
 
-export const statusAt = (verdict: Verdict, place: number): LimitStatus => verdict.others[place - 1] ?? verdict;
+export const statusAt = (verdict: Verdict, place: number): LimitStatus =>
+  (place > 0 ? verdict.others[place - 1] ?? verdict : verdict); // reading the index -1 is slow
 
 /** Returns a path without parameters such as ";v=1". A segment that has only parameters leaves no doubled slash. */
 const withoutParameters = (path: string): string =>
