@@ -45,3 +45,7 @@ def test_counts_replay_the_shared_steps(language: str) -> None:
 
 def test_node_memory():
     subprocess.run(["node", "memory.test.cjs"], check=True, timeout=300)
+
+
+def test_node_parses_verdicts():
+    subprocess.run(["node", "parse.test.cjs"], check=True, timeout=300)

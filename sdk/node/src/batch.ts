@@ -1,9 +1,10 @@
 // Concurrent checks share one call.
 
-import { Call, itemsOf } from "./call.js";
+import type { Call } from "./call.js";
 import { newCheckId, sentChecks, withIds } from "./check-id.js";
 import { Cluster } from "./cluster.js";
 import { BadRequest, Refused, Unavailable, UnknownOutcome, WeirError } from "./errors.js";
+import { itemsOf } from "./parse.js";
 import { errorOf, OVERLOADED, reasonIn } from "./reason.js";
 import { Json, readDescribed, readVerdict, Verdict } from "./verdict.js";
 

@@ -2,6 +2,7 @@
 
 import { BadRequest, Refused, WeirError } from "./errors.js";
 import type { Reply } from "./node.js";
+import { itemsOf, parseVerdicts } from "./parse.js";
 import { errorOf } from "./reason.js";
 import type { Json } from "./verdict.js";
 
@@ -24,13 +25,12 @@ const ERRORS: Record<number, typeof WeirError> =
 
 /** Returns the JSON of an answer. It throws a plain Error if another node may do better. */
 export function read({ status, body }: Reply, expect?: string): Json {
-  const data: Json | undefined = body.startsWith("{") ? JSON.parse(body) : undefined;
+  const parse = expect === "allowed" || expect === "responses" ? parseVerdicts : JSON.parse;
+  const data: Json | undefined = body.startsWith("{") ? parse(body) : undefined;
   if (data && status === 200 && (!expect || expect in data)) return data;
   if (!data?.detail) throw new Error(`status ${status}, and the answer is not a node's`);
   throw errorOf(ERRORS[status] ?? Error, data);
 }
-
-export const itemsOf = (data: Json): Json[] => data.responses ?? [data];
 
 /** Reports whether an answer has a check that is denied or was not decided. */
 export const denies = (data: Json): boolean => itemsOf(data).some((item) => item.error || item.allowed === false);

@@ -1,9 +1,10 @@
 // Fail-over between nodes, back-off under overload, and retries.
 
-import { Call, combined, denies, itemsOf, read } from "./call.js";
+import { Call, combined, denies, read } from "./call.js";
 import { messageOf, Refused, Unavailable, UnknownOutcome, WeirError } from "./errors.js";
 import { Name } from "./name.js";
 import { after, checkedKey, Credentials, Link, Node, NotSent, Reply, sleep, TIMED_OUT } from "./node.js";
+import { itemsOf } from "./parse.js";
 import { OVERLOADED, reasonIn, reasonOf } from "./reason.js";
 import type { Json } from "./verdict.js";
 

@@ -62,7 +62,7 @@ function normalised(whole: string, steps: string[]): string {
 
 /** Compares parts of two descriptions. It ignores the places of limits, which differ among verdicts. */
 function sameDescription(a: unknown, b: unknown, isLimit = false): boolean {
-  if (typeof a !== "object" || typeof b !== "object" || !a || !b) return a === b;
+  if (a === b || typeof a !== "object" || typeof b !== "object" || !a || !b) return a === b;
   if (Array.isArray(a) && Array.isArray(b)) { // of the objects in lists, only limits have a place
     return a.length === b.length && a.every((item, i) => sameDescription(item, b[i], true));
   }
@@ -140,7 +140,7 @@ export class KnownPolicy {
   private readonly routes: Route[];
   private readonly steps: Map<string, string[]>;
 
-  constructor(readonly id: string, private readonly described: Json, readonly limits: KnownLimit[], readonly version = 0) {
+  constructor(readonly id: string, private described: Json, readonly limits: KnownLimit[], readonly version = 0) {
     this.name = described.name;
     this.group = described.group ?? "";
     this.rank = described.rank ?? 0;
@@ -176,11 +176,12 @@ export class KnownPolicy {
    * stateless cluster that starts over numbers its versions from 1 again.
    */
   isCurrent(described: Json, verdict: Verdict): boolean {
-    return this.version === verdict.policyVersion && sameDescription(this.described, described) &&
-      this.limits.every(({ name, algorithm }, i) => {
-        const status = statusAt(verdict, described.limits[i].place);
-        return name === status.limitName && algorithm === status.algorithm;
-      });
+    if (this.version !== verdict.policyVersion || !sameDescription(this.described, described)) return false;
+    this.described = described; // the next verdicts probably share this object
+    return this.limits.every(({ name, algorithm }, i) => {
+      const status = statusAt(verdict, described.limits[i].place);
+      return name === status.limitName && algorithm === status.algorithm;
+    });
   }
 
   /** Reports whether a request has the key and meets the conditions that the client can evaluate. */
