@@ -7,7 +7,6 @@ import io.weir.client.internal.Digest;
 import io.weir.client.internal.Json;
 import java.util.LinkedHashMap;
 import java.util.Map;
-import java.util.StringJoiner;
 import java.util.UUID;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -47,9 +46,14 @@ final class Attributes {
     }
 
     static String json(Map<String, String> attributes) {
-        StringJoiner json = new StringJoiner(",", "\"attributes\":{", "}");
-        attributes.forEach((name, value) -> json.add(Json.quote(name) + ":" + Json.quote(value)));
-        return json.toString();
+        StringBuilder json = new StringBuilder(256).append("\"attributes\":{");
+        String separator = "";
+        for (Map.Entry<String, String> attribute : attributes.entrySet()) {
+            Json.appendQuoted(json.append(separator), attribute.getKey());
+            Json.appendQuoted(json.append(':'), attribute.getValue());
+            separator = ",";
+        }
+        return json.append('}').toString();
     }
 
     static String shortKey(String key) {

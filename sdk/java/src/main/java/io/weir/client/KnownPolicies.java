@@ -8,6 +8,7 @@ import java.util.Iterator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The policies that verdicts have described, and the choice among them. docs/sdks.md has the rules. The lock of
@@ -42,9 +43,10 @@ final class KnownPolicies {
         }
         List<KnownPolicy> applied = new ArrayList<>();
         for (Json described : verdict.json.object("description").list("policies", Json.class)) {
-            List<LimitStatus> statuses = described.list("limits", Json.class).stream()
-                    .map(limit -> verdict.limitAt((int) limit.number("place")))
-                    .toList();
+            List<LimitStatus> statuses = new ArrayList<>();
+            for (Json limit : described.list("limits", Json.class)) {
+                statuses.add(verdict.limitAt((int) limit.number("place")));
+            }
             KnownPolicy policy = learnPolicy(described, statuses, verdict.json.number("policy_version"));
             policy.seenAt = now;
             if (!verdict.allowed() && verdict.deciding.policy.equals(policy.name)) {
@@ -103,11 +105,10 @@ final class KnownPolicies {
     }
 
     private KnownPolicy learnPolicy(Json described, List<LimitStatus> statuses, double version) {
-        String id = described.text("group") + " " + described.text("name") + " " + described.text("access");
-        KnownPolicy earlier = policies.stream()
-                .filter(policy -> policy.id.equals(id))
-                .findAny()
-                .orElse(null);
+        String group = described.text("group");
+        String name = described.text("name");
+        String access = described.text("access");
+        KnownPolicy earlier = find(group, name, access);
         if (earlier != null && earlier.isCurrent(described, statuses, version)) {
             return earlier;
         }
@@ -116,7 +117,7 @@ final class KnownPolicies {
             LimitStatus status = statuses.get(limits.size());
             limits.add(new KnownLimit(limit, status.name, status.algorithm));
         }
-        KnownPolicy policy = new KnownPolicy(id, described, limits, version);
+        KnownPolicy policy = new KnownPolicy(group + " " + name + " " + access, described, limits, version);
         if (earlier != null) {
             policy.response = earlier.response;
             policy.optional = earlier.optional;
@@ -131,6 +132,15 @@ final class KnownPolicies {
         return policy;
     }
 
+    private @Nullable KnownPolicy find(String group, String name, String access) {
+        for (KnownPolicy policy : policies) {
+            if (policy.name.equals(name) && policy.group.equals(group) && policy.access.equals(access)) {
+                return policy;
+            }
+        }
+        return null;
+    }
+
     /** Draws conclusions from the known policies that match a check and were not applied to it. */
     private void learnAbsent(Check check, List<KnownPolicy> applied) {
         for (Iterator<KnownPolicy> known = policies.iterator(); known.hasNext(); ) {
@@ -141,7 +151,7 @@ final class KnownPolicies {
                 callers.remove(policy.callerId(check));
                 continue;
             }
-            if (!policy.matches(check) || applied.stream().anyMatch(other -> other.outranks(policy, check))) {
+            if (!policy.matches(check) || policy.isOutranked(applied, check)) {
                 continue;
             }
             if (policy.partial) {

@@ -9,10 +9,9 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
-import java.util.Optional;
+import java.util.function.UnaryOperator;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
-import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /** A policy as a verdict has described it, a record or a list that has decided a request, or a limit in code. */
@@ -148,36 +147,50 @@ final class KnownPolicy {
 
     /** Reports whether a check has the key and meets the conditions that the client can evaluate. */
     boolean matches(Check check) {
-        return check.attributes.keySet().containsAll(key)
-                && (routes.isEmpty() || routeOf(check).isPresent())
-                && conditions.entrySet().stream()
-                        .allMatch(condition -> meets(
-                                condition.getValue(), condition.getKey(), check.attributes.get(condition.getKey())));
+        if (!check.attributes.keySet().containsAll(key)) {
+            return false;
+        }
+        for (Map.Entry<String, Pattern> condition : conditions.entrySet()) {
+            if (!meets(condition.getValue(), condition.getKey(), check.attributes.get(condition.getKey()))) {
+                return false;
+            }
+        }
+        return routes.isEmpty() || routeOf(check) != null;
     }
 
     /** Returns the policy's rank in its group for a check. */
     double rankFor(Check check) {
-        return routeOf(check).map(Route::rank).orElse(rank);
+        Route route = routeOf(check);
+        return route == null ? rank : route.rank;
     }
 
-    boolean outranks(KnownPolicy other, Check check) {
-        return !access.isEmpty() || (group.equals(other.group) && rankFor(check) < other.rankFor(check));
+    /** Reports whether one of the others is a record or a list, or comes first in this policy's group. */
+    boolean isOutranked(List<KnownPolicy> others, Check check) {
+        for (KnownPolicy other : others) {
+            if (!other.access.isEmpty() || (group.equals(other.group) && other.rankFor(check) < rankFor(check))) {
+                return true;
+            }
+        }
+        return false;
     }
 
     /** Returns the first of the described routes that a check matches. */
-    private Optional<Route> routeOf(Check check) {
+    private @Nullable Route routeOf(Check check) {
         String method = check.attributes.get("method");
         String path = check.attributes.getOrDefault("path", "");
-        return routes.stream()
-                .filter(route -> route.method.isEmpty()
-                        || (method == null ? !limits.isEmpty() : method.equalsIgnoreCase(route.method)))
-                .filter(route -> meets(route.path, "path", path))
-                .findFirst();
+        for (Route route : routes) {
+            boolean hasMethod = route.method.isEmpty()
+                    || (method == null ? !limits.isEmpty() : method.equalsIgnoreCase(route.method));
+            if (hasMethod && meets(route.path, "path", path)) {
+                return route;
+            }
+        }
+        return null;
     }
 
     /** Returns the id of a check's key, whose attributes it normalises. */
     String keyId(Check check) {
-        return idOf(key.stream().map(attribute -> normalise(valueOf(check, attribute, true), steps.text(attribute))));
+        return idOf(key, attribute -> normalise(valueOf(check, attribute, true), steps.text(attribute)));
     }
 
     /** Returns the id of the attributes that only nodes can evaluate. */
@@ -186,12 +199,15 @@ final class KnownPolicy {
     }
 
     String callerId(Check check, boolean withoutParameters) {
-        return idOf(dependsOn.stream().map(attribute -> valueOf(check, attribute, withoutParameters)));
+        return idOf(dependsOn, attribute -> valueOf(check, attribute, withoutParameters));
     }
 
-    private String idOf(Stream<String> values) {
-        StringBuilder whole = new StringBuilder(id.length() + " " + id);
-        values.forEach(value -> whole.append(value.length()).append(' ').append(value));
+    private String idOf(List<String> attributes, UnaryOperator<String> values) {
+        StringBuilder whole = new StringBuilder(64).append(id.length()).append(' ').append(id);
+        for (String attribute : attributes) {
+            String value = values.apply(attribute);
+            whole.append(value.length()).append(' ').append(value);
+        }
         return whole.length() <= MAX_ID ? whole.toString() : Digest.of(whole.toString());
     }
 

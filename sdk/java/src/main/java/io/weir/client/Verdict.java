@@ -78,9 +78,11 @@ public final class Verdict {
     }
 
     private static List<LimitStatus> othersOf(Json json) {
-        return json.has("others")
-                ? json.list("others", Json.class).stream().map(LimitStatus::new).toList()
-                : List.of();
+        List<LimitStatus> others = new ArrayList<>();
+        for (Json other : json.list("others", Json.class)) {
+            others.add(new LimitStatus(other));
+        }
+        return others;
     }
 
     /** Returns the fields of a verdict that no node has given, for the caller to add to. */
@@ -203,12 +205,15 @@ public final class Verdict {
     }
 
     List<String> permits() {
-        if (others.isEmpty()) {
-            return deciding.permit.isEmpty() ? List.of() : List.of(deciding.permit);
+        List<String> permits = new ArrayList<>();
+        if (!deciding.permit.isEmpty()) {
+            permits.add(deciding.permit);
         }
-        return limits().stream()
-                .map(status -> status.permit)
-                .filter(permit -> !permit.isEmpty())
-                .toList();
+        for (LimitStatus other : others) {
+            if (!other.permit.isEmpty()) {
+                permits.add(other.permit);
+            }
+        }
+        return permits;
     }
 }

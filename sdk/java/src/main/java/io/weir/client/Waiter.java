@@ -3,6 +3,7 @@ package io.weir.client;
 import io.weir.client.Check.Algorithm;
 import io.weir.client.Decider.Action;
 import io.weir.client.internal.Json;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
@@ -31,10 +32,14 @@ record Waiter(String domain, Cluster cluster, Decider decider, Permits permits, 
 
     /** Decides checks together, and sleeps for the delay of a leaky bucket. */
     Permit acquire(List<Check> checks, Action action) throws InterruptedException {
-        List<Verdict> verdicts = decider.decide(checks, action, true).stream()
-                .map(Outcome::verdictOrThrow)
-                .toList();
-        if (!verdicts.stream().allMatch(Verdict::allowed)) {
+        List<Verdict> verdicts = new ArrayList<>(checks.size());
+        boolean allowed = true;
+        for (Outcome outcome : decider.decide(checks, action, true)) {
+            Verdict verdict = outcome.verdictOrThrow();
+            verdicts.add(verdict);
+            allowed &= verdict.allowed();
+        }
+        if (!allowed) {
             throw new DeniedException(Verdict.merge(verdicts));
         }
         return sleepUntilTurn(verdicts);

@@ -9,7 +9,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
-import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /** An object of JSON. A field that is missing or null, or has another type, reads as the zero value. */
@@ -35,25 +34,43 @@ public final class Json {
 
     /** Returns a string as JSON. Half of a surrogate pair becomes U+FFFD. */
     public static String quote(String text) {
-        StringBuilder json = new StringBuilder(text.length() + 2).append('"');
-        for (int i = 0; i < text.length(); ) {
-            int c = text.codePointAt(i);
-            i += Character.charCount(c);
-            if (c == '"' || c == '\\') {
-                json.append('\\').append((char) c);
-            } else if (c < ' ') {
-                json.append("\\u00").append(HexFormat.of().toHexDigits((byte) c));
-            } else {
-                boolean halfOfPair = c >= Character.MIN_SURROGATE && c <= Character.MAX_SURROGATE;
-                json.appendCodePoint(halfOfPair ? 0xfffd : c);
-            }
-        }
-        return json.append('"').toString();
+        return appendQuoted(new StringBuilder(text.length() + 2), text).toString();
     }
 
     /** Returns strings as an array of JSON. */
     public static String quote(List<String> texts) {
-        return texts.stream().map(Json::quote).collect(Collectors.joining(",", "[", "]"));
+        StringBuilder json = new StringBuilder("[");
+        String separator = "";
+        for (String text : texts) {
+            appendQuoted(json.append(separator), text);
+            separator = ",";
+        }
+        return json.append(']').toString();
+    }
+
+    /** Appends what {@link #quote(String)} returns. */
+    public static StringBuilder appendQuoted(StringBuilder json, String text) {
+        json.append('"');
+        int copied = 0;
+        for (int i = 0; i < text.length(); i++) {
+            char c = text.charAt(i);
+            if (c >= ' ' && c != '"' && c != '\\' && !Character.isSurrogate(c)) {
+                continue;
+            } else if (Character.isSupplementaryCodePoint(text.codePointAt(i))) {
+                i++;
+                continue;
+            }
+            json.append(text, copied, i);
+            copied = i + 1;
+            if (c < ' ') {
+                json.append("\\u00").append(HexFormat.of().toHexDigits((byte) c));
+            } else if (Character.isSurrogate(c)) {
+                json.append('\ufffd');
+            } else {
+                json.append('\\').append(c);
+            }
+        }
+        return json.append(text.substring(copied)).append('"');
     }
 
     /** Returns a finite number with at most 12 decimals, and without an exponent. */
@@ -104,11 +121,13 @@ public final class Json {
 
     /** Reports whether two objects have the same fields, with equal values in all but one. */
     public boolean equalsExcept(String ignored, Json other) {
-        if (!fields.keySet().equals(other.fields.keySet())) {
+        if (fields.size() != other.fields.size()) {
             return false;
         }
-        for (String name : fields.keySet()) {
-            if (!name.equals(ignored) && !Objects.equals(fields.get(name), other.fields.get(name))) {
+        for (Map.Entry<String, ? extends @Nullable Object> field : fields.entrySet()) {
+            Object value = other.fields.get(field.getKey());
+            boolean isMissing = value == null && !other.fields.containsKey(field.getKey());
+            if (isMissing || !(field.getKey().equals(ignored) || Objects.equals(field.getValue(), value))) {
                 return false;
             }
         }

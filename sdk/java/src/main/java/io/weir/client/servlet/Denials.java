@@ -9,8 +9,8 @@ import io.weir.client.Verdict;
 import io.weir.client.internal.Json;
 import jakarta.servlet.http.HttpServletResponse;
 import java.io.IOException;
+import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
 import java.util.Optional;
 import java.util.function.Predicate;
 
@@ -78,20 +78,20 @@ final class Denials {
             write(response, own.get().contentType(), own.get().body());
             return;
         }
-        List<String> violated = RateLimitFields.named(verdict).entrySet().stream()
-                .filter(limit -> !limit.getValue().allowed())
-                .map(Map.Entry::getKey)
-                .toList();
+        List<String> violated = new ArrayList<>();
+        for (RateLimitFields.Named named : RateLimitFields.named(verdict)) {
+            if (!named.limit().allowed()) {
+                violated.add(named.name());
+            }
+        }
         writeProblem(
                 response, TYPES + "quota-exceeded", "Too many requests", detail(verdict, countsRequests), violated);
     }
 
     private static String detail(Verdict verdict, boolean countsRequests) {
         long wait = RateLimitFields.retryAfter(verdict);
-        LimitStatus limit = verdict.limits().stream()
-                .filter(status -> !status.isShadow())
-                .findFirst()
-                .orElse(null);
+        List<LimitStatus> limits = RateLimitFields.enforcing(verdict);
+        LimitStatus limit = limits.isEmpty() ? null : limits.getFirst();
         if (limit == null || limit.limit() == 0) {
             return wait > 0
                     ? "requests like this one are not admitted at present: try again in " + waitInWords(wait)
@@ -128,7 +128,12 @@ final class Denials {
     }
 
     private static Unit largestUnit(Predicate<Unit> suits) {
-        return UNITS.stream().filter(suits).findFirst().orElse(UNITS.getLast());
+        for (Unit unit : UNITS) {
+            if (suits.test(unit)) {
+                return unit;
+            }
+        }
+        return UNITS.getLast();
     }
 
     private static String plural(long count, String noun) {
@@ -139,12 +144,13 @@ final class Denials {
             HttpServletResponse response, String type, String title, String detail, List<String> violated)
             throws IOException {
         String policies = violated.isEmpty() ? "" : ",\"violated-policies\":" + Json.quote(violated);
-        String error = ",\"error\":{\"message\":" + Json.quote(detail) + "}";
+        String quoted = Json.quote(detail);
+        String error = ",\"error\":{\"message\":" + quoted + "}";
         write(
                 response,
                 "application/problem+json",
                 "{\"type\":\"" + type + "\",\"title\":\"" + title + "\",\"status\":" + response.getStatus()
-                        + ",\"detail\":" + Json.quote(detail) + policies + error + "}\n");
+                        + ",\"detail\":" + quoted + policies + error + "}\n");
     }
 
     private static void write(HttpServletResponse response, String contentType, String body) throws IOException {

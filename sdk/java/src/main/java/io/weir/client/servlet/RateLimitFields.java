@@ -7,13 +7,9 @@ import jakarta.servlet.http.HttpServletResponse;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
-import java.util.HashMap;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
-import java.util.Map;
 import java.util.Objects;
-import java.util.function.Function;
 
 /** Writes RateLimit and RateLimit-Policy as the Go package httpverdict does. sdk/test/cases.json keeps the two equal. */
 final class RateLimitFields {
@@ -23,17 +19,26 @@ final class RateLimitFields {
     private static final int MAX_LIMITS = 8;
     private static final int MAX_FIELD = 800;
 
+    /** The order in which limits with the same name are numbered. */
+    private static final Comparator<Named> NUMBERING = Comparator.comparing((Named named) -> named.limit.window())
+            .thenComparingLong(named -> named.limit.limit())
+            .thenComparing(Named::name);
+
+    record Named(String name, LimitStatus limit) {}
+
     private RateLimitFields() {}
 
     /** Adds the limits of a verdict before those of earlier limiters, whose names it does not use again. */
     static void add(HttpServletResponse response, Verdict verdict) {
         String earlier = Objects.requireNonNullElse(response.getHeader("RateLimit"), "");
+        long retryAfter = retryAfter(verdict);
         String policies = "";
         String limits = "";
-        for (Map.Entry<String, LimitStatus> limit : named(verdict).entrySet()) {
-            String item = (policies.isEmpty() ? "\"" : ", \"") + unusedName(limit.getKey(), earlier + limits) + "\"";
-            String morePolicies = policies + item + policyItem(limit.getValue());
-            String moreLimits = limits + item + limitItem(limit.getValue(), retryAfter(verdict));
+        for (Named named : named(verdict)) {
+            String name = earlier.isEmpty() ? named.name : unusedName(named.name, earlier + limits);
+            String start = policies.isEmpty() ? "\"" : ", \"";
+            String morePolicies = policies + start + name + "\"" + policyItem(named.limit);
+            String moreLimits = limits + start + name + "\"" + limitItem(named.limit, retryAfter);
             if (morePolicies.length() > MAX_FIELD || moreLimits.length() > MAX_FIELD) {
                 break;
             }
@@ -46,30 +51,43 @@ final class RateLimitFields {
         }
     }
 
-    /** Returns the enforcing limits by names that are unique in any letter case. */
-    static Map<String, LimitStatus> named(Verdict verdict) {
-        List<LimitStatus> limits =
-                verdict.limits().stream().filter(limit -> !limit.isShadow()).toList();
-        Function<LimitStatus, String> plainName = limit -> {
-            boolean several = limits.stream()
-                    .anyMatch(other -> other.policy().equals(limit.policy())
-                            && !other.name().equals(limit.name()));
-            return several ? limit.policy() + "/" + limit.name() : limit.policy();
-        };
-        List<LimitStatus> ordered = new ArrayList<>(limits);
-        ordered.sort(Comparator.comparing(LimitStatus::window)
-                .thenComparingLong(LimitStatus::limit)
-                .thenComparing(plainName));
-        Map<String, Integer> uses = new HashMap<>();
-        Map<LimitStatus, String> names = new HashMap<>();
-        for (LimitStatus limit : ordered) {
-            String name = plainName.apply(limit);
-            int number = uses.merge(name.toLowerCase(Locale.ROOT), 1, Integer::sum);
-            names.put(limit, number > 1 ? name + "#" + number : name);
+    /** Returns the enforcing limits with names that are unique in any letter case. */
+    static List<Named> named(Verdict verdict) {
+        List<LimitStatus> limits = enforcing(verdict);
+        List<Named> plain = new ArrayList<>(limits.size());
+        for (LimitStatus limit : limits) {
+            plain.add(new Named(plainName(limit, limits), limit));
         }
-        Map<String, LimitStatus> named = new LinkedHashMap<>();
-        limits.stream().limit(MAX_LIMITS).forEach(limit -> named.put(names.get(limit), limit));
-        return named;
+        List<Named> unique = new ArrayList<>(limits.size());
+        for (int i = 0; i < Math.min(plain.size(), MAX_LIMITS); i++) {
+            Named own = plain.get(i);
+            int number = 1;
+            for (int j = 0; j < plain.size(); j++) {
+                if (j != i && plain.get(j).name.equalsIgnoreCase(own.name)) {
+                    int order = NUMBERING.compare(plain.get(j), own);
+                    number += order < 0 || (order == 0 && j < i) ? 1 : 0;
+                }
+            }
+            unique.add(number > 1 ? new Named(own.name + "#" + number, own.limit) : own);
+        }
+        return unique;
+    }
+
+    /** Returns the limits that are not in shadow mode, beginning with the deciding one. */
+    static List<LimitStatus> enforcing(Verdict verdict) {
+        List<LimitStatus> limits = new ArrayList<>(verdict.limits());
+        limits.removeIf(LimitStatus::isShadow);
+        return limits;
+    }
+
+    /** Returns the name of a limit's policy, and also its own if that policy has several limits. */
+    private static String plainName(LimitStatus limit, List<LimitStatus> all) {
+        for (LimitStatus other : all) {
+            if (other.policy().equals(limit.policy()) && !other.name().equals(limit.name())) {
+                return limit.policy() + "/" + limit.name();
+            }
+        }
+        return limit.policy();
     }
 
     /** Returns the seconds of Retry-After, or 0 if there is none. */
@@ -77,13 +95,12 @@ final class RateLimitFields {
         long wait = verdict.allowed()
                 ? 0
                 : verdict.retryAfter().map(time -> wholeSeconds(seconds(time))).orElse(0L);
-        List<LimitStatus> denying = verdict.limits().stream()
-                .filter(limit -> !limit.allowed() && !limit.isShadow())
-                .toList();
-        if (wait == 0
-                || verdict.reason() != Verdict.Reason.LIMITED
-                || denying.isEmpty()
-                || !hasPermits(denying.get(0))) {
+        if (wait == 0 || verdict.reason() != Verdict.Reason.LIMITED) {
+            return wait;
+        }
+        List<LimitStatus> denying = enforcing(verdict);
+        denying.removeIf(LimitStatus::allowed);
+        if (denying.isEmpty() || !hasPermits(denying.get(0))) {
             return wait;
         }
         return denying.stream()

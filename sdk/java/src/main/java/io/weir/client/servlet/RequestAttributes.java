@@ -37,7 +37,19 @@ final class RequestAttributes {
     private RequestAttributes() {}
 
     static boolean hasAmbiguousPath(HttpServletRequest request) {
-        return AMBIGUOUS.matcher(request.getRequestURI()).find();
+        String uri = request.getRequestURI();
+        return !isPlain(uri) && AMBIGUOUS.matcher(uri).find();
+    }
+
+    /** Reports whether a path lacks all that {@link #AMBIGUOUS} needs for a match. That search is slow. */
+    private static boolean isPlain(String uri) {
+        for (int i = 0; i < uri.length(); i++) {
+            char c = uri.charAt(i);
+            if (c == '%' || c == ';' || c == '#' || c == '\\') {
+                return false;
+            }
+        }
+        return uri.startsWith("/") && !uri.startsWith("//") && !uri.contains("/.");
     }
 
     /** Returns the decoded path by which the application routes: below the context path, and without parameters. */
@@ -132,8 +144,15 @@ final class RequestAttributes {
     /** Returns the first value of a header. Containers read its bytes as Latin-1, and weir reads them as UTF-8. */
     static @Nullable String header(HttpServletRequest request, String name) {
         String value = request.getHeader(name);
-        if (value == null || value.chars().anyMatch(c -> c > 0xff)) {
-            return value;
+        if (value == null) {
+            return null;
+        }
+        int bits = 0;
+        for (int i = 0; i < value.length(); i++) {
+            bits |= value.charAt(i);
+        }
+        if (bits < 0x80 || bits > 0xff) {
+            return value; // it is ASCII, or the container has decoded it
         }
         String decoded = new String(value.getBytes(ISO_8859_1), UTF_8);
         return decoded.indexOf(0xfffd) < 0 ? decoded : value;

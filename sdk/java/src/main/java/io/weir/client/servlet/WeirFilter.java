@@ -183,8 +183,12 @@ public final class WeirFilter implements Filter {
             Denials.writeMalformed(response);
             return false;
         }
-        List<WeirFilter> due =
-                filters.stream().filter(filter -> !filter.skip.test(request)).toList();
+        List<WeirFilter> due = new ArrayList<>(filters.size());
+        for (WeirFilter filter : filters) {
+            if (!filter.skip.test(request)) {
+                due.add(filter);
+            }
+        }
         if (due.isEmpty()) {
             return true;
         }
@@ -197,7 +201,11 @@ public final class WeirFilter implements Filter {
             }
             return true;
         } catch (DeniedException e) {
-            first.deny(request, response, e.verdict(), due.stream().allMatch(WeirFilter::countsRequests));
+            boolean countsRequests = true;
+            for (WeirFilter filter : due) {
+                countsRequests &= filter.countsRequests();
+            }
+            first.deny(request, response, e.verdict(), countsRequests);
         } catch (WeirException | IllegalArgumentException e) {
             first.weir.warn("a request is refused as malformed: " + e.getMessage());
             Denials.writeMalformed(response);
@@ -212,10 +220,15 @@ public final class WeirFilter implements Filter {
     private static Verdict acquire(List<WeirFilter> filters, HttpServletRequest request, Admission admission)
             throws InterruptedException {
         Weir weir = filters.get(0).weir;
-        List<List<Check>> checks =
-                filters.stream().map(filter -> filter.checksOf(request)).toList();
-        List<Check> all = checks.stream().flatMap(List::stream).toList();
-        boolean reserves = filters.stream().anyMatch(filter -> filter.terms.needsReservation());
+        List<List<Check>> checks = new ArrayList<>(filters.size());
+        List<Check> all = new ArrayList<>(filters.size());
+        boolean reserves = false;
+        for (WeirFilter filter : filters) {
+            List<Check> own = filter.checksOf(request);
+            checks.add(own);
+            all.addAll(own);
+            reserves |= filter.terms.needsReservation();
+        }
         Reservation reservation = reserves ? weir.reserve(all) : null;
         Permit permit = reservation == null ? weir.permit(all) : reservation.permit();
         int from = 0;
