@@ -5,7 +5,7 @@ import io.weir.client.internal.Digest;
 import io.weir.client.internal.Json;
 import java.math.BigInteger;
 import java.net.InetAddress;
-import java.util.HashMap;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -61,11 +61,13 @@ final class KnownPolicy {
     /** The number of callers that matched it, and had neither a plan nor a policy of its group. */
     long planless;
 
-    private final Map<String, Pattern> conditions;
+    private final List<Condition> conditions;
 
     private final List<Route> routes;
     private final Json steps;
     private final Json described;
+
+    private record Condition(String attribute, Pattern pattern) {}
 
     /** The routes of a policy that share a method and a rank. An empty method stands for every method. */
     private record Route(String method, Pattern path, double rank) {
@@ -96,10 +98,13 @@ final class KnownPolicy {
         routes = described.list("routes", Json.class).stream().map(Route::new).toList();
     }
 
-    private static Map<String, Pattern> compileAll(Json expressions) {
-        Map<String, Pattern> all = new HashMap<>();
-        expressions.names().forEach(name -> all.put(name, Pattern.compile(expressions.text(name), Pattern.DOTALL)));
-        return all;
+    /** Returns the conditions with the shortest expression first, since that is usually the fastest to evaluate. */
+    private static List<Condition> compileAll(Json expressions) {
+        return expressions.names().stream()
+                .map(name -> new Condition(name, Pattern.compile(expressions.text(name), Pattern.DOTALL)))
+                .sorted(Comparator.comparingInt(
+                        condition -> condition.pattern.pattern().length()))
+                .toList();
     }
 
     static KnownPolicy of(InlineLimit limit) {
@@ -150,8 +155,8 @@ final class KnownPolicy {
         if (!check.attributes.keySet().containsAll(key)) {
             return false;
         }
-        for (Map.Entry<String, Pattern> condition : conditions.entrySet()) {
-            if (!meets(condition.getValue(), condition.getKey(), check.attributes.get(condition.getKey()))) {
+        for (Condition condition : conditions) {
+            if (!meets(condition.pattern, condition.attribute, check.attributes.get(condition.attribute))) {
                 return false;
             }
         }
@@ -203,7 +208,8 @@ final class KnownPolicy {
     }
 
     private String idOf(List<String> attributes, UnaryOperator<String> values) {
-        StringBuilder whole = new StringBuilder(64).append(id.length()).append(' ').append(id);
+        StringBuilder whole =
+                new StringBuilder(64).append(id.length()).append(' ').append(id);
         for (String attribute : attributes) {
             String value = values.apply(attribute);
             whole.append(value.length()).append(' ').append(value);

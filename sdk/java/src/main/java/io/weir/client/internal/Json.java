@@ -120,8 +120,11 @@ public final class Json {
     }
 
     /** Reports whether two objects have the same fields, with equal values in all but one. */
+    @SuppressWarnings("ReferenceEquality") // an object from DescriptionCache is usually compared with itself
     public boolean equalsExcept(String ignored, Json other) {
-        if (fields.size() != other.fields.size()) {
+        if (this == other) {
+            return true;
+        } else if (fields.size() != other.fields.size()) {
             return false;
         }
         for (Map.Entry<String, ? extends @Nullable Object> field : fields.entrySet()) {

@@ -15,6 +15,8 @@ final class JsonParser {
     /** A batch of 10,000 verdicts has fewer values. Without the bound, "{}," would take 30 times its size. */
     private static final int MAX_VALUES = 1_000_000;
 
+    private static final DescriptionCache DESCRIPTIONS = new DescriptionCache();
+
     private final String text;
     private int at;
     private int values;
@@ -55,9 +57,23 @@ final class JsonParser {
             expect('"');
             String name = string();
             expect(':');
-            fields.put(name, value(depth));
+            fields.put(name, name.equals("description") ? description(depth) : value(depth));
         }
         return fields.isEmpty() ? Json.EMPTY : Json.of(fields);
+    }
+
+    private @Nullable Object description(int depth) {
+        DescriptionCache.Entry known = DESCRIPTIONS.find(text, at);
+        if (known != null) {
+            at += known.text().length();
+            return known.json();
+        }
+        int start = at;
+        Object value = value(depth);
+        if (value instanceof Json json) {
+            DESCRIPTIONS.add(text, start, at, json);
+        }
+        return value;
     }
 
     private List<Object> array(int depth) {
