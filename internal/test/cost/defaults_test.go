@@ -27,7 +27,24 @@ type contestant struct {
 	// cluster is nil for an alternative, and redis is nil for weir.
 	cluster *cluster
 	redis   *alternatives
-	warmUp  time.Duration
+	jit     bool
+	// served counts its checks in all turns.
+	served int
+}
+
+// compiles waits until the service is idle after a turn, and reports whether its JIT compiler has had work, or will have.
+// That compiler gets little of a busy core.
+func (c *contestant) compiles(until time.Time) (had bool) {
+	const pause = 30 * time.Millisecond
+	const callsUntilOptimised = 30_000 // twice the JVM's threshold
+	for c.jit && time.Now().Before(until) {
+		before := processorTime(c.front)
+		if time.Sleep(pause); processorTime(c.front)-before < pause/5 {
+			break
+		}
+		had = true
+	}
+	return had || (c.jit && c.served < callsUntilOptimised && time.Now().Before(until))
 }
 
 // turn sends requests for a while, and returns the microseconds of processor time for each.
@@ -45,6 +62,7 @@ func (c *contestant) turn(send generator, w *workload, keys int, length time.Dur
 	if err != nil {
 		return 0, err
 	}
+	c.served += sum.checks
 	// A client that decides by itself, or a policy that does not match, would look cheap.
 	if c.cluster != nil {
 		if counted += c.cluster.metric("weir_checks_total"); counted < sum.checks*99/100 {
@@ -57,6 +75,27 @@ func (c *contestant) turn(send generator, w *workload, keys int, length time.Dur
 	return spent.Seconds() * 1e6 / float64(sum.checks), nil
 }
 
+// warmUp lets contestants take turns that are not measured. If they have JIT compilers, it goes on until those have had no
+// work for some rounds, or for a minute.
+func warmUp(b *testing.B, w *workload, keys int, all []*contestant, generators []generator) {
+	quietRounds := 1
+	if all[0].jit {
+		quietRounds = 5
+	}
+	for end, quiet := time.Now().Add(time.Minute), 0; quiet < quietRounds; quiet++ {
+		for i, c := range all {
+			// A service may have to connect to new nodes first.
+			poll.Eventually(b, "a turn without a fault", func() error {
+				_, err := c.turn(generators[i], w, keys, 200*time.Millisecond)
+				return err
+			})
+			if c.compiles(end) {
+				quiet = -1
+			}
+		}
+	}
+}
+
 // measure lets contestants take turns, and returns the microseconds of each in each round.
 func measure(b *testing.B, w *workload, keys int, all []*contestant) [][]float64 {
 	generators := make([]generator, len(all))
@@ -67,13 +106,8 @@ func measure(b *testing.B, w *workload, keys int, all []*contestant) [][]float64
 		}
 		defer disconnect() // the connections serve all rounds
 		generators[i] = send
-		// A service may have to connect to new nodes first.
-		poll.Eventually(b, "a turn without a fault", func() error {
-			_, err := c.turn(send, w, keys, max(c.warmUp, 200*time.Millisecond))
-			c.warmUp = 0
-			return err
-		})
 	}
+	warmUp(b, w, keys, all, generators)
 	micros := make([][]float64, len(all))
 	for round := range *rounds {
 		for place := range all {
@@ -129,10 +163,10 @@ func newBench(b *testing.B, columns []column, nodes int) *bench {
 func (s *bench) contestantsOf(col *column, clusters []*cluster, w *workload) []*contestant {
 	all := s.contestants[col.name]
 	for _, c := range clusters[min(len(all), len(clusters)):] {
-		all = append(all, &contestant{target: col.weir(s.b, c), cluster: c, warmUp: col.warmUp})
+		all = append(all, &contestant{target: col.weir(s.b, c), cluster: c, jit: col.jit})
 	}
 	if w.name == perAddress && len(all) == len(clusters) {
-		all = append(all, &contestant{target: col.instead(s.b, clusters[0], s.redis), redis: s.redis, warmUp: col.warmUp})
+		all = append(all, &contestant{target: col.instead(s.b, clusters[0], s.redis), redis: s.redis, jit: col.jit})
 	}
 	s.contestants[col.name] = all
 	if w.name != perAddress {

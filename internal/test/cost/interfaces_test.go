@@ -10,7 +10,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 )
 
 type counter = atomic.Int64
@@ -40,8 +39,8 @@ type column struct {
 	name string
 	// releases is set if its callers release permits.
 	releases, embedded bool
-	// warmUp is how long a new process in front must run before it is measured.
-	warmUp time.Duration
+	// jit is set if the service compiles its code while it runs.
+	jit bool
 	// weir and instead start what they need, until the end of b.
 	weir    func(b *testing.B, c *cluster) target
 	instead func(b *testing.B, c *cluster, a *alternatives) target
@@ -71,14 +70,14 @@ func inFront(b *testing.B, start func(listen string) server) target {
 
 // middleware is the column of a service in testdata. Its last argument is its address. It asks the nodes in NODES, or
 // else the Redis in REDIS, with the script SCRIPT.
-func middleware(name string, warmUp time.Duration, nodes func(*cluster) []string, command func(folder string) []string) column {
+func middleware(name string, jit bool, nodes func(*cluster) []string, command func(folder string) []string) column {
 	start := func(b *testing.B, c *cluster, env ...string) target {
 		words := command(c.folder)
 		env = append(env, "PYTHONPATH="+filepath.Join(c.folder, "python"))
 		return inFront(b, func(listen string) server { return launch(b, env, words[0], append(words[1:], listen)...) })
 	}
 	return column{
-		name: name, releases: true, warmUp: warmUp,
+		name: name, releases: true, jit: jit,
 		weir: func(b *testing.B, c *cluster) target { return start(b, c, "NODES="+strings.Join(nodes(c), ",")) },
 		instead: func(b *testing.B, c *cluster, a *alternatives) target {
 			return start(b, c, "REDIS="+a.addr, "SCRIPT="+a.digest)
@@ -107,7 +106,7 @@ var proxy = column{
 	},
 }
 
-var goMiddleware = middleware("Go", 0, grpcAddrs, func(folder string) []string { return []string{filepath.Join(folder, "service")} })
+var goMiddleware = middleware("Go", false, grpcAddrs, func(folder string) []string { return []string{filepath.Join(folder, "service")} })
 
 // runtimes has the Python and the Node.js of sdk/install.sh.
 const runtimes = "../../../dist/sdk-tools/newest/bin/"
@@ -121,11 +120,11 @@ var columns = []column{
 	direct("Redis", false, checkOverRedis, respAddrs, func(string) protocol { return increment }),
 	proxy,
 	goMiddleware,
-	middleware("Python", 0, httpAddrs, func(string) []string { return []string{runtimes + "python", "testdata/service.py"} }),
-	middleware("Node.js", 2*time.Second, httpAddrs, func(folder string) []string {
+	middleware("Python", false, httpAddrs, func(string) []string { return []string{runtimes + "python", "testdata/service.py"} }),
+	middleware("Node.js", true, httpAddrs, func(folder string) []string {
 		return []string{runtimes + "node", filepath.Join(folder, "service.cjs")}
 	}),
-	middleware("Java", 20*time.Second, httpAddrs, func(folder string) []string {
+	middleware("Java", true, httpAddrs, func(folder string) []string {
 		return []string{"java", "-cp", filepath.Join(folder, "java") + ":" + filepath.Join(folder, "java/*"), "Service"}
 	}),
 	{
