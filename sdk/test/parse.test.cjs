@@ -32,3 +32,10 @@ test("a long description is not kept", () => {
   const name = "n".repeat(16 << 10);
   assert.notEqual(descriptionOf(name), descriptionOf(name));
 });
+
+test("a description in another server's response is not kept", () => {
+  const matching = { allowed: true, description: { policies: [{ name: "m", match: { description: "2" } }] } };
+  for (const data of [{ description: 502 }, { description: "2" }, matching]) {
+    assert.deepEqual(parseVerdicts(JSON.stringify(data)), data);
+  }
+});

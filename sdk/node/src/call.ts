@@ -25,7 +25,8 @@ const ERRORS: Record<number, typeof WeirError> =
 
 /** Returns the JSON of an answer. It throws a plain Error if another node may do better. */
 export function read({ status, body }: Reply, expect?: string): Json {
-  const parse = expect === "allowed" || expect === "responses" ? parseVerdicts : JSON.parse;
+  const hasVerdicts = status === 200 && (expect === "allowed" || expect === "responses");
+  const parse = hasVerdicts ? parseVerdicts : JSON.parse;
   const data: Json | undefined = body.startsWith("{") ? parse(body) : undefined;
   if (data && status === 200 && (!expect || expect in data)) return data;
   if (!data?.detail) throw new Error(`status ${status}, and the answer is not a node's`);

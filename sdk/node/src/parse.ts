@@ -15,17 +15,19 @@ export const itemsOf = (data: Json): Json[] => data.responses ?? [data];
 export function parseVerdicts(body: string): Json {
   let [shortened, copied] = ["", 0]; // shortened has an index of kept in place of each kept description
   for (let at = body.indexOf(FIELD); at >= 0; at = body.indexOf(FIELD, at)) {
-    const start = at += FIELD.length;
+    at += FIELD.length;
+    const start = at;
     const index = kept.findIndex(({ text }) => body.slice(start, start + text.length) === text); // startsWith is slower
     if (index < 0) continue;
     shortened += body.slice(copied, start) + index;
-    at = copied = start + kept[index].text.length;
+    copied = start + kept[index].text.length;
+    at = copied;
   }
   const data = JSON.parse(shortened + body.slice(copied));
   let unknown: Json | undefined;
   for (const item of itemsOf(data)) {
-    if (typeof item.description === "number") item.description = kept[item.description].value;
-    else unknown ??= item.description;
+    if (copied > 0 && typeof item.description === "number") item.description = kept[item.description].value;
+    else if (item.description?.policies) unknown ??= item.description;
   }
   if (unknown) keep(unknown, body);
   return data;
