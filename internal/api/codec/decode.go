@@ -112,7 +112,8 @@ func (f *Frame) decodeBatch(b []byte) *limiter.Error {
 			if n < 0 {
 				return errMalformed
 			}
-			switch b = rest[n:]; t {
+			b = rest[n:]
+			switch t {
 			case varint4:
 				f.wantsHints = protowire.DecodeBool(v)
 			case varint5:

@@ -53,7 +53,8 @@ func (f *Frame) appendAnswer(b []byte) []byte {
 		described := f.Batch.Verdicts[i].Description
 		if f.sharesDescriptions {
 			earlier := repeats.Earlier(described, i+1)
-			if sameAs = binary.AppendUvarint(sameAs, uint64(earlier)); earlier > 0 {
+			sameAs = binary.AppendUvarint(sameAs, uint64(earlier))
+			if earlier > 0 {
 				described, shared = nil, true
 			}
 		}
@@ -62,7 +63,8 @@ func (f *Frame) appendAnswer(b []byte) []byte {
 		b = f.appendVerdict(b, i, described)
 		b = closed(b, at)
 	}
-	if f.sameAs = sameAs; shared {
+	f.sameAs = sameAs
+	if shared {
 		b = protowire.AppendBytes(append(b, tagSameDescriptionAs), sameAs)
 	}
 	if f.wantsHints && f.AppendHints != nil {

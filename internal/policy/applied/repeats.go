@@ -12,7 +12,8 @@ type Repeats struct {
 	places   [8]int
 }
 
-// Earlier returns the place of an earlier description that equals d, or 0. d may be nil. Places count from 1.
+// Earlier returns the place of an earlier description that equals d. Otherwise it remembers d at its place, and returns 0.
+// d may be nil. Places count from 1.
 func (r *Repeats) Earlier(d *Description, place int) int {
 	if d == nil {
 		return 0
@@ -35,7 +36,7 @@ func samePolicy(a, b Policy) bool {
 }
 
 func sameLimit(a, b Limit) bool {
-	sameCost := a.FixedCost == b.FixedCost || a.FixedCost != nil && b.FixedCost != nil && *a.FixedCost == *b.FixedCost
+	sameCost := a.FixedCost == b.FixedCost || (a.FixedCost != nil && b.FixedCost != nil && *a.FixedCost == *b.FixedCost)
 	return a.Place == b.Place && a.Limit == b.Limit && a.Window == b.Window && a.Prepaid == b.Prepaid &&
 		a.Metered == b.Metered && sameCost && maps.Equal(a.Weights, b.Weights)
 }

@@ -39,7 +39,7 @@ class Renewer:
         self.running: set[IO] = set()
 
     def keep(self, io: IO, verdict: Verdict, on_lost: Callable[[], object] | None = None) -> None:
-        """Starts to renew the permits of a verdict that has just arrived."""
+        """Starts to renew the permits of a verdict that has just arrived. It must have some."""
         permits = verdict.permits
         # Each permit is the newest of its limit, so the limit is whole again when it expires.
         ttl, now = min(status.reset for status in (verdict, *verdict.others) if status.permit), time.monotonic()
