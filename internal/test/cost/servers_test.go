@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
 	"google.golang.org/grpc"
 
 	"github.com/weir-io/weir/internal/test/poll"
@@ -51,14 +52,15 @@ func launch(b *testing.B, env []string, program string, args ...string) server {
 	return server{process.Launch(b, cmd), cmd.Process.Pid}
 }
 
-// processorTime returns how long the threads of some servers have run. None of these programs ends its threads.
+// processorTime returns how long some servers have run, with the threads that have ended.
 func processorTime(servers []server) (sum time.Duration) {
 	for _, s := range servers {
-		for _, file := range must(filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", s.pid))) {
-			if text, err := os.ReadFile(file); err == nil {
-				sum += time.Duration(must(strconv.ParseInt(strings.Fields(string(text))[0], 10, 64)))
-			}
+		clock := int32(^s.pid<<3 | 2) // as clock_getcpuclockid(3) makes it
+		var spent unix.Timespec
+		if err := unix.ClockGettime(clock, &spent); err != nil {
+			panic(err)
 		}
+		sum += time.Duration(spent.Nano())
 	}
 	return sum
 }
