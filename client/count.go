@@ -86,7 +86,8 @@ func (c *count) learn(s *LimitStatus, cost, asked, now float64) {
 	default:
 		c.draining = used
 	}
-	if retry := s.RetryAfter.Seconds(); !s.Allowed && retry > 0 {
+	// A denial of permits does not hold, since they may be released before its retry time.
+	if retry := s.RetryAfter.Seconds(); !s.Allowed && retry > 0 && c.algorithm != "concurrency" {
 		c.deniedUntil, c.deniedCost = now+retry, cost
 		c.draining = min(c.draining, c.limit-cost+retry*c.rate()) // the request fits at its retry time
 	}

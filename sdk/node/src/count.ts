@@ -59,7 +59,8 @@ export class Count {
     } else if (algorithm !== "concurrency") {
       this.draining = used;
     }
-    if (!allowed && retryAfter > 0) {
+    // A denial of permits does not hold, since they may be released before its retry time.
+    if (!allowed && retryAfter > 0 && algorithm !== "concurrency") {
       [this.deniedUntil, this.deniedCost] = [now + retryAfter, cost];
       this.draining = Math.min(this.draining, limit - cost + retryAfter * this.rate); // the request fits then
     }

@@ -59,7 +59,8 @@ class Count:
             self.learn_slots(status, cost, now)
         elif self.algorithm != "concurrency":
             self.draining = used
-        if not status.allowed and status.retry_after > 0:
+        # A denial of permits does not hold, since they may be released before its retry time.
+        if not status.allowed and status.retry_after > 0 and self.algorithm != "concurrency":
             self.denied_until, self.denied_cost = now + status.retry_after, cost
             self.draining = min(self.draining, self.limit - cost + status.retry_after * self.rate)  # it fits then
 

@@ -100,7 +100,8 @@ final class Count {
         } else if (algorithm != Algorithm.CONCURRENCY) {
             draining = used;
         }
-        if (!status.allowed && status.retryAfter > 0) {
+        // A denial of permits does not hold, since they may be released before its retry time.
+        if (!status.allowed && status.retryAfter > 0 && algorithm != Algorithm.CONCURRENCY) {
             deniedUntil = now + status.retryAfter;
             deniedCost = cost;
             draining = Math.min(draining, limit - cost + status.retryAfter * rate()); // the request fits then
