@@ -98,17 +98,16 @@ func New(cfg Config) *Meter {
 
 // Watch implements [tap.Watcher]. It counts every request.
 func (m *Meter) Watch(v *tap.View) {
-	b := v.Batch
-	each := 1 + callWork/float64(max(len(b.Verdicts), 1))
-	for from := 0; from < len(b.Verdicts); {
-		domain, to, limits := b.Requests[from].Domain, from, 0
-		for ; to < len(b.Verdicts) && b.Requests[to].Domain == domain; to++ {
-			limits += len(b.Verdicts[to].Limits)
+	each := 1 + callWork/float64(max(len(v.Batch.Verdicts), 1))
+	for runs := v.Runs(); len(runs) > 0; {
+		domain, requests, limits := runs[0].Request.Domain, 0, 0
+		for ; len(runs) > 0 && runs[0].Request.Domain == domain; runs = runs[1:] {
+			requests += runs[0].Len()
+			limits += runs[0].Len() * len(runs[0].Verdict.Limits)
 		}
 		c := m.counterOf(v.Policies, domain)
-		c.work.Add(uint64((each*float64(to-from) + float64(limits)) * partsOfUnit))
-		c.evaluations.Add(uint64(to - from))
-		from = to
+		c.work.Add(uint64((each*float64(requests) + float64(limits)) * partsOfUnit))
+		c.evaluations.Add(uint64(requests))
 	}
 }
 

@@ -37,9 +37,9 @@ func (s *Series) Watch(v *tap.View) {
 		s.turn(second)
 	}
 	t := tally{rows: s.rows, snapshot: v.Policies, index: s.rows.indexOf(v.Policies)}
-	for i := range b.Verdicts {
-		if r := &b.Requests[i]; tap.Counts(r) {
-			t.add(r, &b.Verdicts[i])
+	for _, run := range v.Runs() {
+		if tap.Counts(run.Request) {
+			t.add(run.Request, run.Verdict, uint32(run.Len()))
 		}
 	}
 	if t.taken == 0 {
@@ -93,10 +93,10 @@ func (t *tally) move(p *place, r *row) {
 	t.taken |= 1 << (r.id % uint32(len(t.places)))
 }
 
-// add counts one check.
-func (t *tally) add(r *limiter.Request, v *limiter.Verdict) {
+// add counts a number of checks with the same outcome.
+func (t *tally) add(r *limiter.Request, v *limiter.Verdict, checks uint32) {
 	if v.Err != nil {
-		t.at(t.rows.ofFailed(t.snapshot, r.Domain, v.Err))[failed]++
+		t.at(t.rows.ofFailed(t.snapshot, r.Domain, v.Err))[failed] += checks
 		return
 	}
 	if t.domain == nil || t.domain.domain != r.Domain {
@@ -104,7 +104,7 @@ func (t *tally) add(r *limiter.Request, v *limiter.Verdict) {
 	}
 	var isDegraded, anyShadow uint32
 	if v.Degraded != 0 {
-		isDegraded = 1
+		isDegraded = checks
 	}
 	for i := 0; i < len(v.Limits); {
 		p, outcome, shadow := v.Limits[i].Policy, allowed, uint32(0)
@@ -112,21 +112,21 @@ func (t *tally) add(r *limiter.Request, v *limiter.Verdict) {
 			switch l := &v.Limits[i]; {
 			case l.Allowed:
 			case l.Shadow:
-				shadow, anyShadow = 1, 1
+				shadow, anyShadow = checks, checks
 			case !v.Allowed:
 				outcome = denied
 			}
 		}
 		n := t.at(t.ofPolicy(p))
-		n[outcome]++
+		n[outcome] += checks
 		n[degraded] += isDegraded
 		n[shadowDenied] += shadow
 	}
 	n := t.at(t.domain)
 	if v.Allowed {
-		n[allowed]++
+		n[allowed] += checks
 	} else {
-		n[denied]++
+		n[denied] += checks
 	}
 	n[degraded] += isDegraded
 	n[shadowDenied] += anyShadow

@@ -46,19 +46,21 @@ func New(rate int, names *label.Namer, watchers ...Watcher) *Tap {
 // Observe implements [limiter.Observer].
 func (t *Tap) Observe(b *limiter.Batch, call limiter.Call) {
 	v := t.views.Get().(*View)
+	v.Batch, v.Call = b, call
 	checks := 0
-	for i := range b.Verdicts {
-		if Counts(&b.Requests[i]) {
-			checks++
+	for _, run := range v.Runs() {
+		if Counts(run.Request) {
+			checks += run.Len()
 		}
 	}
-	v.Batch, v.Call, v.Weight = b, call, t.weight(b.At, checks)
+	v.Weight = t.weight(b.At, checks)
 	v.draw()
 	for _, w := range t.watchers {
 		w.Watch(v)
 	}
 	v.Batch, v.Call = nil, limiter.Call{}
 	v.check.drop()
+	v.dropRuns()
 	t.views.Put(v)
 }
 
@@ -95,6 +97,7 @@ type View struct {
 	Stripe uint32
 
 	drawn []int32 // the places of the sample, if Weight is above 1
+	runs  []Run   // empty until Runs is called
 	check Check
 }
 

@@ -184,17 +184,23 @@ type value struct {
 func (c *Counter) noteDistinct(v *tap.View, seed uint64) (checks int) {
 	var room [128]value
 	values, domain := room[:0], ""
-	for i := range v.Batch.Verdicts {
-		r := &v.Batch.Requests[i]
-		if !tap.Counts(r) || v.Batch.Verdicts[i].Err != nil {
+	for _, run := range v.Runs() {
+		if !tap.Counts(run.Request) || run.Verdict.Err != nil {
 			continue
 		}
-		checks++
-		if r.Domain != domain || len(values)+len(r.Attributes) > len(room) {
+		checks += run.Len()
+		if run.Request.Domain != domain {
 			c.noteValues(v, domain, values)
-			values, domain = room[:0], r.Domain
+			values, domain = room[:0], run.Request.Domain
 		}
-		values = c.appendValues(values, r, seed)
+		for i := run.From; i < run.To; i++ {
+			r := &v.Batch.Requests[i]
+			if len(values)+len(r.Attributes) > len(room) {
+				c.noteValues(v, domain, values)
+				values = room[:0]
+			}
+			values = c.appendValues(values, r, seed)
+		}
 	}
 	c.noteValues(v, domain, values)
 	return checks
@@ -209,26 +215,27 @@ func (c *Counter) appendValues(values []value, r *limiter.Request, seed uint64) 
 	return values
 }
 
+// noteValues adds values to the distinct counts, one attribute after the other. It overwrites them.
 func (c *Counter) noteValues(v *tap.View, domain string, values []value) {
 	if len(values) == 0 {
 		return
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for place, name := range c.attributes {
-		var g *group
+	for len(values) > 0 {
+		place, others := values[0].place, values[:0]
+		g := c.groupOf(momentOf(v), groupID{domain: domain, name: c.attributes[place], values: true}, &c.recent[place])
+		if g != nil {
+			c.reserve(g)
+		}
 		for _, val := range values {
 			if val.place != place {
-				continue
+				others = append(others, val)
+			} else if g != nil {
+				g.open.Note(val.hash)
 			}
-			if g == nil {
-				if g = c.groupOf(momentOf(v), groupID{domain: domain, name: name, values: true}, &c.recent[place]); g == nil {
-					break
-				}
-				c.reserve(g)
-			}
-			g.open.Note(val.hash)
 		}
+		values = others
 	}
 	c.trim()
 }

@@ -24,8 +24,11 @@ func (t *Tracker) Watch(v *tap.View) {
 		return
 	}
 	noted := int64(0)
-	for i := range v.Batch.Verdicts {
-		if denies(&v.Batch.Verdicts[i]) && tap.Counts(&v.Batch.Requests[i]) {
+	for _, run := range v.Runs() {
+		if !denies(run.Verdict) || !tap.Counts(run.Request) {
+			continue
+		}
+		for i := run.From; i < run.To; i++ {
 			t.note(v, v.At(i), 1)
 			noted++
 		}
