@@ -47,8 +47,17 @@ func (c *contestant) compiles(until time.Time) (had bool) {
 	return had || (c.jit && c.served < callsUntilOptimised && time.Now().Before(until))
 }
 
-// turn sends requests for a while, and returns the microseconds of processor time for each.
-func (c *contestant) turn(send generator, w *workload, keys int, length time.Duration) (float64, error) {
+// An expense is the processor time of some checks.
+type expense struct {
+	spent  time.Duration
+	checks int
+}
+
+// micros returns the microseconds for each check.
+func (e expense) micros() float64 { return e.spent.Seconds() * 1e6 / float64(e.checks) }
+
+// turn sends requests for a while.
+func (c *contestant) turn(send generator, w *workload, keys int, length time.Duration) (expense, error) {
 	var sent *counter
 	servers, counted := slices.Clone(c.front), 0
 	if c.cluster != nil {
@@ -60,19 +69,19 @@ func (c *contestant) turn(send generator, w *workload, keys int, length time.Dur
 	sum, err := send(func() request { return w.request(w.keyOf(int(sent.Add(1)), keys)) }, time.Now().Add(length))
 	spent := processorTime(servers) - began
 	if err != nil {
-		return 0, err
+		return expense{}, err
 	}
 	c.served += sum.checks
 	// A client that decides by itself, or a policy that does not match, would look cheap.
 	if c.cluster != nil {
 		if counted += c.cluster.metric("weir_checks_total"); counted < sum.checks*99/100 {
-			return 0, fmt.Errorf("policies have decided %d of %d checks", counted, sum.checks)
+			return expense{}, fmt.Errorf("policies have decided %d of %d checks", counted, sum.checks)
 		}
 	}
 	if share := float64(sum.denied) / float64(sum.checks); share < w.denied[0] || share > w.denied[1]+0.01 {
-		return 0, fmt.Errorf("%d of %d checks were denied", sum.denied, sum.checks)
+		return expense{}, fmt.Errorf("%d of %d checks were denied", sum.denied, sum.checks)
 	}
-	return spent.Seconds() * 1e6 / float64(sum.checks), nil
+	return expense{spent, sum.checks}, nil
 }
 
 // warmUp lets contestants take turns that are not measured. If they have JIT compilers, it goes on until those have had no
@@ -96,8 +105,9 @@ func warmUp(b *testing.B, w *workload, keys int, all []*contestant, generators [
 	}
 }
 
-// measure lets contestants take turns, and returns the microseconds of each in each round.
-func measure(b *testing.B, w *workload, keys int, all []*contestant) [][]float64 {
+// measure lets contestants take turns, and returns the total of each. A median of the turns would leave out those in which
+// garbage is collected. A mean would give them too much weight, because they have few checks.
+func measure(b *testing.B, w *workload, keys int, all []*contestant) []expense {
 	generators := make([]generator, len(all))
 	for i, c := range all {
 		send, disconnect, err := c.via.over(c.addrs)
@@ -108,7 +118,7 @@ func measure(b *testing.B, w *workload, keys int, all []*contestant) [][]float64
 		generators[i] = send
 	}
 	warmUp(b, w, keys, all, generators)
-	micros := make([][]float64, len(all))
+	totals := make([]expense, len(all))
 	for round := range *rounds {
 		for place := range all {
 			i := (place + round) % len(all)
@@ -116,23 +126,16 @@ func measure(b *testing.B, w *workload, keys int, all []*contestant) [][]float64
 			if err != nil {
 				b.Fatalf("contestant %d at %s: %v", i+1, all[i].addrs, err)
 			}
-			micros[i] = append(micros[i], cost)
+			totals[i].spent += cost.spent
+			totals[i].checks += cost.checks
 		}
 	}
-	return micros
+	return totals
 }
 
-func mean(of []float64) (sum float64) {
-	for _, value := range of {
-		sum += value
-	}
-	return sum / float64(len(of))
-}
-
-// cell returns the mean of some rounds, and in brackets its ratio to that of others. A median would leave out the rounds in
-// which garbage is collected.
-func cell(own, others []float64) string {
-	return fmt.Sprintf("%.3g (%.2f)", mean(own), mean(own)/mean(others))
+// cell returns the microseconds for a check, and in brackets their ratio to those of another contestant.
+func cell(own, other expense) string {
+	return fmt.Sprintf("%.3g (%.2f)", own.micros(), own.micros()/other.micros())
 }
 
 // A bench has the contestants for one number of nodes.
@@ -192,10 +195,10 @@ func (s *bench) row(b *testing.B, w *workload, keys int) (cells, instead []strin
 			restart(b, running, clusters, w, keys)
 			running = clusters
 		}
-		micros := measure(b, w, keys, s.contestantsOf(&col, clusters, w))
-		cells = append(cells, cell(micros[0], micros[1]))
+		totals := measure(b, w, keys, s.contestantsOf(&col, clusters, w))
+		cells = append(cells, cell(totals[0], totals[1]))
 		if w.name == perAddress {
-			instead = append(instead, cell(micros[2], micros[0]))
+			instead = append(instead, cell(totals[2], totals[0]))
 		}
 	}
 	return cells, instead
