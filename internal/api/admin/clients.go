@@ -123,8 +123,12 @@ func (a *Admin) followUp(ctx context.Context, before *records.Table, clients []r
 	ctx, cancel := context.WithTimeout(ctx, touchTime)
 	defer cancel()
 	after, tiers := a.cfg.Policies.Records(), map[[2]string]bool{}
+	var earlier *directory.Clients
 	for _, at := range clients {
-		was, c := a.customers(before, at.Domain).Find(at.Name), after.KnownClient(at.Domain, at.Name)
+		if earlier == nil || earlier.Domain != at.Domain {
+			earlier = a.customers(before, at.Domain)
+		}
+		was, c := earlier.Find(at.Name), after.KnownClient(at.Domain, at.Name)
 		if c == nil {
 			continue
 		}

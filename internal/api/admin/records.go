@@ -86,11 +86,14 @@ func (a *Admin) changeRecords(ctx context.Context, in *weirv1.ChangeRecordsReque
 // keepsEntries refuses a list that says nothing of entries if it would replace one that has some. It leaves
 // other faults of the text to normalize.
 func (a *Admin) keepsEntries(list []byte) error {
+	if list == nil {
+		return nil
+	}
 	var in struct {
 		Domain, Name string
 		Entries      json.RawMessage
 	}
-	if list != nil && json.Unmarshal(filetext.Decode(list), &in) == nil && (in.Entries == nil || string(in.Entries) == "null") {
+	if json.Unmarshal(filetext.Decode(list), &in) == nil && (in.Entries == nil || string(in.Entries) == "null") {
 		if old := a.cfg.Policies.Records().GetList(in.Domain, in.Name); old != nil {
 			if n := len(old.At(a.cfg.Clock.Now()).Entries); n > 0 {
 				return fmt.Errorf(`entries: missing, and list %s has %d now: send the whole list, or "entries": [] to empty it`, in.Name, n)
