@@ -3,11 +3,11 @@
 TURNS ?= 320
 
 .PHONY: bench-defaults
-bench-defaults: build dist/weir-released ## Measurements: the processor time of a check through each interface, beside the last release and Redis; ROUNDS=10, ROWS=nodes=1, INTERFACES=HTTP
+bench-defaults: build dist/weir-released ## Measurements: the processor time of a check through each interface, beside the last release and Redis; ROUNDS=20, ROWS=nodes=1, INTERFACES=HTTP
 	GO='$(GO)' deploy/bench/programs.sh
 	$(GO) test -c -tags slow -o dist/bench-defaults/cost.test ./internal/test/cost
 	cd internal/test/cost && taskset -c 1 '$(CURDIR)/dist/bench-defaults/cost.test' -test.bench='Defaults/$(value ROWS)' \
-		-test.benchtime=1x -test.timeout=2h -rounds=$(or $(ROUNDS),10) -columns='$(INTERFACES)'
+		-test.benchtime=1x -test.timeout=2h -rounds=$(or $(ROUNDS),20) -columns='$(INTERFACES)'
 
 .PHONY: bench-snapshots
 bench-snapshots: build ## Measurements: what snapshots cost, also while Redis is in trouble for TURNS (320) tenths of a second

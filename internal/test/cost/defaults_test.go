@@ -15,7 +15,7 @@ import (
 )
 
 var (
-	rounds       = flag.Int("rounds", 10, "the turns of each contestant in a cell")
+	rounds       = flag.Int("rounds", 20, "the turns of each contestant in a cell")
 	turnLength   = flag.Duration("turn", 100*time.Millisecond, "the length of a turn; a shared machine changes its speed within a second")
 	someColumns  = flag.String("columns", "", "a regular expression that selects the interfaces")
 	buildFolders = []string{"this", "released"}
