@@ -193,7 +193,10 @@ func (m *memory) learnCounts(charges []charge, p *knownPolicy, limits []*weirv1.
 	id, now := p.keyID(r), m.now()
 	e := m.told[id]
 	if e == nil || len(e.counts) != len(limits) {
-		e = m.assumedEntry(id, p, now) // an Async may hold hits in it
+		e = m.assumed[id] // an Async may hold hits in it
+		if e == nil || len(e.counts) != len(limits) {
+			e = &entry{counts: make([]count, len(limits))}
+		}
 		delete(m.assumed, id)
 		m.told.put(id, e, now)
 	}

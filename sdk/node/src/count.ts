@@ -153,7 +153,8 @@ export class Count {
   /** Adds hits of a sliding limit. They join the last slot if that stays within a share of the limit. */
   private addSlot(end: number, hits: number, share: number): void {
     const last = this.slots[this.slots.length - 1];
-    if (last && last.hits + hits <= this.limit * share) [last.end, last.hits] = [end, last.hits + hits];
+    if (!last) this.slots = [{ end, hits }]; // push would reserve room for 17 slots, and most keys have one
+    else if (last.hits + hits <= this.limit * share) [last.end, last.hits] = [end, last.hits + hits];
     else this.slots.push({ end, hits });
   }
 

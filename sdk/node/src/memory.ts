@@ -59,7 +59,7 @@ class Table extends Map<string, Entry> {
   /** The entries of the sample that stay become the newest, so that the next sample has the oldest of the others. */
   private evict(now: number): void {
     let [victim, least] = ["", Infinity];
-    for (let looks = 0; looks < EVICTION_SAMPLE && least >= LOW_PRESSURE;) {
+    for (let looks = 0; looks < EVICTION_SAMPLE;) {
       const next = this.hand?.next();
       if (!next || next.done) {
         this.hand = this.entries();
@@ -67,8 +67,9 @@ class Table extends Map<string, Entry> {
       }
       const [id, entry] = next.value;
       const pressure = pressureOf(entry, now);
-      if (pressure < least) [victim, least] = [id, pressure];
       this.delete(id);
+      if (pressure < LOW_PRESSURE) return;
+      if (pressure < least) [victim, least] = [id, pressure];
       this.set(id, entry);
       looks++;
     }
