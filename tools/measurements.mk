@@ -70,8 +70,10 @@ bench-security: build ## Measurements: what credentials and TLS cost, on one nod
 	deploy/bench/run.sh security bin/weir
 
 .PHONY: bench-watch
-bench-watch: build ## Measurements: what watching costs one node, with three pages and five streams open (needs curl)
-	deploy/bench/run.sh watch bin/weir
+bench-watch: build ## Measurements: what watching costs one node, with three pages and five streams open; ROUNDS=60
+	install -D bin/weir dist/bench-watch/this/weir
+	$(GO) test -c -tags slow -o dist/bench-watch/cost.test ./internal/test/cost
+	taskset -c 1 dist/bench-watch/cost.test -test.bench=Watching -test.benchtime=1x -programs=dist/bench-watch -rounds=$(or $(ROUNDS),60)
 
 .PHONY: bench
 bench: ## Measurements: all benchmarks, with allocations (PKG=./bucket/ for one package)

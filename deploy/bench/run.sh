@@ -5,7 +5,6 @@
 #   run.sh envoy WEIR CONSTANT ENVOY
 #                            requests through Envoy with its own limiter, a constant answer, one node and three
 #   run.sh security WEIR     checks/s with and without credentials and TLS
-#   run.sh watch WEIR        checks/s with watching on, three pages and five streams open, and with it off
 #
 # ROUNDS (3) and DURATION (2s; for security 1s) say how long.
 set -euo pipefail
@@ -112,73 +111,14 @@ security() {
 	done
 }
 
-# follow opens three live pages and five streams of violations, reads all they send, and sets readers to the processes.
-follow() {
-	local i=0 path deadline=$((SECONDS + 20))
-	for path in ui/ ui/keys ui/violations v1/violations/stream{,,,,}; do
-		i=$((i + 1))
-		curl -fsSN --noproxy '*' -H 'Accept: text/event-stream' -D "$temp/head$i" -o /dev/null "http://$net.1:7072/$path" &
-		pids=($! "${pids[@]}") # they are stopped before the node
-		readers+=($!)
-		until grep -qs ' 200' "$temp/head$i"; do
-			if ((SECONDS > deadline)); then echo "the stream of /$path does not open" >&2 && exit 1; fi
-			sleep 0.05
-		done
-	done
-}
-
-# rates WEIR WATCH sets measured to the checks/s of a new node: unary, and in batches of 100 and of 1000.
-rates() {
-	local readers=() reader batch bench=("$1" bench -o json --connections 6)
-	WEIR_WATCH=$2 WEIR_WATCH_ATTRIBUTES=key start "$1" 1
-	if [[ $2 == true ]]; then follow; fi
-	"${bench[@]}" --addr "$addrs" --duration 500ms --mode batch --batch 1000 >/dev/null # every key has been seen
-	# One turn, since watch_rate is a budget for whole seconds: pauses within them would raise the share that is looked at.
-	bench+=(--addr "$addrs" --turns 1 --duration "${DURATION:-2s}")
-	measured=$("${bench[@]}" | figure checks_per_second)
-	for batch in 100 1000; do measured+=" $("${bench[@]}" --mode batch --batch $batch | figure checks_per_second)"; done
-	for reader in "${readers[@]}"; do
-		if ! kill -0 "$reader" 2>/dev/null; then echo "a stream has ended early" >&2 && exit 1; fi
-	done
-	stop
-}
-
 # median prints the middle one of the numbers that it reads.
 median() { sort -n | awk '{ n[NR] = $1 } END { printf "%.2f", (n[int((NR + 1) / 2)] + n[int(NR / 2) + 1]) / 2 }'; }
-
-# The node with watching goes first in every other round.
-watch() {
-	local round checks with order measured column folder ratios='' on off row='%-8s %-7s %10s %12s %12s\n'
-	folder=$(dirname "$policies")
-	printf "$row" checks watch unary 'batch 100' 'batch 1000'
-	for round in $(seq "${ROUNDS:-3}"); do
-		for checks in allowed denied; do
-			policies=$folder/policies.yaml order='true false'
-			if [[ $checks == denied ]]; then policies=$folder/denying.yaml; fi
-			if ((round % 2)); then order='false true'; fi
-			for with in $order; do
-				rates "$1" "$with"
-				# shellcheck disable=SC2086 # three columns
-				printf "$row" "$checks" "$with" $measured
-				if [[ $with == true ]]; then on=$measured; else off=$measured; fi
-			done
-			ratios+=$(awk '{ print $1, $2 / $5, $3 / $6, $4 / $7 }' <<<"$checks $on $off")$'\n'
-		done
-	done
-	echo "the median rate with watching, relative to the same round without; the goal is 0.9:"
-	for checks in allowed denied; do
-		measured=
-		for column in 2 3 4; do measured+=" $(grep "^$checks" <<<"$ratios" | cut -d' ' -f$column | median)"; done
-		# shellcheck disable=SC2086 # three columns
-		printf "$row" "$checks" ratio $measured
-	done
-}
 
 # shellcheck source=deploy/bench/envoy/envoy.sh
 source "$(dirname "${BASH_SOURCE[0]}")/envoy/envoy.sh"
 
-if (($# < 2)) || [[ ! $1 =~ ^(cores|envoy|security|watch)$ ]]; then
-	echo "usage: $0 cores|envoy|security|watch WEIR..." >&2
+if (($# < 2)) || [[ ! $1 =~ ^(cores|envoy|security)$ ]]; then
+	echo "usage: $0 cores|envoy|security WEIR..." >&2
 	exit 2
 fi
 "$@"

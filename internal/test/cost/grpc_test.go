@@ -101,6 +101,12 @@ func checkBatch(ctx context.Context, conn *grpc.ClientConn, sum *tally, size int
 	return finish(ctx, limiter, sum, response.GetResponses()...)
 }
 
+func batchesOf(size int) rpc {
+	return rpc{batchCallers, func(ctx context.Context, conn *grpc.ClientConn, next func() request, sum *tally) error {
+		return checkBatch(ctx, conn, sum, size, func() *weirv1.CheckRequest { return next().message() })
+	}}
+}
+
 var (
 	checkOverGRPC = rpc{callers, func(ctx context.Context, conn *grpc.ClientConn, next func() request, sum *tally) error {
 		limiter := weirv1.NewLimiterClient(conn)
@@ -110,10 +116,8 @@ var (
 		}
 		return finish(ctx, limiter, sum, v)
 	}}
-	batches = rpc{batchCallers, func(ctx context.Context, conn *grpc.ClientConn, next func() request, sum *tally) error {
-		return checkBatch(ctx, conn, sum, batchSize, func() *weirv1.CheckRequest { return next().message() })
-	}}
-	envoy = rpc{callers, func(ctx context.Context, conn *grpc.ClientConn, next func() request, sum *tally) error {
+	batches = batchesOf(batchSize)
+	envoy   = rpc{callers, func(ctx context.Context, conn *grpc.ClientConn, next func() request, sum *tally) error {
 		descriptor := &ratelimitv3.RateLimitDescriptor{}
 		for name, value := range next().attributes {
 			descriptor.Entries = append(descriptor.Entries, &ratelimitv3.RateLimitDescriptor_Entry{Key: name, Value: value})

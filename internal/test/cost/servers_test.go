@@ -78,6 +78,8 @@ type cluster struct {
 	grpc, http, resp, peer, gossip []string
 	// pages has the addresses of the services, if the nodes are embedded in those.
 	pages []string
+	// env has settings that are not the defaults.
+	env []string
 
 	nodes []server
 	// sent is the number of requests that the nodes' workload has made.
@@ -118,7 +120,7 @@ func (c *cluster) start(b *testing.B, w *workload) {
 		} else {
 			args = append(args, c.pages[i])
 		}
-		c.nodes = append(c.nodes, launch(b, nil, filepath.Join(c.folder, program), args...))
+		c.nodes = append(c.nodes, launch(b, c.env, filepath.Join(c.folder, program), args...))
 	}
 }
 
