@@ -193,10 +193,7 @@ func (m *memory) learnCounts(charges []charge, p *knownPolicy, limits []*weirv1.
 	id, now := p.keyID(r), m.now()
 	e := m.told[id]
 	if e == nil || len(e.counts) != len(limits) {
-		e = m.assumed[id] // an Async may hold hits in it
-		if e == nil || len(e.counts) != len(limits) {
-			e = &entry{counts: make([]count, len(limits))}
-		}
+		e = m.assumedEntry(id, p, now) // an Async may hold hits in it
 		delete(m.assumed, id)
 		m.told.put(id, e, now)
 	}
