@@ -111,9 +111,6 @@ security() {
 	done
 }
 
-# median prints the middle one of the numbers that it reads.
-median() { sort -n | awk '{ n[NR] = $1 } END { printf "%.2f", (n[int((NR + 1) / 2)] + n[int(NR / 2) + 1]) / 2 }'; }
-
 # shellcheck source=deploy/bench/envoy/envoy.sh
 source "$(dirname "${BASH_SOURCE[0]}")/envoy/envoy.sh"
 

@@ -99,6 +99,9 @@ through() {
 		>>"$temp/turns"
 }
 
+# median prints the middle one of the numbers that it reads.
+median() { sort -n | awk '{ n[NR] = $1 } END { printf "%.2f", (n[int((NR + 1) / 2)] + n[int(NR / 2) + 1]) / 2 }'; }
+
 # turns NAME EXPRESSION prints the median of an expression of awk over a limiter's turns.
 turns() {
 	awk -F'|' -v name="$1" 'NR == FNR { if ($1 == "a constant answer") constant[$2] = $3; next } $1 == name { print '"$2"' }' \

@@ -38,7 +38,7 @@ func follow(b *testing.B, addr string) {
 func BenchmarkWatching(b *testing.B) {
 	printRow("workload", []string{"one check a call", "batches of 100", "batches of 1,000"})
 	for _, w := range workloads {
-		if w.name != perAddress && w.spent == 0 {
+		if w.name != perAddress && w.name != flood {
 			continue
 		}
 		b.Run(w.name, func(b *testing.B) {

@@ -70,6 +70,9 @@ func byPlan(key int) request {
 // perAddress is the workload in which the alternatives to weir are measured too.
 const perAddress = "address"
 
+// flood is the workload in which most checks are denied.
+const flood = "flood"
+
 var workloads = []workload{
 	{name: perAddress, request: byAddress, policies: `
   - {name: per-address, key: [client_ip], limits: [{rate: 100/min}]}`},
@@ -92,7 +95,7 @@ var workloads = []workload{
   - {name: at-once, key: [client], limits: [{algorithm: concurrency, permits: 10, ttl: 30s}]}`},
 	{name: "eventual", request: byAddress, policies: `
   - {name: per-address, key: [client_ip], consistency: eventual, limits: [{rate: 100/min}]}`},
-	{name: "flood", request: byAddress, spent: 5, denied: [2]float64{0.9, 1}, policies: `
+	{name: flood, request: byAddress, spent: 5, denied: [2]float64{0.9, 1}, policies: `
   - {name: per-address, key: [client_ip], limits: [{rate: 5/h}]}`},
 }
 
