@@ -123,7 +123,7 @@ race: ## Tests: the race detector on all packages that are not pure; needs a C c
 
 .PHONY: race-short
 race-short: ## Tests: the same as CI runs it: the packages that start goroutines, and some tests of whole nodes
-	@$(GO) test -race -vet=off -tags slow -skip='$(RUN_APART)' $$($(RACE_SHORT))
+	@$(GO) test -race -vet=off -tags slow -timeout=20m -skip='$(RUN_APART)' $$($(RACE_SHORT))
 	@$(GO) test -race -vet=off -tags slow -run='$(RACE_SAMPLE)' $(RACE_SAMPLED)
 
 COUNT ?= 1
@@ -296,16 +296,22 @@ fmt: $(BUF) ## Source: format Go code and protos
 	gofmt -w $$(git ls-files -co --exclude-standard '*.go')
 	$(BUF) format -w
 
-.PHONY: lint
-lint: lint-js lint-examples lint-go $(BUF) ## Source: all linters (the first run builds golangci-lint, some minutes)
+.PHONY: lint lint-common
+lint: lint-common lint-helm lint-gubernator ## Source: all linters (the first run builds golangci-lint, some minutes)
+lint-common: lint-js lint-examples lint-go $(BUF)
 	$(BUF) lint
 	$(BUF) format --diff --exit-code
 
 .PHONY: lint-go
-lint-go: $(TOOLS)/golangci-lint ## Source: golangci-lint, also in the modules of tests
+lint-go: $(TOOLS)/golangci-lint ## Source: golangci-lint, without the modules that test the chart and Gubernator
 	for dir in . internal/test/schemas; do (cd $$dir && '$(CURDIR)/$<' run) || exit; done
-	@export GOFLAGS="$$($(GO) env GOFLAGS) $(UNOPTIMISED)"; \
-	for dir in deploy/helm internal/test/gubernator; do (cd $$dir && '$(CURDIR)/$<' run) || exit; done
+
+# These modules need minutes to compile Kubernetes' libraries. CI lints them in the steps that compile them for their tests.
+.PHONY: lint-helm lint-gubernator
+lint-helm: LINTED = deploy/helm
+lint-gubernator: LINTED = internal/test/gubernator
+lint-helm lint-gubernator: $(TOOLS)/golangci-lint
+	@export GOFLAGS="$$($(GO) env GOFLAGS) $(UNOPTIMISED)"; cd $(LINTED) && '$(CURDIR)/$<' run
 
 .PHONY: lint-examples
 lint-examples: ## Source: lint the Python and Node.js packages and examples, and check their types; needs micromamba
@@ -322,7 +328,7 @@ tidy: ## Source: tidy all module files
 	for dir in $(MODULES); do (cd $$dir && $(GO) mod tidy) || exit; done
 
 .PHONY: check
-check: ## Tests: what CI runs: the core, and as many other steps as fit into 70 minutes
+check: ## Tests: what CI runs: the required steps, and as many others as fit into 70 minutes
 	.ci/run
 
 TRIMPATH ?= -trimpath

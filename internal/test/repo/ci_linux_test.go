@@ -69,7 +69,7 @@ func TestPlainRunOfCIHasAllStepsInTheOrderOfTheChanges(t *testing.T) {
 	all := regexp.MustCompile(`(?m)^\w+`).FindAllString(runBash(t, dir, "bash .ci/run --list"), -1)
 	slices.Sort(all)
 	all = slices.DeleteFunc(all, func(step string) bool { return step == "sidecar" }) // only .ci/run all has it
-	const core = "format needs test docs sim chaos race compat swarm lint"
+	const core = "format needs test docs sim chaos compat lint race swarm"
 	for _, c := range []struct{ change, first string }{
 		{"touch README.md; commit 2020-01-02T00:00:00", core + " browser sdk"},
 		{"touch sdk/java/pom.xml; commit 2020-01-03T00:00:00", core + " java browser"},
@@ -90,13 +90,28 @@ func TestCISaysWhichStepsItHasSkipped(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ name, minutes, step, want string }{
 		{"all steps fit", "68", "true", `^all +held +\d+s$`},
-		{"sdk may take 16 minutes, and the others 12", "15", "true", `^all +incomplete +\d+s  skipped: sdk$`},
+		{"race needs 23 minutes, and the others less", "20", "true", `^all +incomplete +\d+s  skipped: race$`},
+		{"sdk needs 16 minutes, and the others 12", "15", "true", `^all +incomplete +\d+s  skipped: race sdk$`},
 		{"a program is missing", "68", `[[ $2 != compose ]] || exit $skipped`, `^all +incomplete +\d+s  skipped: compose$`},
 	} {
 		script := strings.NewReplacer(`"step_$2"`, c.step, "68 * 60", c.minutes+" * 60").Replace(read(t, ".ci/run"))
 		lines := strings.Split(strings.TrimSpace(runBash(t, repositoryWith(t, script), "bash .ci/run")), "\n")
 		if last := lines[len(lines)-1]; !regexp.MustCompile(c.want).MatchString(last) {
 			t.Errorf("%s: the last line is %q, want %s", c.name, last, c.want)
+		}
+	}
+}
+
+func TestCIFailsIfAStepDoesNotHold(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ name, minutes, step, want string }{
+		{"a required step has no time left", "0", `[[ $2 != format ]] || sleep 60`, `format +out of time`},
+		{"a step fails that a slower machine would skip", "68", `[[ $2 != race ]]`, `race +FAILED`},
+	} {
+		script := strings.NewReplacer(`"step_$2"`, c.step+" || exit", "68 * 60", c.minutes+" * 60").Replace(read(t, ".ci/run"))
+		table := runBash(t, repositoryWith(t, script), "! bash .ci/run")
+		if !regexp.MustCompile(`(?m)^` + c.want).MatchString(table) {
+			t.Errorf("%s: want a line with %s in\n%s", c.name, c.want, table)
 		}
 	}
 }
