@@ -4,6 +4,7 @@ version: "2"
 run:
   timeout: 15m
   build-tags: [slow]
+  allow-serial-runners: true # with make -j, the run for one module waits for that of another
 
 linters:
   default: none
