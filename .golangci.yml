@@ -77,7 +77,7 @@ linters:
       # gosec runs on the packages of security, and on the files of other packages that handle keys.
       - linters: [gosec]
         path-except: "^(internal/security/|node/internal/subsystem/security/|internal/api/authapi/|internal/test/certstest/|\
-          cmd/weir/internal/auditcmd/|cmd/weir/internal/authcmd/|cmd/weir/internal/certcmd/|cmd/weir/internal/nodes/security.go|\
+          internal/cli/auditcmd/|internal/cli/authcmd/|internal/cli/certcmd/|internal/cli/nodes/security.go|\
           internal/dashboard/cookie.go|internal/dashboard/login.go|internal/dashboard/principals.go|\
           cluster/gossip/seal.go|node/local/tls.go|policystore/datadir/datakey.go|policystore/raftdisk/sealed.go)"
       # Tests make up secrets and numbers, and read and write their own temporary files.

@@ -108,7 +108,7 @@ RACE_SAMPLE  := Parallel|Touch|UnderLoad|Linearizable|OwnerKilled|AllFrontEnds|T
 # It keeps node/embedded, whose node is replaced under concurrent callers.
 NOT_PURE   = grep -vE "$$(awk '$$3 == "pure" || $$3 == "machine" { print "/" $$2 "$$" }' internal/test/repo/packages.txt | grep -vE '/(bucket|overlay)')"
 RACE_ALL   = $(GO) list ./... | $(NOT_PURE) | grep -vxF "$$($(GO) list $(RACE_PROCESSES))" | grep -vE '$(RACE_NONE)'
-RACE_SHORT = $(RACE_ALL) | grep -vxF "$$($(GO) list $(RACE_SAMPLED) ./cmd/weir)" | \
+RACE_SHORT = $(RACE_ALL) | grep -vxF "$$($(GO) list $(RACE_SAMPLED) ./internal/cli)" | \
 	grep -xF -e github.com/weir-io/weir/node/embedded \
 	  -e "$$(git grep -lE '^[[:space:]]+go |\.Go\(' -- '*.go' | sed 's|/[^/]*$$||; s|^|github.com/weir-io/weir/|')"
 
@@ -148,7 +148,7 @@ flaky-slow: ## Tests: the same for the tests of slow-test
 .PHONY: root-test
 root-test: ## Tests: the tests of go test ./... that skip or do less without root
 	$(GO) test -count=1 -run='FileTrouble|FrozenFileSystem|OnlyWeirsOwnFiles|RecoverKeepsTheOwner' \
-		./internal/storage/snapshot ./internal/storage/dirfiles ./cmd/weir
+		./internal/storage/snapshot ./internal/storage/dirfiles ./internal/cli
 
 .PHONY: long
 long: export RAPID_SEED ?= 0

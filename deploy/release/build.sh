@@ -71,7 +71,7 @@ tool() { make --silent "dist/tools/$1" >&2 && echo "$PWD/dist/tools/$1"; }
 
 # binary OS ARCH FILE builds FILE, and writes its notices beside it.
 binary() {
-	local ldflags="-s -w -X main.release=$version"
+	local ldflags="-s -w -X github.com/weir-io/weir/internal/cli.release=$version"
 	if [[ ${CGO:-0} == 1 ]]; then ldflags+=" -linkmode=external -extldflags '-static -Wl,--no-warnings'"; fi
 	CGO_ENABLED=${CGO:-0} GOOS=$1 GOARCH=$2 \
 		"${go[@]}" build ${trimpath[@]+"${trimpath[@]}"} -ldflags "$ldflags" -o "$3" ./cmd/weir

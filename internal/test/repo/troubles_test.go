@@ -14,8 +14,8 @@ import (
 
 // outsideNodes are the folders and files whose logs are not a node's.
 var outsideNodes = []string{
-	"client", "internal/proxy", "examples", "internal/test", "cmd/weir/internal", "cmd/weir/proxy.go", "cmd/weir/proxyattributes.go",
-	"cmd/weir/proxystatus.go",
+	"client", "internal/proxy", "examples", "internal/test", "internal/cli/proxy.go", "internal/cli/proxyattributes.go",
+	"internal/cli/proxystatus.go",
 }
 
 var (
@@ -33,6 +33,9 @@ func TestWarningsSayHowLongTheyLast(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, p := range packages(t) {
+		if strings.HasPrefix(p.folder(), "internal/cli/") { // the commands that talk to a node
+			continue
+		}
 		for _, file := range p.filesOfAllBuilds() {
 			path := p.folder() + "/" + file[strings.LastIndexAny(file, `/\`)+1:]
 			if strings.HasSuffix(file, "_test.go") || slices.ContainsFunc(outsideNodes, func(dir string) bool { return below(dir, path) }) {

@@ -1,0 +1,12 @@
+package cli
+
+import (
+	"testing"
+
+	"github.com/weir-io/weir/internal/test/suite"
+)
+
+func TestMain(m *testing.M) {
+	suite.CollectLess()
+	suite.Main(m)
+}
