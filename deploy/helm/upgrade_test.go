@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// lastRelease is the commit of v0.10.0.
-	lastRelease = "fce28b4d"
+	// lastRelease is the commit of v0.11.0.
+	lastRelease = "0970dcfc"
 	upgrade     = "helm upgrade --install weir deploy/helm/weir -n $NS --values values.yaml "
 	rolledOut   = " && kubectl -n $NS rollout status statefulset/weir"
 )

@@ -377,6 +377,9 @@ func beginTopUp(p *server, nodes []*server, binary, prefix string) (finish func(
 // Each of unsentClients has used unsentTokens in unsentScene. Two in three of their keys belong to the killed nodes.
 const unsentClients, unsentTokens = 24, 10
 
+// unsentCells is how often each of them has also taken that many tokens from a sliding window, if the release has logs.
+const unsentCells = 3
+
 // recordUnsentHits stores three nodes of a release, of which n1 has admitted hits after the others were killed.
 func recordUnsentHits(t *testing.T, r release) {
 	dir, binary := volume.InMemory(t), r.binary(t)
@@ -384,6 +387,7 @@ func recordUnsentHits(t *testing.T, r release) {
 	start(binary, nodes...)
 	p := nodes[0]
 	p.apply(change{Domain: "llm", Text: budgets})
+	p.apply(change{Domain: "windows", Text: windows})
 	settle(t, nodes)
 	time.Sleep(5 * time.Second) // for the members to get their shares, and to save their copies
 	process.Stop(syscall.SIGKILL, nodes[1:]...)
@@ -392,6 +396,11 @@ func recordUnsentHits(t *testing.T, r release) {
 		poll.Eventually(t, "an admission", poll.True(func() bool {
 			return p.check(spending(fmt.Sprint("client-", i), unsentTokens)).GetAllowed()
 		}))
+		for range unsentCells {
+			if v := p.check(inWindow(fmt.Sprint("client-", i), unsentTokens)); !v.GetAllowed() {
+				t.Fatalf("got %v, want an admission", v)
+			}
+		}
 	}
 	rec := recorder{p, recording{Time: time.Now()}}
 	process.Stop(syscall.SIGTERM, p)
@@ -417,5 +426,8 @@ func TestSavedHitsAreDelivered(t *testing.T) {
 			}
 			return nil
 		})
+		for i := 0; i < unsentClients && r.has("logs"); i++ {
+			p.awaitWindow(fmt.Sprint("client-", i), unsentCells*unsentTokens)
+		}
 	})
 }

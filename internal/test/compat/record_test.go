@@ -67,6 +67,9 @@ func TestRecord(t *testing.T) {
 	if r.has("documents") {
 		recordDocuments(t, r)
 	}
+	if r.has("logs") {
+		recordLogs(t, r)
+	}
 	r.forScenes(t, scenes, func(t *testing.T, s scene) {
 		// Without a cold snapshot, counts can come back only from the local copies.
 		s.record(t, r, s.cold || !r.has("copies"))

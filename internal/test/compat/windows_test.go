@@ -21,15 +21,10 @@ policies:
 // beginWindows reserves a part of a sliding window through a node, for several clients so that every node owns some. The
 // function that it returns uses each window, settles its reservation, and checks what is left.
 func beginWindows(p *server, prefix string) (finish func()) {
-	request := func(client string, tokens int) *weirv1.CheckRequest {
-		r := spending(client, tokens)
-		r.Domain = "windows"
-		return r
-	}
 	reservations := map[string][]byte{}
 	for i := 0; len(reservations) < 8; i++ {
 		client := fmt.Sprint(prefix, "-", i)
-		r := request(client, 300)
+		r := inWindow(client, 300)
 		r.Reserve = true
 		p.awaitExact(r)
 		if v := p.check(r); !v.GetDegraded() {
@@ -38,18 +33,31 @@ func beginWindows(p *server, prefix string) (finish func()) {
 	}
 	return func() {
 		for client, reservation := range reservations {
-			p.check(request(client, 7))
+			p.check(inWindow(client, 7))
 			p.settle(reservation, 100, false)
-			peek := request(client, 1)
-			peek.Peek = true
-			poll.Eventually(p.t, "the window to count 107 tokens", func() error {
-				if v := p.check(peek); v.GetRemaining() != 1000-107 {
-					return fmt.Errorf("%s has %v", client, v)
-				}
-				return nil
-			})
+			p.awaitWindow(client, 107)
 		}
 	}
+}
+
+// inWindow returns a request for tokens of a client in the domain windows.
+func inWindow(client string, tokens int) *weirv1.CheckRequest {
+	r := spending(client, tokens)
+	r.Domain = "windows"
+	return r
+}
+
+// awaitWindow waits until the sliding window of a client counts exactly some tokens.
+func (p *server) awaitWindow(client string, tokens uint64) {
+	p.t.Helper()
+	peek := inWindow(client, 1)
+	peek.Peek = true
+	poll.Eventually(p.t, fmt.Sprintf("the window to count %d tokens", tokens), func() error {
+		if v := p.check(peek); v.GetRemaining() != 1000-tokens {
+			return fmt.Errorf("%s has %v", client, v)
+		}
+		return nil
+	})
 }
 
 // awaitCountsFormat waits until the local copy of a node without a data key has a version.
