@@ -23,6 +23,8 @@ func limits() *rapid.Generator[bucket.Limit] {
 			if l.Algorithm == bucket.LeakyBucket {
 				l.MaxWait = time.Duration(rapid.Int64Range(-1, int64(l.Period)).Draw(t, "max_wait"))
 			}
+		case bucket.SlidingWindow:
+			l.Count = min(l.Count, exactWindow)
 		case bucket.SlidingLog:
 			l.Count = min(l.Count, bucket.MaxHeld)
 		case bucket.Concurrency:
@@ -45,13 +47,11 @@ type pair struct {
 	status [1]bucket.Status
 }
 
-// newPair returns a pair that must agree exactly. The log of a sliding window does that below a count of 200, and
-// sliding_test.go has its promises for more. A larger one is compared in the form that it has beside release v0.10.0.
-func newPair(l bucket.Limit) *pair {
-	p := &pair{store: newStore(), model: model{limit: l, twoWindows: l.Count >= 200}}
-	p.store.SetTwoWindows(p.model.twoWindows)
-	return p
-}
+// exactWindow is the largest count for which a sliding window agrees exactly with its twin. sliding_test.go has its promises
+// for more.
+const exactWindow = 199
+
+func newPair(l bucket.Limit) *pair { return &pair{store: newStore(), model: model{limit: l}} }
 
 // step asks both for n hits at now and compares their answers field by field.
 func (p *pair) step(t fataler, now, n int64) bucket.Status {
@@ -154,7 +154,7 @@ func FuzzAlgorithms(f *testing.F) {
 	f.Add(uint8(6), int64(2), second, int64(0), int64(0), at, int64(1), int64(1), int64(math.MinInt64), int64(2), second)
 	f.Fuzz(func(t *testing.T, algorithm uint8, count, period, burst, wait, start, n1, n2, step1, n3, step2 int64) {
 		l := bucket.Limit{Algorithm: bucket.Algorithm(algorithm), Count: count, Period: time.Duration(period), Burst: burst, MaxWait: time.Duration(wait), TTL: time.Duration(period)}
-		if l.Validate() != nil || min(n1, n2, n3) < 0 {
+		if l.Validate() != nil || min(n1, n2, n3) < 0 || (l.Algorithm == bucket.SlidingWindow && count > exactWindow) {
 			t.Skip()
 		}
 		// Times stay between 0 and 4*at: the model is not compared at the ends of the range of

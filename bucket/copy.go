@@ -91,3 +91,11 @@ func (s *Store) Digest(partition int, at int64) (buckets int, sum uint64) {
 	defer s.sweeper.mu.RUnlock()
 	return s.partitions[partition].Digest(at)
 }
+
+// Converted reports whether Import has given a Shadow sliding windows in the form of releases up to v0.10.0, which it keeps as
+// logs. Its Digest then differs from that of the store which has sent them.
+func (s *Store) Converted(partition int) bool {
+	p := s.locked(partition)
+	defer p.Unlock()
+	return p.Converted()
+}

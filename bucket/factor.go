@@ -24,15 +24,15 @@ func (s *Store) SetFactors(factors map[Signal]Factor) { s.factors.Store(&factors
 
 // adapted returns the rule to decide by in place of r.
 func (s *Store) adapted(r *Rule) *Rule {
-	if r.Signal == 0 && r.Limit.Algorithm != SlidingWindow {
+	if r.Signal == 0 {
 		return r
 	}
 	return s.adapt(r)
 }
 
 func (s *Store) adapt(r *Rule) *Rule {
-	if factors := s.factors.Load(); r.Signal != 0 && factors != nil {
-		r = rules.Scaled(r, (*factors)[r.Signal])
+	if factors := s.factors.Load(); factors != nil {
+		return rules.Scaled(r, (*factors)[r.Signal])
 	}
-	return rules.InForm(r, s.TwoWindows())
+	return r
 }

@@ -1,7 +1,6 @@
 package bucket_test
 
 import (
-	"math"
 	"math/big"
 	"slices"
 
@@ -11,12 +10,10 @@ import (
 // A model is the slow twin of one bucket: it remembers every admitted charge and works
 // in fractions of any size.
 type model struct {
-	limit bucket.Limit
-	// twoWindows is set if a large sliding window is estimated as in release v0.10.0.
-	twoWindows bool
-	admits     []admit
-	backlog    *big.Rat // token and leaky bucket, in nanoseconds
-	last       int64    // the latest admission; time does not go back behind it
+	limit   bucket.Limit
+	admits  []admit
+	backlog *big.Rat // token and leaky bucket, in nanoseconds
+	last    int64    // the latest admission; time does not go back behind it
 }
 
 type admit struct{ at, hits int64 }
@@ -67,17 +64,12 @@ func (m *model) remaining(now int64) int64 {
 // used returns what counts at now of windows, logs and permits.
 func (m *model) used(now int64) *big.Rat {
 	sum, p := new(big.Rat), int64(m.limit.Period)
-	for _, a := range m.counting(now) {
+	for _, a := range m.admits {
 		hits := new(big.Rat).SetInt64(a.hits)
 		counts := false
 		switch m.algorithm() {
 		case bucket.FixedWindow:
 			counts = a.at/p == now/p
-		case bucket.SlidingWindow:
-			start := now - now%p
-			if counts = a.at >= start-p; a.at < start {
-				hits.Mul(hits, big.NewRat(start+p-now, p))
-			}
 		case bucket.SlidingLog:
 			counts = now-a.at < p
 		case bucket.Concurrency:
@@ -92,26 +84,10 @@ func (m *model) used(now int64) *big.Rat {
 
 // algorithm returns how the limit counts.
 func (m *model) algorithm() bucket.Algorithm {
-	if m.limit.Algorithm == bucket.SlidingWindow && (!m.twoWindows || m.limit.Count <= 64) {
+	if m.limit.Algorithm == bucket.SlidingWindow {
 		return bucket.SlidingLog
 	}
 	return m.limit.Algorithm
-}
-
-// counting returns the admissions to look at: two windows forget those before a
-// period without any.
-func (m *model) counting(now int64) []admit {
-	if m.algorithm() != bucket.SlidingWindow {
-		return m.admits
-	}
-	from, before := 0, int64(math.MinInt64/2)
-	for i, a := range append(slices.Clone(m.admits), admit{at: now}) {
-		if a.at-before >= int64(m.limit.Period) {
-			from = i
-		}
-		before = a.at
-	}
-	return m.admits[from:]
 }
 
 // cost returns n emission intervals.

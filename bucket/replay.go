@@ -218,7 +218,7 @@ func (s *Store) Used(now int64, partition int) (charges []Charge, permits int) {
 		if hits <= 0 {
 			continue
 		}
-		c := Charge{Hash: sl.Name().Xor(rule.Hash), Rule: rules.InForm(rule, false), Hits: hits, Intent: Report}
+		c := Charge{Hash: sl.Name().Xor(rule.Hash), Rule: rule, Hits: hits, Intent: Report}
 		if rule.Global && rule.Limit.Drains() { // the other regions still count these hits, and send their own
 			c.Hits, c.Rule = min(hits, p.links.OwnHits(sl.Name(), now)), rule.With(rule.Limit)
 			c.Rule.Global = false

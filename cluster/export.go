@@ -66,7 +66,7 @@ func (n *Node) exportOwn(partition int, send func(chunk []byte) error) error {
 	}
 	id, _ := lineage.Split(n.cfg.Founder.ClusterID())
 	c := chunk.Chunk{
-		Cluster: id, Partition: partition, Time: h.Time, Lost: h.Lost(), TwoWindows: n.cfg.Store.TwoWindows(),
+		Cluster: id, Partition: partition, Time: h.Time, Lost: h.Lost(),
 		ID: chunk.ID{Since: row.Since, Copy: uint32(now / int64(time.Second))}, // a later export replaces this one
 	}
 	for i, section := range sections {

@@ -46,7 +46,7 @@ func newMetrics(n *Node) *metrics {
 		policyConflicts: desc("weir_policy_conflicts", "Members that have other policies than this node at the same version."),
 		skew:            desc("weir_clock_skew_seconds", "By how much the clock of this node is ahead of the median of the members that respond to it; negative if it is behind."),
 		cancelsIgnored:  desc("weir_cancels_ignored_total", "Cancellations from other nodes that were ignored because they were repeated or came too late."),
-		protocol:        desc("weir_peer_protocol", "Newest version of the peer protocol that all members speak."),
+		protocol:        desc("weir_peer_protocol", "Newest version of the peer protocol that all nodes of the cluster have spoken. It never falls."),
 		repeated:        desc("weir_denials_repeated_total", "Checks that this node denied without asking their owner, which had just denied the same check."),
 		estimated:       desc("weir_checks_estimated_total", "Checks of eventual policies that this node allowed without waiting for their owner."),
 		alone:           desc("weir_alone", "1 while this stateless node is a cluster by itself, and its seeds fail."),
@@ -103,7 +103,7 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	gauge(m.skew, ahead.Seconds())
 	others, _ := n.conflicting()
 	gauge(m.policyConflicts, float64(len(others)))
-	gauge(m.protocol, float64(n.Protocol()))
+	gauge(m.protocol, float64(n.cfg.Identity.Speaks().Oldest))
 	if n.cfg.Stateless != nil {
 		alone := 0.0
 		if n.isAlone.Load() {

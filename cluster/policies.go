@@ -13,7 +13,7 @@ import (
 type Policies struct {
 	Version     bucket.PolicyVersion
 	Hash        string   // of all documents
-	Kinds       uint64   // of log entries that the node knows, a bit each
+	Kinds       uint64   // of log entries that the node knows, a bit each; a leader of v0.11.0 reads them
 	Quarantined []string // documents that it cannot put in force, each as DOMAIN@VERSION
 }
 
@@ -30,20 +30,6 @@ func (n *Node) Quarantined(id string) []string {
 		return strings.Fields(p.State().Quarantined)
 	}
 	return nil
-}
-
-// Kinds returns, by node id, the kinds of log entries that the other members knew at their last
-// answer. A member that never answered this node is left out.
-func (n *Node) Kinds() map[string]uint64 {
-	kinds, t := map[string]uint64{}, n.Table()
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for id, p := range n.peers {
-		if s := p.State(); s.Agrees && (t.Find(id) >= 0 || len(t.Members) == 0) { // the founders are no members yet
-			kinds[id] = s.Kinds
-		}
-	}
-	return kinds
 }
 
 // conflicting returns the nodes that have other policies than this one at the same version, and how

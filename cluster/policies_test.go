@@ -63,16 +63,16 @@ func testPoliciesThatDiffer(t *testing.T) {
 	conflict(2, "")
 }
 
-func TestMembersTellKindsAndQuarantine(t *testing.T) {
-	bubble.Run(t, testMembersTellKindsAndQuarantine)
+func TestMembersTellTheirQuarantine(t *testing.T) {
+	bubble.Run(t, testMembersTellTheirQuarantine)
 }
 
-func testMembersTellKindsAndQuarantine(t *testing.T) {
+func testMembersTellTheirQuarantine(t *testing.T) {
 	members := startMembers(t, 2)
 	held := []string{"shop@4", "web@5"}
-	members[1].policies.Store(&Policies{Kinds: 6, Quarantined: held})
+	members[1].policies.Store(&Policies{Quarantined: held})
 	routeBy(t, members, tableOf(1, members, func(int) int { return 0 }))
-	if kinds, got := members[0].Kinds(), members[0].Quarantined("n2"); kinds["n2"] != 6 || !slices.Equal(got, held) {
-		t.Errorf("n1 knows the kinds %v and that n2 has quarantined %v", kinds, got)
+	if got := members[0].Quarantined("n2"); !slices.Equal(got, held) {
+		t.Errorf("n1 knows that n2 has quarantined %v", got)
 	}
 }

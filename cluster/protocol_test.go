@@ -2,7 +2,9 @@ package cluster
 
 import (
 	"fmt"
+	"maps"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -14,40 +16,40 @@ import (
 	"github.com/weir-io/weir/ring"
 )
 
-// A version of the protocol counts once every member is known to speak it.
-func TestProtocolOfAllMembers(t *testing.T) { bubble.Run(t, testProtocolOfAllMembers) }
-
-func testProtocolOfAllMembers(t *testing.T) {
-	c := clock.NewSystem()
-	speaking := func(id string, newest uint32) *member {
-		return startMemberAs(t, &peer.Identity{
-			Process: event.Process{ID: id, Boot: 1}, ClusterID: func() string { return "c1" },
-			Protocols: peer.Protocols{Oldest: 3, Newest: newest},
-		}, c, 8<<20)
-	}
-	n1, n2, n3, gone := speaking("n1", 5), speaking("n2", 5), speaking("n3", 4), speaking("n4", 5)
-	gone.kill()
-	if got := n1.Protocol(); got != 3 {
-		t.Errorf("protocol %d without a table, want 3", got)
-	}
-	for epoch, step := range []struct {
-		name    string
-		members []*member
-		want    float64
-	}{
-		{"two new members", []*member{n1, n2}, 5},
-		{"an older one joins", []*member{n1, n2, n3}, 4},
-		{"a member has never answered", []*member{n1, n2, n3, gone}, 3},
-		{"both are removed", []*member{n1, n2}, 5},
-	} {
-		n1.TableApplied(tableOf(ring.Epoch(epoch+1), step.members, func(int) int { return 0 }))
-		eventually(t, step.name, func() error {
-			if got := n1.metric(t, "weir_peer_protocol", ""); got != step.want {
-				return fmt.Errorf("protocol %v, want %v", got, step.want)
+// A node tells the protocols of those that respond. Once the cluster requires one, it cuts off the nodes that lack it.
+func TestRequiredProtocolCutsOffOlderNodes(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		c := clock.NewSystem()
+		var required atomic.Uint32
+		speaking := func(id string, newest uint32) *member {
+			self := &peer.Identity{
+				Process: event.Process{ID: id, Boot: 1}, ClusterID: func() string { return "c1" },
+				Protocols: peer.Protocols{Oldest: 4, Newest: newest},
 			}
-			return nil
-		})
-	}
+			if id == "n1" {
+				self.Required = required.Load
+			}
+			return startMemberAs(t, self, c, 8<<20)
+		}
+		n1, n2, older, gone := speaking("n1", 5), speaking("n2", 5), speaking("n3", 4), speaking("n4", 5)
+		table := tableOf(1, []*member{n1, n2, older, gone}, func(int) int { return 0 })
+		n1.TableApplied(table)
+		older.TableApplied(table)
+		want := func(when string, metric float64, spoken map[string]uint32) {
+			time.Sleep(2 * time.Second)
+			if got := n1.Protocols(); !maps.Equal(got, spoken) || n1.metric(t, "weir_peer_protocol", "") != metric {
+				t.Errorf("%s: the peers speak %v, want %v and the metric %v", when, got, spoken, metric)
+			}
+		}
+		want("at first", 4, map[string]uint32{"n2": 5, "n3": 4, "n4": 5})
+		gone.kill()
+		want("after a crash", 4, map[string]uint32{"n2": 5, "n3": 4})
+		required.Store(5)
+		want("after the upgrade", 5, map[string]uint32{"n2": 5})
+		if _, answers := older.Answers("n1"); answers || older.peer("n1").Mismatch() == nil {
+			t.Errorf("n3 still reaches n1, or does not know why not")
+		}
+	})
 }
 
 // A leaderlessLog is the log of a node that reaches no quorum of its three voters.
@@ -73,7 +75,7 @@ func TestStartAmongIncompatibleNodes(t *testing.T) {
 	}{
 		{"older", older, older, []string{"n2, n3 run a release older than " + format.OldestRelease, waysOut}, false},
 		{"older and down", older, peer.Protocols{}, []string{"n2 runs a release older than", waysOut}, false},
-		{"newer", newer, newer, []string{"n2, n3 run a much newer release", "one release at a time, or stop all nodes"}, false},
+		{"newer", newer, newer, []string{"n2, n3 run a newer release", "one release at a time, or stop all nodes"}, false},
 		{"down", peer.Protocols{}, peer.Protocols{}, []string{"voters n2 and n3 are unreachable", "weir cluster recover"}, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

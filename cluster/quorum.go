@@ -52,6 +52,15 @@ func (n *Node) Answers(id string) (ring.Boot, bool) {
 	return 0, false
 }
 
+// ReachesMembers reports whether this node knows the members, and all of them respond.
+func (n *Node) ReachesMembers() bool {
+	members := n.Table().Members
+	return len(members) > 0 && !slices.ContainsFunc(members, func(m ring.Member) bool {
+		_, answers := n.Answers(m.ID)
+		return !answers
+	})
+}
+
 // Hears reports whether a node responds to pings, or gossip has it as alive. A node that is too slow for pings still shows
 // in gossip from time to time.
 func (n *Node) Hears(id string) bool {

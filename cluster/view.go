@@ -14,7 +14,6 @@ import (
 	"github.com/weir-io/weir/cluster/nodeinfo"
 	"github.com/weir-io/weir/cluster/peer"
 	"github.com/weir-io/weir/internal/base/condition"
-	"github.com/weir-io/weir/internal/base/format"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 )
@@ -141,7 +140,6 @@ func (n *Node) meetLocked(v *view) {
 		}
 	}
 	n.peers = peers
-	n.cfg.Store.SetTwoWindows(n.greetedProtocolLocked(format.NewestProtocol) < format.WindowLogs)
 	targets := make([]control.Target, 0, len(wanted))
 	for id, m := range wanted {
 		t := control.Target{Process: event.Process{ID: id, Boot: m.Boot}, Addr: m.PeerAddr}

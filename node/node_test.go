@@ -269,13 +269,6 @@ func written(t *testing.T, text string) string {
 	return path
 }
 
-// A new cluster counts as one of the previous release until it knows its members.
-func TestSeedWithNewerYAML(t *testing.T) {
-	bubble.Run(t, func(t *testing.T) {
-		wantSeeded(t, "domain: d\npolicies: [{name: a, key: [], limits: unlimited, match: {tier: free\n  plan}}]\n", 1)
-	})
-}
-
 // One file may hold several documents, for a seed as for weir policy apply.
 func TestSeedOfSeveralDocuments(t *testing.T) { bubble.Run(t, testSeedOfSeveralDocuments) }
 

@@ -77,8 +77,7 @@ func (s *Store) worded(entry []byte, words func(*state.State) *weirv1.AuditWords
 // before, after, reason and outcome, and the actor unless ctx has a principal. It takes no policy version and does
 // not wait for other changes. Unless awaitLeader is set, it fails at once if no leader is known.
 //
-// An error that wraps ErrUnknown says that a leader of v0.10.0 has not begun the chain yet, and ErrAudit that an audit
-// log cannot be written. After any other error the record may or may not have been made.
+// An error that wraps ErrAudit says that an audit log cannot be written. After any other error the record may or may not have been made.
 func (s *Store) Note(ctx context.Context, r chain.Record, awaitLeader bool) error {
 	o := Origin{Actor: r.Actor}
 	takeCaller(ctx, &o)

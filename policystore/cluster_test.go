@@ -69,7 +69,7 @@ type testCluster struct {
 	// Of the nodes that start from now on: see Config.
 	wrapDisk      func(raftdisk.Store) raftdisk.Store
 	beforeCompile func([]*document.Document)
-	kinds         func() map[string]uint64
+	protocols     func() map[string]uint32
 	clock         clock.Clock
 }
 
@@ -118,7 +118,7 @@ func (c *testCluster) tryStart(id, path string) (*testNode, error) {
 	}
 	opened, err := Open(Config{
 		NodeID: id, Boot: ring.Boot(boot), Dir: n.dir, wrapDisk: c.wrapDisk, beforeCompile: c.beforeCompile, Layer: memberLayer{layer{l}, c}, Forward: c.forward, Address: c.address,
-		Kinds: c.kinds, Clock: c.clock, OnTable: n.onTable, OnPolicies: n.onPolicies, OnDamage: func(error) { n.damages.Add(1) },
+		Protocols: c.protocols, Clock: c.clock, OnTable: n.onTable, OnPolicies: n.onPolicies, OnDamage: func(error) { n.damages.Add(1) },
 		Log: log.With("node", id),
 	})
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/base/condition"
+	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/policy"
 	"github.com/weir-io/weir/internal/policy/records"
 	"github.com/weir-io/weir/policystore/active"
@@ -34,11 +35,7 @@ const (
 
 // hasher returns the Hasher for a change at the leader.
 func (s *Store) hasher(policies *policy.Snapshot, known *records.Table) *active.Hasher {
-	ready := known.HasDigests() || s.cfg.Kinds == nil || len(s.lacking(state.HashSecretsKind)) == 0
-	if !ready {
-		s.mayStoreSecrets.Store(true)
-	}
-	return active.NewHasher(policies, known, s.isCredential, ready)
+	return active.NewHasher(policies, known, s.isCredential)
 }
 
 func (s *Store) isCredential(attribute string) bool {
@@ -50,12 +47,12 @@ func (s *Store) watchSecrets() {
 	var doneIn uint64
 	var doneFor []*state.Domain
 	await.Loop(s.ctx, time.After, hashEvery, func() {
-		if !s.Leading() || (s.cfg.Kinds != nil && len(s.lacking(state.HashSecretsKind)) > 0) {
+		if !s.Leading() || s.Protocol() < format.MergedGrants {
 			condition.End(s.log, &doneFor)
 			return
 		}
 		term, domains := s.Term(), s.applied.Load().Domains
-		if !s.mayStoreSecrets.Swap(false) && term == doneIn && slices.Equal(domains, doneFor) {
+		if term == doneIn && slices.Equal(domains, doneFor) {
 			return
 		}
 		var err error

@@ -25,7 +25,7 @@ func (s *Store) startInForce() error {
 	s.past.time = s.cfg.Clock.Now()
 	s.compiler = active.NewCompiler(active.Config{
 		AcceptsMissingLists: s.cfg.AcceptsMissingLists || s.cfg.Stateless,
-		NodeID:              s.cfg.NodeID, Snapshots: s.cfg.Snapshots, Admit: s.admit, Compiled: s.compiled, Protocol: s.cfg.Protocol,
+		NodeID:              s.cfg.NodeID, Snapshots: s.cfg.Snapshots, Admit: s.admit, Compiled: s.compiled,
 		ClientLabel: s.clientLabel, Hasher: s.hasher, BeforeCompile: s.cfg.beforeCompile, Log: s.log, Stateless: s.cfg.Stateless,
 	})
 	if s.cfg.Dir == nil {
@@ -44,6 +44,7 @@ func (s *Store) startInForce() error {
 	s.past.version = st.Version
 	s.principals.Store(st.Principals)
 	s.regions.Store(st.Regions)
+	s.protocol.Store(st.Protocol)
 	s.informed.Store(true)
 	s.activate(st)
 	if t := st.Table; !stale(t, s.Table()) {
@@ -203,6 +204,12 @@ func (s *Store) keep() {
 				condition.Until(&s.unsaved), condition.Alert("DataDirUnusable"))
 			continue
 		}
+		if s.upgraded() {
+			if err := s.cfg.Dir.MarkUpgraded(); err != nil {
+				s.log.Warn("the end of the upgrade is not saved: the previous release could still open the data directory", "err", err,
+					condition.Until(&s.unsaved), condition.Alert("DataDirUnusable"))
+			}
+		}
 		if s.mayVote() {
 			if err := s.keepVotes(); err != nil {
 				s.log.Warn("this node votes, but will not after a restart until its log has caught up again", "err", err,
@@ -212,7 +219,7 @@ func (s *Store) keep() {
 		began := time.Now()
 		good := *force.State
 		good.Index, good.Identity, good.Table = st.Index, st.Identity, s.Table()
-		good.Principals, good.Regions = s.principals.Load(), s.Regions()
+		good.Principals, good.Regions, good.Protocol = s.principals.Load(), s.Regions(), s.protocol.Load()
 		good.Audit = st.Audit.Bare()
 		if err := writeBundle(s.cfg.Dir, &good); err != nil {
 			s.log.Warn("last-good policies are not saved: after a restart without quorum this node serves older ones", "err", err,

@@ -64,6 +64,10 @@ func (m *machine) publish(before, after *state.State) {
 		(*Store)(m).usePrincipals(after.Principals)
 	}
 	(*Store)(m).useRegions(after.Regions)
+	if after.Protocol > m.protocol.Load() {
+		m.protocol.Store(after.Protocol)
+		broadcast.Notify(m.unsaved)
+	}
 	if after.Table != before.Table {
 		m.tables <- after.Table // deliver receives until raft is down
 	}

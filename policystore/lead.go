@@ -110,16 +110,10 @@ func (s *Store) catchUp(ctx context.Context) error {
 	return s.await(ctx, func() bool { return s.Table().Epoch >= s.applied.Load().Table.Epoch })
 }
 
-// pinInlineHash fixes how inline keys are hashed, if that is still open. It does nothing beside a node of an earlier
-// release, which would hash them in its own way.
+// pinInlineHash fixes how inline keys are hashed, if that is still open.
 func (s *Store) pinInlineHash(ctx context.Context) error {
-	if !s.applied.Load().MayPinInlineHash() || s.cfg.Kinds == nil {
+	if !s.applied.Load().MayPinInlineHash() {
 		return nil
-	}
-	for _, known := range s.cfg.Kinds() {
-		if state.Kinds(known)&state.InlineHashKind == 0 {
-			return nil
-		}
 	}
 	h := state.InlineUnkeyed
 	if len(s.applied.Load().Table.Members) == 0 { // no key has been counted yet

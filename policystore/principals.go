@@ -3,17 +3,11 @@ package policystore
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
-	"time"
 
 	"github.com/weir-io/weir/internal/base/broadcast"
 	"github.com/weir-io/weir/internal/security/auth"
 )
-
-// greetWait is how long the first change of principals or regions waits for the leader to learn that all members know
-// such changes. In a cluster that has just started, it has not heard from all of them.
-const greetWait = time.Second
 
 // Principals returns the newest principals that this node has, never nil. They are not to be trusted until known
 // is true: a node without a last-good bundle passes through keys that were revoked while it reads the log.
@@ -57,14 +51,6 @@ func (s *Store) applyUnversioned(ctx context.Context, change *Change) (Result, e
 		return Result{}, err
 	}
 	res, err := s.applyAnywhere(ctx, change)
-	for tries := greetWait / retryEvery; tries > 0 && err == nil && errors.Is(res.Err(), ErrUnknown); tries-- {
-		select {
-		case <-time.After(retryEvery):
-			res, err = s.applyAnywhere(ctx, change)
-		case <-ctx.Done():
-			return Result{}, res.Err()
-		}
-	}
 	if err == nil {
 		err = res.Err()
 	}

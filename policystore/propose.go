@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -76,7 +75,10 @@ func (s *Store) proposeLocal(ctx context.Context, asked *Change) (Result, error)
 	if made, again := s.applied.Load().Made(asked.ID); again {
 		return made, nil
 	}
-	if refused := s.checkKind(asked); refused.Err() != nil {
+	if err := s.recordProtocol(ctx); err != nil { // so that a new cluster does not refuse its first change
+		return Result{}, err
+	}
+	if refused := s.checkKind(asked.Kind()); refused.Err() != nil {
 		return refused, nil
 	}
 	if refused := s.checkStateless(asked); refused.Err() != nil {
@@ -110,40 +112,6 @@ func (s *Store) proposeLocal(ctx context.Context, asked *Change) (Result, error)
 		return Result{}, err
 	}
 	return s.commit(ctx, entry)
-}
-
-// checkKind refuses a change that some member would only store, and not apply.
-func (s *Store) checkKind(change *Change) Result {
-	if s.cfg.Kinds == nil {
-		return Result{}
-	}
-	kind, name := change.Kind()
-	older := s.lacking(kind)
-	if len(older) == 0 {
-		return Result{}
-	}
-	return s.applied.Load().Refuse(ErrUnknown, "not every member knows changes of kind %s: upgrade %s first", name, strings.Join(older, ", "))
-}
-
-// lacking returns the members that may not know a kind of entry, sorted. One that has never answered this
-// node may be of the previous release.
-func (s *Store) lacking(kind state.Kinds) (ids []string) {
-	if state.CommonKinds&kind != 0 {
-		return nil
-	}
-	told := s.cfg.Kinds()
-	for id, known := range told {
-		if state.Kinds(known)&kind == 0 {
-			ids = append(ids, id)
-		}
-	}
-	for _, m := range s.Table().Members {
-		if _, answered := told[m.ID]; !answered && m.ID != s.cfg.NodeID {
-			ids = append(ids, m.ID)
-		}
-	}
-	slices.Sort(ids)
-	return ids
 }
 
 // Plan says what Apply would do, by what this node has applied. An error in the documents is of

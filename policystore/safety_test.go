@@ -19,8 +19,6 @@ import (
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/slow"
 	"github.com/weir-io/weir/policystore/active"
-	"github.com/weir-io/weir/policystore/state"
-	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -140,21 +138,6 @@ func testCrashLoopEnds(t *testing.T) {
 	n.wantInForce("good", "crashed twice")
 	n.mustApply(change(documentOf("shop", "mended")))
 	n.wantInForce("mended", "")
-}
-
-// A member that has never answered knows the kinds of every release that may run beside this one, and no later kind.
-func TestKindsOfASilentMember(t *testing.T) { bubble.Run(t, testKindsOfASilentMember) }
-
-func testKindsOfASilentMember(t *testing.T) {
-	const later = state.Kinds(1 << 40)
-	s := &Store{cfg: Config{NodeID: "n1", Kinds: func() map[string]uint64 { return map[string]uint64{"n2": ^uint64(0), "n4": uint64(state.CommonKinds)} }}}
-	s.table.Store(&ring.Table{Members: []ring.Member{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}}})
-	rollout, _ := (&Change{Move: &weirv1.MoveRollout{}}).Kind()
-	for kind, want := range map[state.Kinds][]string{rollout: nil, later: {"n3", "n4"}} {
-		if got := s.lacking(kind); !slices.Equal(got, want) {
-			t.Errorf("kind %b: %v lack it, want %v", kind, got, want)
-		}
-	}
 }
 
 // A setClock shows the time that a test has set.

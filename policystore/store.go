@@ -61,7 +61,7 @@ var (
 	// ErrRollout is returned for a change of a domain whose rollout runs, and for a move that comes
 	// too late.
 	ErrRollout = state.ErrRollout
-	// ErrUnknown is returned for a kind of change that a member does not know.
+	// ErrUnknown is returned for a kind of change that a node may not know. The same change succeeds after the upgrade.
 	ErrUnknown = state.ErrUnknown
 	// ErrLags is returned by Apply if the change was committed but has not reached this node's log in
 	// time. Other nodes decide by it.
@@ -83,12 +83,9 @@ type Config struct {
 	// raft's configuration: nodes may come back elsewhere. nil = none is known. It must
 	// not block or call the store.
 	Address func(nodeID string) string
-	// Kinds returns, by node id, the [state.Kinds] that other members know. A change of a kind that
-	// one of them lacks is refused. nil = there are no others.
-	Kinds func() map[string]uint64
-	// Protocol returns the newest peer protocol that all members speak. A document that the nodes of an
-	// older one may misread is refused. nil = that of this release.
-	Protocol func() uint32
+	// Protocols returns, by node id, the newest peer protocol that each other node which responds has in common with this
+	// one. nil = none responds.
+	Protocols func() map[string]uint32
 	// Incompatible returns an error if this node has no leader because other nodes refuse its release. It must not block.
 	// nil = none does.
 	Incompatible func() error
@@ -146,6 +143,9 @@ func (c *Config) fill() error {
 	case c.Dir != nil && c.Dir.NodeID() != c.NodeID:
 		return fmt.Errorf("open the log: node %s in the data dir of node %q", c.NodeID, c.Dir.NodeID())
 	}
+	if c.Protocols == nil {
+		c.Protocols = func() map[string]uint32 { return nil }
+	}
 	if c.OnTable == nil {
 		c.OnTable = func(*ring.Table) {}
 	}
@@ -194,9 +194,8 @@ type Store struct {
 	disk        atomic.Pointer[error]       // why the disk takes no write; nil = it does
 	led         atomic.Uint64               // newest term this node led with all before it applied
 	refounded   atomic.Bool                 // see Refounded
-	// mayStoreSecrets is set if a change of records was tried while credentials could not be hashed.
-	mayStoreSecrets atomic.Bool
-	news            broadcast.Broadcast // any of the above or raft's leader changed
+	protocol    atomic.Uint32               // see Protocol; stored by the state machine only, once it runs
+	news        broadcast.Broadcast         // any of the above or raft's leader changed
 
 	regions atomic.Pointer[weirv1.StoredRegions] // stored by the state machine only, once it runs
 
@@ -305,6 +304,7 @@ func (s *Store) Start() error {
 		defer group.raft.DeregisterObserver(observer)
 		s.followLead()
 	})
+	s.work.Go(s.watchProtocol)
 	s.work.Go(s.watchUpgrade)
 	s.work.Go(s.watchSecrets)
 	if group.disk != nil {

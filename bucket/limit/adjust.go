@@ -28,8 +28,6 @@ func (l *Limit) Report(st *State, m *Place, now, n int64) bool {
 			st.Window().Hits = 0
 		}
 		st.Window().Hits = min(st.Window().Hits+min(n, maxDebt), maxDebt)
-	case twoWindows:
-		l.reportTwoWindows(st.pair(), now, n)
 	case SlidingLog:
 		h := readHeld(st)
 		l.expire(&h, &m.Arena, now)
@@ -48,8 +46,6 @@ func (l *Limit) GiveBackFrom(st *State, m *Place, now, taken, n int64) {
 	case l.countsNothing():
 	case l.IsBalance(), l.Drains(), counter == FixedWindow && st.Window().Start <= taken:
 		l.GiveBack(st, m, now, n)
-	case counter == twoWindows:
-		l.refundTwoWindows(st.pair(), now, n, taken)
 	case counter == SlidingLog: // the time is too coarse to name a cell, and earlier cells free less than later ones
 		h := readHeld(st)
 		l.expire(&h, &m.Arena, now)
@@ -84,8 +80,6 @@ func (l *Limit) GiveBack(st *State, m *Place, now, n int64) {
 		if now < st.Window().End {
 			st.Window().Hits = max(st.Window().Hits-n, 0)
 		}
-	case twoWindows:
-		l.giveBackTwoWindows(st.pair(), now, n)
 	case SlidingLog:
 		h := readHeld(st)
 		l.expire(&h, &m.Arena, now)

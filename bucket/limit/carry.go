@@ -44,8 +44,6 @@ func (l *Limit) scale(st *State, m *Place, from, to *big.Rat) {
 	switch l.counter() {
 	case FixedWindow:
 		st.Window().Hits = times(st.Window().Hits)
-	case twoWindows:
-		st.pair().current, st.pair().before = times(st.pair().current), times(st.pair().before)
 	case SlidingLog:
 		h := readHeld(st)
 		var before, counted int64 // hits of the cells so far, and what they count now

@@ -18,9 +18,6 @@ func (l *Limit) Convert(old *Limit, how Carry, st *State, m *Place, now int64, p
 	}
 	old.Settle(st, &m.Arena, now) // a longer period must not count what was over
 	same := old.Algorithm == l.Algorithm
-	if same && old.TwoWindows != l.TwoWindows && old.Count > 0 {
-		old = old.ChangeForm(st, m, now)
-	}
 	if same && l.Algorithm == Concurrency {
 		how = Additive
 	}
@@ -93,8 +90,6 @@ func sameShape(a, b *Limit) bool {
 	case FixedWindow:
 		return a.Period == b.Period && a.Calendar == b.Calendar && a.Anchor == b.Anchor && a.ZoneName() == b.ZoneName() &&
 			a.FirstHit == b.FirstHit && a.Span == b.Span
-	case twoWindows:
-		return a.Period == b.Period
 	case TokenBucket, LeakyBucket:
 		return a.Period == b.Period && a.Count == b.Count
 	default:
@@ -117,8 +112,6 @@ func (l *Limit) used(st *State, a *Arena, now int64) usage {
 		return u
 	case l.Algorithm == FixedWindow:
 		u.until, n = st.Window().End, st.Window().Hits
-	case l.TwoWindows:
-		n, u.until = l.usedTwoWindows(*st.pair(), now)
 	default:
 		h := readHeld(st)
 		u.until, n = l.ends(h.at(a, h.size-1)), h.sum
@@ -144,8 +137,6 @@ func (l *Limit) adopt(old *Limit, st *State, m *Place, now int64, u usage, permi
 	case l.Algorithm == FixedWindow:
 		st.Window().Start, st.Window().End = l.window(now)
 		st.Window().Hits = n
-	case l.TwoWindows:
-		l.reportTwoWindows(st.pair(), now, n)
 	default:
 		if l.Algorithm != SlidingWindow {
 			n = min(n, MaxHeld)

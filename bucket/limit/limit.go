@@ -42,18 +42,15 @@ const (
 // by name, count alike. Fields that an algorithm does not use are zero.
 type Limit struct {
 	Algorithm Algorithm
-	Calendar  Calendar // fixed window only; Period is 0 then
-	FirstHit  bool     // a fixed window without Calendar begins with its key's first hit, not on a grid
-	Drain     bool     // a refusal takes what remains
-	// TwoWindows is set for a sliding window whose states are two windows, and no log: see twowindows.go. The store
-	// chooses that, whatever the limit of a charge says.
-	TwoWindows bool
-	Count      int64          // COUNT of the rate, or permits; 0 denies everything
-	Period     time.Duration  // PERIOD of the rate
-	Burst      int64          // token and leaky bucket
-	MaxWait    time.Duration  // leaky bucket; -1 = no bound
-	TTL        time.Duration  // concurrency
-	Zone       *time.Location // set if Calendar is
+	Calendar  Calendar       // fixed window only; Period is 0 then
+	FirstHit  bool           // a fixed window without Calendar begins with its key's first hit, not on a grid
+	Drain     bool           // a refusal takes what remains
+	Count     int64          // COUNT of the rate, or permits; 0 denies everything
+	Period    time.Duration  // PERIOD of the rate
+	Burst     int64          // token and leaky bucket
+	MaxWait   time.Duration  // leaky bucket; -1 = no bound
+	TTL       time.Duration  // concurrency
+	Zone      *time.Location // set if Calendar is
 	// Anchor moves the beginning of a calendar window: of a day by minutes, of a week by
 	// days from Monday, of a month by days from the first. A month without that day begins
 	// on its last.

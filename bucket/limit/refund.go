@@ -20,8 +20,6 @@ func (l *Limit) Refund(by *Limit, st *State, a *Arena, now, last, n int64, recei
 		return (by == nil || sameShape(by, l) || l.arrival(st) == tat) && l.refundGCRA(st, now, last, n, tat)
 	case FixedWindow:
 		return l.refundFixed(st, now, n, receipt)
-	case twoWindows:
-		return l.refundTwoWindows(st.pair(), now, n, timeNear(now, receipt))
 	case SlidingLog:
 		taken := timeNear(now, receipt)
 		return taken <= max(now, last) && l.refundLog(st, a, now, n, taken)

@@ -30,8 +30,6 @@ func (s *Sum) Add(of *Limit, st *State, a *Arena, last int64) {
 	case l.Count == 0 || of.Neutral(st, a, s.now):
 	case of.Holds() && l.Holds():
 		s.addLog(of, st, a)
-	case of.TwoWindows && l.Holds():
-		s.addLog(of, new(InlineState(of.spread(*st.pair(), s.now))), nil)
 	case !sameShape(of, l) && l.Forgets(last) <= s.now:
 	case of.Holds():
 		h := readHeld(st)
@@ -39,8 +37,6 @@ func (s *Sum) Add(of *Limit, st *State, a *Arena, last int64) {
 		s.addNow(h.sum)
 	case !sameShape(of, l):
 		s.addNow(roundUp(least(of.used(st, a, s.now).hits, maxDebt)).Int64())
-	case l.TwoWindows:
-		l.addTwoWindows(s.state.pair(), s.now, l.windowCells(st.pair()))
 	case st.Window().Start <= s.now: // a region whose clock is ahead may be in the next window
 		sum, w := s.state.Window(), st.Window()
 		*sum = Window{Start: w.Start, Hits: sum.Hits + min(w.Hits, maxDebt), End: w.End}

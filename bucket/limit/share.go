@@ -10,7 +10,7 @@ import (
 const NoRightRetry = time.Second
 
 // A Share is what one node has admitted of one key on rights, while no owner decided for the key.
-// The zero Share has admitted nothing. Its limit does not have [Limit.TwoWindows].
+// The zero Share has admitted nothing.
 //
 // A Share counts every hit twice. One count is held against the rights, until the algorithm
 // forgets the hit. The other is for the owner, and [Limit.Close] empties it. With a single count,

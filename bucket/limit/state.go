@@ -25,10 +25,6 @@ type kept struct{ until, hits, of int64 }
 // ring is the state of a log or of permits: see [held].
 type ring struct{ place, shape, sum int64 }
 
-// pair is the state of a limit with [Limit.TwoWindows]. It has the time of the latest hit, the hits of its window, and those
-// of the window before.
-type pair struct{ latest, current, before int64 }
-
 // Window returns the view of a fixed window.
 func (s *State) Window() *Window { return (*Window)(unsafe.Pointer(s)) }
 
@@ -37,7 +33,6 @@ func (s *State) Queue() *Queue { return (*Queue)(unsafe.Pointer(s)) }
 
 func (s *State) kept() *kept { return (*kept)(unsafe.Pointer(s)) }
 func (s *State) ring() *ring { return (*ring)(unsafe.Pointer(s)) }
-func (s *State) pair() *pair { return (*pair)(unsafe.Pointer(s)) }
 
 // DrainedAt returns the state of a token or leaky bucket whose backlog ends at a time.
 func DrainedAt(arrival int64) State { return State{A: arrival} }

@@ -39,8 +39,6 @@ func (l *Limit) Step(s *Status, st *State, m *Place, now, n int64, take bool) (o
 		l.stepGCRA(s, st, now, n, take)
 	case l.Algorithm == FixedWindow:
 		l.stepFixed(s, st, now, n, take)
-	case l.TwoWindows:
-		l.stepTwoWindows(s, st.pair(), now, n, take)
 	default:
 		return l.stepHeld(s, st, m, now, n, take)
 	}
@@ -74,9 +72,6 @@ func (l *Limit) Neutral(st *State, a *Arena, now int64) bool {
 		return st.Queue().Arrival < now || (st.Queue().Arrival == now && st.Queue().Ticks == 0)
 	case FixedWindow:
 		return st.Window().Hits == 0 || now >= st.Window().End
-	case twoWindows:
-		hits, _ := l.usedTwoWindows(*st.pair(), now)
-		return hits == 0
 	default:
 		h := readHeld(st)
 		return h.size == 0 || l.ends(h.at(a, h.size-1)) <= now
@@ -92,17 +87,11 @@ func (l *Limit) shut() bool { return l.Count == 0 && !l.Holds() }
 func (l *Limit) drains() bool { return l.Algorithm == TokenBucket || l.Algorithm == LeakyBucket }
 
 // Holds reports whether the states of l are cells, which may lie in a chunk of an arena.
-func (l *Limit) Holds() bool { return l.Algorithm >= SlidingWindow && !l.TwoWindows }
-
-// twoWindows is the counter of a limit with [Limit.TwoWindows].
-const twoWindows = Concurrency + 1
+func (l *Limit) Holds() bool { return l.Algorithm >= SlidingWindow }
 
 // counter returns the algorithm whose arithmetic decides l.
 func (l *Limit) counter() Algorithm {
-	switch {
-	case l.TwoWindows:
-		return twoWindows
-	case l.Algorithm == SlidingWindow:
+	if l.Algorithm == SlidingWindow {
 		return SlidingLog
 	}
 	return l.Algorithm

@@ -24,8 +24,6 @@ func (l *Limit) Suppose(st, was *State, m *Place, now, taken, n int64) {
 		} else if was.Window().Start == st.Window().Start {
 			st.Window().Hits = min(st.Window().Hits+was.Window().Hits, maxDebt)
 		}
-	case twoWindows:
-		l.supposeTwoWindows(st.pair(), was.pair(), now, taken, n)
 	default:
 		l.supposeHeld(st, was, m, now, taken, n)
 	}

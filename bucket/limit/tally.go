@@ -54,8 +54,6 @@ func (l *Limit) Add(of *Limit, st *State, m *Place, now, shift int64, t Tally) (
 				l.Report(st, m, now, int64(c.Val))
 			}
 		}
-	case twoWindows:
-		l.addTwoWindows(st.pair(), now, t.Cells)
 	default:
 		return l.addHeld(st, m, now, shift, t.Cells)
 	}

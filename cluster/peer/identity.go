@@ -63,6 +63,9 @@ type Identity struct {
 	Logger *slog.Logger // nil = discard; a node that is refused comes again several times a second
 	// Protocols are the versions of the peer protocol that this node speaks. Zero = those of this release.
 	Protocols Protocols
+	// Required returns the version that all nodes of the cluster have spoken. This node then speaks no older one, and closes
+	// the connections that use one. It must not block. nil = none is required.
+	Required func() uint32
 	// TLS, unless it is nil, puts TLS beneath every greeting. The names in a greeting must then be those of the certificates.
 	TLS *certs.Store
 
@@ -74,6 +77,7 @@ type Caller struct {
 	Process   event.Process
 	ClusterID string // empty if it has none
 	Raft      bool   // the connection is for raft
+	Protocol  uint32 // the newest version that both nodes speak
 }
 
 // dial opens a connection to a process of another node. An empty ID means whichever node is
@@ -115,49 +119,51 @@ func (i *Identity) connect(ctx context.Context, addr string, to event.Process, p
 		i.logTLS(to, addr, err)
 		return nil, 0, errors.Join(fmt.Errorf("greet %s at %s: %w", to.ID, addr, err), c.Close())
 	}
-	return i.guard(c, ours, theirs), protocol, nil
+	return i.guard(c, ours, theirs, protocol), protocol, nil
 }
 
 // guard returns the connection to use after a greeting. ours is this node's cluster before the
-// greeting, theirs the one that the other end has named.
-func (i *Identity) guard(c net.Conn, ours, theirs string) net.Conn {
-	if ours != "" || theirs == "" {
+// greeting, theirs the one that the other end has named, and protocol the version that the two have agreed on.
+func (i *Identity) guard(c net.Conn, ours, theirs string, protocol uint32) net.Conn {
+	if (ours != "" || theirs == "") && protocol == i.Speaks().Newest {
 		return c
 	}
-	return &provisional{Conn: c, self: i, cluster: theirs}
+	return &provisional{Conn: c, self: i, cluster: theirs, protocol: protocol}
 }
 
-// A provisional connection leads to a member of a cluster, and was greeted while this node had none.
-// It closes itself at its next use if this node has joined another cluster.
+// A provisional connection leads to a node that this one may refuse later: a member of a cluster while this node had
+// none, or a node of the previous release. It closes itself at its next use if this node has joined another cluster, or
+// no longer speaks its protocol.
 type provisional struct {
 	net.Conn
-	self    *Identity
-	cluster string // of the other end
+	self     *Identity
+	cluster  string // of the other end
+	protocol uint32
 }
 
-// Read drops what arrives from another cluster.
+// Read drops what arrives from a refused node.
 func (c *provisional) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	if c.closeIfForeign() {
+	if c.closeIfRefused() {
 		return 0, net.ErrClosed
 	}
 	return n, err
 }
 
-// Write sends nothing to another cluster.
+// Write sends nothing to a refused node.
 func (c *provisional) Write(b []byte) (int, error) {
-	if c.closeIfForeign() {
+	if c.closeIfRefused() {
 		return 0, net.ErrClosed
 	}
 	return c.Conn.Write(b)
 }
 
-func (c *provisional) closeIfForeign() bool {
-	foreign := differ(c.self.ClusterID(), c.cluster)
-	if foreign {
+func (c *provisional) closeIfRefused() bool {
+	refused := differ(c.self.ClusterID(), c.cluster) || c.protocol < c.self.Speaks().Oldest
+	if refused {
 		_ = c.Close() // the greeting of the next connection names the reason
 	}
-	return foreign
+	return refused
 }
 
 // greet sends this node's identity, checks that of the other end, and returns the cluster of that
@@ -204,6 +210,7 @@ func (i *Identity) answer(c net.Conn, p purpose, certified string) (from Caller,
 	from = Caller{Process: process(in.GetSender()), ClusterID: in.GetClusterId(), Raft: p == forRaft}
 	out := &weirv1.HelloResponse{Receiver: nodeBoot(i.Process), ClusterId: i.ClusterID()}
 	out.Protocol = i.Speaks().agree(offered(&in))
+	from.Protocol = out.GetProtocol()
 	refusal := checkName(from.Process.ID, certified)
 	if refusal == nil {
 		i.meet(out.GetClusterId(), in.GetClusterId())

@@ -206,7 +206,7 @@ func (l *Listener) greet(o *opening, g *greeted) *inlet {
 	if err != nil || o.SetDeadline(time.Time{}) != nil {
 		return nil
 	}
-	g.Conn, g.from = l.self.guard(g.Conn, ours, from.ClusterID), from.Process
+	g.Conn, g.from = l.self.guard(g.Conn, ours, from.ClusterID, from.Protocol), from.Process
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	o.greeted = true

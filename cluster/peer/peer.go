@@ -39,7 +39,6 @@ type State struct {
 	PolicyVersion bucket.PolicyVersion // likewise
 	PolicyHash    string               // of the policies of that version
 	Version       string               // of weir that it runs
-	Kinds         uint64               // of log entries that it knows, a bit each
 	Quarantined   string               // documents that it cannot put in force, with spaces between
 	SnapshotLag   int64                // seconds, as its last answer has it; -1 = it writes no snapshots
 	Cold          uint32               // partitions in which it supposes lost counts
@@ -324,7 +323,7 @@ func (p *Peer) pingOnce(ctx context.Context) error {
 	}
 	p.learn(State{
 		Agrees: true, Answers: true, Epoch: ring.Epoch(res.GetEpoch()), PolicyVersion: bucket.PolicyVersion(res.GetPolicyVersion()), PolicyHash: res.GetPolicyHash(),
-		Kinds: res.GetCommandKinds(), Quarantined: res.GetQuarantined(), Cold: res.GetCold(), SaysCold: res.Cold != nil,
+		Quarantined: res.GetQuarantined(), Cold: res.GetCold(), SaysCold: res.Cold != nil,
 		SnapshotLag: lag, Filling: res.GetFilling(), ReplicaLag: res.GetReplicaLagMillis(), Version: res.GetVersion(), Outages: p.outages,
 		Leased: res.GetLeased(), SaysLeased: res.Leased != nil,
 	})

@@ -37,7 +37,11 @@ func offered(in *weirv1.HelloRequest) Protocols {
 
 // Speaks returns the versions of the peer protocol that this node speaks.
 func (i *Identity) Speaks() Protocols {
-	return cmp.Or(i.Protocols, Protocols{format.OldestProtocol, format.NewestProtocol})
+	spoken := cmp.Or(i.Protocols, Protocols{format.OldestProtocol, format.NewestProtocol})
+	if i.Required != nil {
+		spoken.Oldest = min(max(spoken.Oldest, i.Required()), spoken.Newest)
+	}
+	return spoken
 }
 
 // Protocol returns the newest version of the protocol that this node and the peer both speak, 0 before the
@@ -48,21 +52,46 @@ func (p *Peer) Protocol() uint32 { return p.greeted.agreed.Load() }
 // peer stops, because only another process can run another release.
 func (p *Peer) Mismatch() *MismatchError { return p.greeted.mismatch.Load() }
 
-// A MismatchError says that other nodes have no version of the peer protocol in common with this one.
-type MismatchError struct {
-	Nodes []string // their ids
-	Newer bool     // they run a newer release than this node, and not an older one
+// A Release says how the release of a node relates to this one, if the two have no protocol in common.
+type Release uint8
+
+// The releases that a node refuses.
+const (
+	Older    Release = iota // older than the previous one
+	Previous                // refused only once all nodes of the cluster have been upgraded
+	Newer
+)
+
+// releaseOf classifies a node that speaks some versions, of which this node speaks none.
+func (i *Identity) releaseOf(theirs Protocols) Release {
+	switch {
+	case theirs.Oldest > i.Speaks().Newest:
+		return Newer
+	case theirs.Newest >= cmp.Or(i.Protocols.Oldest, format.OldestProtocol):
+		return Previous
+	}
+	return Older
 }
 
-// Error names the releases, and both ways to finish the upgrade.
+// A MismatchError says that other nodes have no version of the peer protocol in common with this one.
+type MismatchError struct {
+	Nodes   []string // their ids
+	Release Release  // that they run
+}
+
+// Error names the releases, and says what to do.
 func (e *MismatchError) Error() string {
 	subject := strings.Join(e.Nodes, ", ") + " run"
 	if len(e.Nodes) == 1 {
 		subject += "s"
 	}
-	if e.Newer {
-		return subject + " a much newer release, whose nodes cannot run beside those of this one: " +
-			"upgrade one release at a time, or stop all nodes and start them with the newer release"
+	switch e.Release {
+	case Newer:
+		return subject + " a newer release, and that cluster does not accept nodes of this one: start this node with the newer " +
+			"release; if that skips a release, upgrade one release at a time, or stop all nodes and start them with the newer one"
+	case Previous:
+		return fmt.Sprintf("%s %s, which this cluster refuses since all its nodes were upgraded: start every node with the new "+
+			"release, or stop all nodes and restore the backup from before the upgrade", subject, format.OldestRelease)
 	}
 	return fmt.Sprintf("%s a release older than %[2]s, whose nodes cannot run beside those of the new release: "+
 		"upgrade all nodes to %[2]s first, or stop all nodes and start them with the new release", subject, format.OldestRelease)
@@ -70,13 +99,13 @@ func (e *MismatchError) Error() string {
 
 // mismatchRefusal returns the refusal for a caller with which this node has no protocol in common. The caller shows it too.
 func (i *Identity) mismatchRefusal(caller string, theirs Protocols) error {
-	mismatch := &MismatchError{Nodes: []string{caller}, Newer: theirs.Oldest > i.Speaks().Newest}
+	mismatch := &MismatchError{Nodes: []string{caller}, Release: i.releaseOf(theirs)}
 	return fmt.Errorf("%s speaks peer protocol %s, %s speaks %s: %w", caller, theirs, i.Process.ID, i.Speaks(), mismatch)
 }
 
-// mismatchText matches the start of such a refusal, which all releases word alike. Its group is the oldest protocol of the
-// node that refuses.
-var mismatchText = regexp.MustCompile(` speaks peer protocol .*? speaks (\d+)( to \d+)?: `)
+// mismatchText matches the start of such a refusal, which all releases word alike. Its groups are the oldest and the newest
+// protocol of the node that refuses.
+var mismatchText = regexp.MustCompile(` speaks peer protocol .*? speaks (\d+)(?: to (\d+))?: `)
 
 // mismatchIn returns the error of a greeting that was refused for its protocols, else nil.
 func (i *Identity) mismatchIn(out *weirv1.HelloResponse) *MismatchError {
@@ -85,5 +114,7 @@ func (i *Identity) mismatchIn(out *weirv1.HelloResponse) *MismatchError {
 		return nil
 	}
 	oldest, _ := strconv.ParseUint(match[1], 10, 32) // a number that is too large gives the largest
-	return &MismatchError{Nodes: []string{out.GetReceiver().GetNodeId()}, Newer: oldest > uint64(i.Speaks().Newest)}
+	newest, _ := strconv.ParseUint(cmp.Or(match[2], match[1]), 10, 32)
+	theirs := Protocols{Oldest: uint32(oldest), Newest: uint32(newest)}
+	return &MismatchError{Nodes: []string{out.GetReceiver().GetNodeId()}, Release: i.releaseOf(theirs)}
 }

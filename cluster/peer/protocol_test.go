@@ -24,7 +24,7 @@ func testPeersAgreeOnAProtocol(t *testing.T) {
 		{Protocols{3, 3}, Protocols{3, 5}, 3, ""},
 		{Protocols{3, 5}, Protocols{4, 6}, 5, ""},
 		{Protocols{4, 6}, Protocols{3, 5}, 5, ""},
-		{Protocols{3, 3}, Protocols{4, 6}, 0, "n1 runs a much newer release"},
+		{Protocols{3, 3}, Protocols{4, 6}, 0, "n1 runs a newer release"},
 		{Protocols{5, 6}, Protocols{3, 4}, 0, "n1 runs a release older than"},
 	} {
 		self, other := identity("n1", "c1"), identity("n2", "c1")
@@ -54,18 +54,24 @@ func TestGreetingThatNamesOneProtocol(t *testing.T) {
 }
 
 func TestRefusalsForTheProtocol(t *testing.T) {
-	self := &Identity{Process: event.Process{ID: "n1"}, Protocols: Protocols{12, 13}}
-	const own = "n2 speaks peer protocol 3 to 11, n1 speaks 12 to 13: n2 runs a release older than v0.10.0, whose nodes cannot run " +
-		"beside those of the new release: upgrade all nodes to v0.10.0 first, or stop all nodes and start them with the new release"
-	if got := self.mismatchRefusal("n2", Protocols{3, 11}).Error(); got != own {
-		t.Errorf("an old node is told %q, want %q", got, own)
+	self := &Identity{Process: event.Process{ID: "n1"}, Required: func() uint32 { return 14 }}
+	for theirs, want := range map[Protocols]string{
+		{3, 12}: "n2 speaks peer protocol 3 to 12, n1 speaks 14: n2 runs a release older than v0.11.0, whose nodes cannot run " +
+			"beside those of the new release: upgrade all nodes to v0.11.0 first, or stop all nodes and start them with the new release",
+		{12, 13}: "n2 speaks peer protocol 12 to 13, n1 speaks 14: n2 runs v0.11.0, which this cluster refuses since all its nodes " +
+			"were upgraded: start every node with the new release, or stop all nodes and restore the backup from before the upgrade",
+	} {
+		if got := self.mismatchRefusal("n2", theirs).Error(); got != want {
+			t.Errorf("a node that speaks %s is told %q, want %q", theirs, got, want)
+		}
 	}
-	older, newer := &MismatchError{Nodes: []string{"n2"}}, &MismatchError{Nodes: []string{"n2"}, Newer: true}
+	runs := func(r Release) *MismatchError { return &MismatchError{Nodes: []string{"n2"}, Release: r} }
 	for refusal, want := range map[string]*MismatchError{
-		"n1 speaks peer protocol 12, n2 speaks 3: run versions that follow each other":                         older, // v0.2.0
-		"n1 speaks peer protocol 12 to 13, n2 speaks 3 to 11: upgrade through a release that speaks with both": older, // v0.9.0
-		"n1 speaks peer protocol 12 to 13, n2 speaks 14 to 15: n1 runs a release older than v0.12.0":           newer,
-		"n1 places partitions by other settings than n2: run the same build":                                   nil,
+		"n1 speaks peer protocol 14, n2 speaks 3: run versions that follow each other":                   runs(Older), // v0.2.0
+		"n1 speaks peer protocol 14, n2 speaks 3 to 11: upgrade through a release that speaks with both": runs(Older), // v0.9.0
+		"n1 speaks peer protocol 14, n2 speaks 12 to 13: n1 runs a much newer release":                   runs(Previous),
+		"n1 speaks peer protocol 14, n2 speaks 15 to 16: n1 runs a release older than v0.13.0":           runs(Newer),
+		"n1 places partitions by other settings than n2: run the same build":                             nil,
 		"": nil,
 	} {
 		got := self.mismatchIn(&weirv1.HelloResponse{Receiver: &weirv1.NodeBoot{NodeId: "n2"}, Refused: refusal})

@@ -12,6 +12,9 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/errtest"
+	"github.com/weir-io/weir/node/nodetest"
+	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
 const paidPlans = `
@@ -157,4 +160,58 @@ func TestAProxysOwnNodeHashesTheIDsThatItTakesFromCredentials(t *testing.T) {
 func TestASimulationShowsNoCredential(t *testing.T) {
 	log := file(t, "log.json", `{"ts":1799178963,"request":{"remote_ip":"192.0.2.1","method":"GET","uri":"/"},"key":"sk-1"}`+"\n")
 	weir(t, "simulate", "-f", file(t, "paid.yaml", paidPlans), "--field", "api_key=key", log).want(t, exitOK, "api_key="+digestOf("sk-1")[:20]+" ")
+}
+
+// A sender that does not know digests finds none of a listing in its file, and removes them beside writing their keys.
+func TestACallThatWritesAKeyAndRemovesItsDigestIsRefused(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		s, here := startPaid(t, t.TempDir(), paidPlans)
+		admin := weirv1.NewAdminClient(nodetest.Dial(t, s.node.grpc))
+		block := func(id string) []byte { return fmt.Appendf(nil, `{"domain": "paid", "id": %q, "access": "block"}`, id) }
+		put := func(id string) *weirv1.RecordChange {
+			return &weirv1.RecordChange{What: &weirv1.RecordChange_Client{Client: block(id)}}
+		}
+		merge := func(id string) *weirv1.RecordChange {
+			return &weirv1.RecordChange{What: &weirv1.RecordChange_ClientFields{ClientFields: block(id)}}
+		}
+		remove := func(id string) *weirv1.RecordChange {
+			return &weirv1.RecordChange{What: &weirv1.RecordChange_RemoveClient{RemoveClient: &weirv1.RecordName{Domain: "paid", Name: id}}}
+		}
+		for _, tt := range []struct {
+			name    string
+			changes []*weirv1.RecordChange
+			refusal string
+		}{
+			{"removal last", []*weirv1.RecordChange{put("sk-1"), remove(digestOf("sk-1"))}, "record 2 removes the client that record 1 writes"},
+			{"removal first", []*weirv1.RecordChange{remove(digestOf("sk-1")), put("sk-1")}, "record 1 removes the client that record 2 writes"},
+			{"some fields", []*weirv1.RecordChange{merge("sk-1"), remove(digestOf("sk-1"))}, "record 2 removes the client that record 1 writes"},
+			{"another client", []*weirv1.RecordChange{put("sk-1"), remove(digestOf("sk-2"))}, ""},
+			{"both by the key", []*weirv1.RecordChange{remove("sk-1"), put("sk-1")}, ""},
+			{"both by the digest", []*weirv1.RecordChange{remove(digestOf("sk-1")), put(digestOf("sk-1"))}, ""},
+		} {
+			s.run("clients", "set", "paid", "sk-1", "--access", "block")
+			s.run("clients", "set", "paid", "sk-2", "--tier", "pro")
+			_, err := admin.ChangeRecords(t.Context(), &weirv1.ChangeRecordsRequest{Changes: tt.changes})
+			if !errtest.ContainsIf(tt.refusal != "", err, tt.refusal) || strings.Contains(fmt.Sprint(err), "sk-1") {
+				t.Errorf("%s: got %v, want the refusal %q without the key", tt.name, err, tt.refusal)
+			}
+			here("check", "paid", "api_key=sk-1").want(t, exitDenied, "blocked")
+		}
+	})
+}
+
+// The short form of a way back to a release without digests: the key and its digest have a record each.
+func TestHashingKeepsTheCreditOfBothRecords(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		const wallet = `{domain: paid, clients: {attribute: NAME}, policies: [{name: plan, key: [NAME], limits: [{name: quota, rate: 10/month}]}]}`
+		s, here := startPaid(t, t.TempDir(), strings.ReplaceAll(wallet, "NAME", "customer"))
+		s.run("clients", "grant", "paid", "sk-1", "plan/quota", "5", "--id", "second")
+		s.run("clients", "grant", "paid", digestOf("sk-1"), "plan/quota", "300", "--id", "first")
+		s.run("policy", "apply", "--yes", "--force", file(t, "paid.yaml", strings.ReplaceAll(wallet, "NAME", "api_key")))
+		time.Sleep(5 * time.Second)
+		if listing := here("clients", "list", "paid", "-o", "json").want(t, exitOK, digestOf("sk-1")); strings.Contains(listing.out, "sk-1") {
+			t.Errorf("the key is still readable: %s", listing.out)
+		}
+		here("check", "paid", "api_key=sk-1", "-o", "json").want(t, exitOK, `"remaining": 314`)
+	})
 }

@@ -285,7 +285,7 @@ func (a *account) unblocking() fields {
 	case a.WasExempt():
 		return fields{"access": recordpatch.Previous}
 	}
-	return fields{"access": nil} // a leader of release v0.10.0 knows this too
+	return fields{"access": nil}
 }
 
 // checkGrantID refuses the id of a grant that is over. The API takes that for a repeated webhook, and gives no credit.

@@ -132,7 +132,7 @@ type LimitStatus struct {
 	borrowed bool    // it had no room, and was not charged
 	unpriced bool    // it is billed without its cost, so its row needs a mark
 	day      int32   // of its charge
-	issuer   *issuer // signs its permit; nil = the permit is unsigned
+	issuer   *issuer // signs its permit
 }
 
 // Room returns the hits that the count or the burst has left. That is Remaining, except in a leaky bucket with max_wait.

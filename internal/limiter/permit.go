@@ -12,15 +12,14 @@ import (
 	"github.com/weir-io/weir/internal/security/auth"
 )
 
-// A permit is a version (1 byte), the key's hash (16), the limit's hash (16) and the receipt (8). A signed one
-// goes on with a hash of its request's domain, since the name would not fit into 64 bytes, and the MAC.
+// A permit is a version (1 byte), the key's hash (16), the limit's hash (16), the receipt (8), a hash of its request's
+// domain, since the name would not fit into 64 bytes, and the MAC.
 const (
-	unsignedPermit = 1 // v0.10.0 issues these while a member has not greeted it
-	signedPermit   = 2
+	permitVersion = 2
 
-	unsignedPermitSize = 1 + 16 + 16 + 8
-	permitDomainSize   = 7
-	signedPermitSize   = unsignedPermitSize + permitDomainSize + macSize
+	permitDomainAt   = 1 + 16 + 16 + 8
+	permitDomainSize = 7
+	permitSize       = permitDomainAt + permitDomainSize + macSize
 )
 
 func countsPermits(l *policy.CompiledLimit) bool { return l.Rule.Limit.Algorithm == bucket.Concurrency }
@@ -35,7 +34,7 @@ func (s *LimitStatus) HasPermit() bool {
 // most 64 bytes.
 func (s *LimitStatus) AppendPermit(dst []byte) []byte {
 	first := len(dst)
-	dst = append(dst, signedPermit)
+	dst = append(dst, permitVersion)
 	for _, half := range [...]uint64{s.Hash.Hi, s.Hash.Lo, s.Limit.Rule.Hash.Hi, s.Limit.Rule.Hash.Lo, uint64(s.Receipt)} {
 		dst = binary.BigEndian.AppendUint64(dst, half)
 	}
@@ -54,10 +53,9 @@ func (b *Batch) signPermits(snapshot *policy.Snapshot) {
 	}
 }
 
-// parsePermit reads what AppendPermit wrote. It reports false for a signed permit that was edited.
+// parsePermit reads what AppendPermit wrote. It reports false for a permit that was edited.
 func parsePermit(p []byte, snapshot *policy.Snapshot) (charge.Permit, bool) {
-	unsigned := len(p) == unsignedPermitSize && p[0] == unsignedPermit
-	if !unsigned && (len(p) != signedPermitSize || p[0] != signedPermit || !authentic(p, snapshot)) {
+	if len(p) != permitSize || p[0] != permitVersion || !authentic(p, snapshot) {
 		return charge.Permit{}, false
 	}
 	at := func(i int) uint64 { return binary.BigEndian.Uint64(p[1+8*i:]) }

@@ -43,7 +43,7 @@ func (b *Batch) confine(caller *auth.Caller) {
 func ownsPermit(caller *auth.Caller, permit []byte, snapshot *policy.Snapshot) bool {
 	return caller.Owns(func(domain string) bool {
 		hash := (&issuer{snapshot: snapshot, request: &Request{Domain: domain}}).domainHash()
-		return permit[0] == signedPermit && bytes.HasPrefix(permit[unsignedPermitSize:], hash[:permitDomainSize])
+		return bytes.HasPrefix(permit[permitDomainAt:], hash[:permitDomainSize])
 	})
 }
 

@@ -77,13 +77,15 @@ func TestUnsignedReservationIsRefused(t *testing.T) {
 	}
 }
 
-// A node of v0.10.0 issues such permits while a member has not greeted it.
-func TestUnsignedPermitIsReleased(t *testing.T) {
+func TestUnsignedPermitIsRefused(t *testing.T) {
 	w := newWorld(t, three)
-	permit := w.check(t, request("d", "job", "1")).Limits[0].AppendPermit(nil)[:41]
-	permit[0] = 1
+	permit := w.check(t, request("d", "job", "1")).Limits[0].AppendPermit(nil)
+	unsigned := append([]byte{1}, permit[1:41]...)
+	if n, err := w.Release(t.Context(), [][]byte{unsigned}); !errtest.Contains(err, "not a permit of this cluster") {
+		t.Errorf("Release = %d, %v; want a refusal", n, err)
+	}
 	if n, err := w.Release(t.Context(), [][]byte{permit}); n != 1 || err != nil {
-		t.Errorf("Release = %d, %v; want 1", n, err)
+		t.Errorf("the signed permit: Release = %d, %v; want 1", n, err)
 	}
 }
 

@@ -86,7 +86,7 @@ func TestDryRunRefusesNothing(t *testing.T) {
 	}
 }
 
-// withoutDryRun hides the attribute of dry runs, which nodes of v0.10.0 ignore.
+// withoutDryRun hides the attribute of dry runs, so that the proxy gets real denials.
 type withoutDryRun struct{ client.Checker }
 
 func (w withoutDryRun) Check(ctx context.Context, r client.Request) (client.Verdict, error) {

@@ -23,8 +23,6 @@ type Config struct {
 	Snapshots bool
 	// Stateless refuses the policies that need disks, and accepts those that name a missing list.
 	Stateless bool
-	// Protocol returns the newest peer protocol that all members speak; nil = that of this release.
-	Protocol func() uint32
 	// AcceptsMissingLists lets changes name lists that do not exist. They count as empty.
 	AcceptsMissingLists bool
 	// Admit is called before a stored document of a version is parsed. An error quarantines the

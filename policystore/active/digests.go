@@ -3,7 +3,6 @@ package active
 import (
 	"cmp"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -16,17 +15,12 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-// errDigestsPending refuses a digest that some member would store, and never match.
-var errDigestsPending = errors.New("not every member can match a SHA-256 digest: upgrade all nodes first, or give the value itself")
-
 // A Hasher replaces the credentials in changes of records by their digests, before those changes reach the log.
 type Hasher struct {
 	policies *policy.Snapshot
 	known    *records.Table
 	// secret reports whether the values of an attribute are credentials.
 	secret func(attribute string) bool
-	// ready is false while some member cannot match digests.
-	ready bool
 
 	aliasers map[string]func(id, link string) policy.Aliases // by domain
 	// aliases has those of the clients that were named by their ids, by their digests.
@@ -36,16 +30,16 @@ type Hasher struct {
 }
 
 // NewHasher returns a Hasher for the records and the policies of one moment.
-func NewHasher(policies *policy.Snapshot, known *records.Table, secret func(attribute string) bool, ready bool) *Hasher {
+func NewHasher(policies *policy.Snapshot, known *records.Table, secret func(attribute string) bool) *Hasher {
 	return &Hasher{
-		policies: policies, known: known, secret: secret, ready: ready, attributes: map[records.Position]string{},
+		policies: policies, known: known, secret: secret, attributes: map[records.Position]string{},
 		aliasers: map[string]func(string, string) policy.Aliases{}, aliases: map[records.Position]policy.Aliases{},
 	}
 }
 
 func (cp *Compiler) hasher(policies *policy.Snapshot, known *records.Table) *Hasher {
 	if cp.cfg.Hasher == nil {
-		return NewHasher(policies, known, func(string) bool { return false }, true)
+		return NewHasher(policies, known, func(string) bool { return false })
 	}
 	return cp.cfg.Hasher(policies, known)
 }
@@ -100,16 +94,42 @@ func (h *Hasher) changes(asked []*weirv1.RecordChange) ([]*weirv1.RecordChange, 
 			return nil, fmt.Errorf("record %d: %w", i+1, err)
 		}
 	}
-	return changes, nil
+	return changes, checkRemovals(asked, changes)
+}
+
+// checkRemovals refuses changes that write a client by its credential, and remove it by its digest. Their sender has taken
+// the digest in a listing for another client. hashed has the same changes as they are stored.
+func checkRemovals(asked, hashed []*weirv1.RecordChange) error {
+	removed := map[records.Position]int{}
+	for i, change := range asked {
+		if gone := change.GetRemoveClient(); credential.IsDigest(gone.GetName()) {
+			removed[records.Position{Domain: gone.GetDomain(), Name: gone.GetName()}] = i
+		}
+	}
+	if len(removed) == 0 {
+		return nil
+	}
+	for i, change := range hashed {
+		if change.GetClient() == nil && change.GetClientFields() == nil {
+			continue
+		}
+		stored, _ := targetOf(change)
+		removal, isRemoved := removed[stored]
+		if !isRemoved {
+			continue
+		}
+		if given, _ := targetOf(asked[i]); given != stored {
+			return fmt.Errorf("record %d removes the client that record %d writes, since listings show a secret id as its SHA-256 digest: "+
+				"upgrade the weir command, or compare the listing with the digests of your ids", removal+1, i+1)
+		}
+	}
+	return nil
 }
 
 func (h *Hasher) client(change *weirv1.RecordChange, at records.Position) error {
-	if credential.IsDigest(at.Name) && !h.ready {
-		return errDigestsPending
-	}
 	was := h.known.KnownClient(at.Domain, at.Name)
 	hashed := was != nil && was.ID != at.Name
-	isNewSecret := was == nil && h.ready && records.Readable(at.Name) && h.secret(h.policies.ClientAttribute(at.Domain))
+	isNewSecret := was == nil && records.Readable(at.Name) && h.secret(h.policies.ClientAttribute(at.Domain))
 	if (!hashed && !isNewSecret) || records.CheckID(at.Name) != nil {
 		return nil
 	}
@@ -152,21 +172,17 @@ func (h *Hasher) list(change *weirv1.RecordChange, at records.Position) error {
 		return nil
 	}
 	l, err := records.ParseList(change.GetList())
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case h.ready:
-		l.HashValues()
-		change.What = &weirv1.RecordChange_List{List: patch.Encode(l)}
-	case slices.ContainsFunc(l.Entries, func(e records.Entry) bool { return credential.IsDigest(e.Value) }):
-		return errDigestsPending
 	}
+	l.HashValues()
+	change.What = &weirv1.RecordChange_List{List: patch.Encode(l)}
 	return nil
 }
 
 func (h *Hasher) entries(change *weirv1.RecordChange, asked *weirv1.EntriesChange, at records.Position) error {
 	attribute, replaced := h.attributes[at]
-	hashes := h.ready && h.secret(cmp.Or(attribute, h.known.ListAttribute(at.Domain, at.Name)))
+	hashes := h.secret(cmp.Or(attribute, h.known.ListAttribute(at.Domain, at.Name)))
 	stored := func(value string) string {
 		if has := h.known.StoredValue(at.Domain, at.Name, value); has != "" && !replaced {
 			return has
@@ -182,9 +198,6 @@ func (h *Hasher) entries(change *weirv1.RecordChange, asked *weirv1.EntriesChang
 	}
 	for i, raw := range next.Add {
 		e, _ := records.ParseEntry(raw) // the log refuses a bad entry
-		if credential.IsDigest(e.Value) && !h.ready {
-			return errDigestsPending
-		}
 		if value := stored(e.Value); value != e.Value {
 			e.Value = value
 			next.Add[i] = patch.Encode(e)

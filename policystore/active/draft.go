@@ -89,9 +89,6 @@ func (cp *Compiler) try(was *Set, known *records.Table, version bucket.PolicyVer
 	if err := d.snapshot.CheckChange(d.changed); err != nil {
 		return nil, err
 	}
-	if err := cp.checkYAML(was.Docs, d.changed); err != nil {
-		return nil, err
-	}
 	for _, doc := range d.changed { // the author may have no right to see other domains
 		d.warnings = append(d.warnings, d.snapshot.Warnings(doc.Domain)...)
 		d.warnings = append(d.warnings, cp.orphans(d.snapshot, known, doc.Domain)...)

@@ -97,9 +97,6 @@ func (cp *Compiler) dryRunEmergency(was *Set, st *state.State, change *state.Cha
 	if err == nil {
 		_, _, err = cp.compile(was.Snapshot, docs, st.Version+1, st.Identity.Secret)
 	}
-	if err == nil {
-		err = cp.checkEmergencyYAML(c.GetDocuments())
-	}
 	if err != nil {
 		return st.Refuse(state.ErrInvalid, "emergency %s: %v", c.GetName(), err)
 	}

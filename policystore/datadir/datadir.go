@@ -72,9 +72,9 @@ type meta struct {
 	Refusal string `json:"BOOT,omitempty"`
 }
 
-// current returns m as that of a directory in the format of this release.
-func (m meta) current() meta {
-	m.Format, m.Boots = format.DataDir, "release v0.1.0 cannot read this directory"
+// inFormat returns m as that of a directory in a format, unless it has a later one.
+func (m meta) inFormat(version uint64) meta {
+	m.Format, m.Boots = max(m.Format, version), "release v0.1.0 cannot read this directory"
 	return m
 }
 
@@ -157,7 +157,7 @@ func (d *Dir) open(nodeID string) error {
 		if _, err := os.Stat(filepath.Join(d.path, raftFolder, logFile)); err == nil {
 			return fmt.Errorf(" holds a raft log but no %s, so its node is not known: restore that file or give another --data-dir", metaFile)
 		}
-		d.meta = d.meta.current()
+		d.meta = d.meta.inFormat(format.PreviousDataDir)
 	case err != nil:
 		return fmt.Errorf(": read %s: %w: repair that file, or check --data-dir", metaFile, err)
 	default:
@@ -193,14 +193,19 @@ func (d *Dir) save(m meta) error {
 	return nil
 }
 
-// MarkMigrated notes that the directory has the format of this release. A new directory says so from the start.
-func (d *Dir) MarkMigrated() error {
+// MarkMigrated notes that the directory has the format of the previous release at least. A new directory says so from the start.
+func (d *Dir) MarkMigrated() error { return d.markFormat(format.PreviousDataDir) }
+
+// MarkUpgraded notes that the directory may hold what the previous release misreads. That release then refuses it.
+func (d *Dir) MarkUpgraded() error { return d.markFormat(format.DataDir) }
+
+func (d *Dir) markFormat(version uint64) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.meta.Format == format.DataDir {
+	if d.meta.Format >= version {
 		return nil
 	}
-	if err := d.save(d.meta.current()); err != nil {
+	if err := d.save(d.meta.inFormat(version)); err != nil {
 		return fmt.Errorf("data dir %s: record its format: %w", d.path, err)
 	}
 	return nil

@@ -3,12 +3,10 @@ package state
 import (
 	"encoding/binary"
 
+	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/policy"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
-
-// HashSecretsKind is the kind of the entry that replaces credentials by their digests. A member that knows it matches digests.
-const HashSecretsKind Kinds = 1 << 51
 
 // HashSecretsEntry returns the log entry that replaces some credentials by their digests.
 func HashSecretsEntry(secrets *weirv1.HashSecrets) ([]byte, error) {
@@ -18,8 +16,9 @@ func HashSecretsEntry(secrets *weirv1.HashSecrets) ([]byte, error) {
 // hashSecrets takes no policy version, because the records mean what they meant before.
 func (st *State) hashSecrets(secrets *weirv1.HashSecrets) Result {
 	e := st.Records.Edit()
+	merge := st.Protocol >= format.MergedGrants // all nodes must reach one state, also those that have applied the entry as v0.11.0
 	for _, c := range secrets.GetClients() {
-		e.HashClient(c.GetDomain(), c.GetId(), policy.Aliases(c.GetAliases()))
+		e.HashClient(c.GetDomain(), c.GetId(), policy.Aliases(c.GetAliases()), merge)
 	}
 	for _, l := range secrets.GetLists() {
 		e.HashList(l.GetDomain(), l.GetName())

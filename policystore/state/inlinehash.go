@@ -18,9 +18,6 @@ const (
 	InlineUnkeyed                    // never with the secret
 )
 
-// InlineHashKind is the kind of the entry that pins an InlineHash.
-const InlineHashKind Kinds = 1 << 12
-
 // Entry returns the log entry that pins h.
 func (h InlineHash) Entry() ([]byte, error) {
 	return encode(&weirv1.Command{Kind: &weirv1.Command_PinInlineHash{PinInlineHash: h.proto()}})

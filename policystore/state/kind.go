@@ -6,7 +6,7 @@ import weirv1 "github.com/weir-io/weir/proto/weir/v1"
 type Kinds uint64
 
 // CommonKinds are the kinds that the previous release knows, and so every node that can be a member.
-const CommonKinds Kinds = 0b11_1111_1110 | 1<<12 | 1<<13 | 1<<16 | 1<<50
+const CommonKinds Kinds = 0b11_1111_1110 | 1<<12 | 1<<13 | 1<<16 | 1<<50 | 1<<51
 
 // KnownKinds returns the kinds that this version applies.
 func KnownKinds() (known Kinds) {

@@ -101,7 +101,9 @@ func (st *State) Encode() ([]byte, error) {
 		put(recordHashed, binary.BigEndian.AppendUint64(nil, st.Hashed))
 	}
 	members, rows := TableToProto(st.Table)
-	message(recordTable, &weirv1.StoredTable{Epoch: uint64(st.Table.Epoch), MembersEpoch: uint64(st.Table.MembersEpoch), Members: members, Rows: rows})
+	message(recordTable, &weirv1.StoredTable{
+		Epoch: uint64(st.Table.Epoch), MembersEpoch: uint64(st.Table.MembersEpoch), Members: members, Rows: rows, Protocol: st.Protocol,
+	})
 	if failed != nil {
 		return nil, failed
 	}
@@ -317,6 +319,6 @@ func (st *State) addTable(m *weirv1.StoredTable) error {
 		return err
 	}
 	t.MembersEpoch = ring.Epoch(m.GetMembersEpoch())
-	st.Table = t
+	st.Table, st.Protocol = t, m.GetProtocol()
 	return nil
 }

@@ -46,6 +46,8 @@ type State struct {
 	Regions     *weirv1.StoredRegions     // nil if the cluster has never invited or joined another
 	Spending    *spending.Table           // the checkpoints of prepaid balances; nil if there never was one
 	Hashed      uint64                    // index of the last entry that replaced stored credentials by digests; 0 = none
+	// Protocol is the newest peer protocol that all nodes have spoken. It is 0 until a release has recorded one.
+	Protocol uint32
 
 	principalChanges []ID // of the newest changes of principals
 
@@ -119,6 +121,8 @@ func (st *State) apply(at Position, entry []byte, c *weirv1.Command) (*State, Re
 		return &next, next.checkpoint(kind.Checkpoint)
 	case *weirv1.Command_HashSecrets:
 		return &next, next.hashSecrets(kind.HashSecrets)
+	case *weirv1.Command_RaiseProtocol:
+		return &next, next.raiseProtocol(kind.RaiseProtocol)
 	case *weirv1.Command_Note:
 		return &next, next.result()
 	default:

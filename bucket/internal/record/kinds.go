@@ -1,7 +1,6 @@
 package record
 
 import (
-	"math"
 	"time"
 
 	"github.com/weir-io/weir/bucket/internal/rules"
@@ -50,8 +49,7 @@ const (
 )
 
 const (
-	firstTag  = 0x7765_6972_5f72_6500
-	senderTag = math.MaxUint64
+	firstTag = 0x7765_6972_5f72_6500
 
 	// Day is the length of a day in nanoseconds.
 	Day = int64(24 * time.Hour)
@@ -101,7 +99,7 @@ var kinds = [...]kind{
 	seenKind: {tag: firstTag + 12, merge: mergeSeen, outlasts: 2 * ownHold, adds: true},
 	// These two have real limits, and are freed like buckets: with the other region's window, and after an hour.
 	foreignKind: {tag: firstTag + 13, merge: keepForeign},
-	senderKind:  {tag: senderTag, vital: true},
+	senderKind:  {tag: rules.SenderHash.Hi, vital: true},
 }
 
 // kindOf returns the kind of the records that have a rule, and nil for the rule of a limit.
@@ -109,7 +107,7 @@ func kindOf(rule *rules.Rule) *kind {
 	switch place := rule.Hash.Hi - firstTag; {
 	case place < senderKind:
 		return &kinds[place]
-	case rule.Hash == senderHash:
+	case rule.Hash == rules.SenderHash:
 		return &kinds[senderKind]
 	}
 	return nil

@@ -1,8 +1,6 @@
 package record
 
 import (
-	"time"
-
 	"github.com/zeebo/xxh3"
 
 	"github.com/weir-io/weir/bucket/internal/rules"
@@ -33,21 +31,18 @@ func (a *Applied) Keep(domain uint64, now, needed int64) bool {
 // Forget removes the record.
 func (a *Applied) Forget() { a.edit((*slots.Slot).Discard) }
 
-// A Sender has the number of the last chunk that was counted of one process, in B. It is stored as two windows of
-// an hour with that many hits, so it reaches the next owner together with the hits that it stands for. No charge
-// names it, so it never becomes a log.
+// A Sender has the number of the last chunk that was counted of one process, in B. It is stored as a window of
+// an hour with that many hits, so it reaches the next owner together with the hits that it stands for.
 type Sender struct{ record }
-
-var senderHash = rules.Hash{Hi: senderTag, Lo: senderTag}
 
 // SenderOf returns the record of a process.
 func SenderOf(t *slots.Table, process string) Sender {
-	return Sender{record{t, &kinds[senderKind], rules.Hash(xxh3.HashString128(process)).Xor(senderHash), senderHash.Lo}}
+	return Sender{record{t, &kinds[senderKind], rules.Hash(xxh3.HashString128(process)).Xor(rules.SenderHash), rules.SenderHash.Lo}}
 }
 
 // HasLaterChunk reports whether a slot of a copy is a [Sender] that has counted a later chunk than a table has.
 func HasLaterChunk(s *slots.Slot, rule *rules.Rule, than *slots.Table) bool {
-	if rule.Hash != senderHash {
+	if rule.Hash != rules.SenderHash {
 		return false
 	}
 	own := Sender(anyOf(than, s.Name(), rule))
@@ -63,12 +58,13 @@ func (s *Sender) Time() int64 { return s.read().Last }
 // SetLastChunk records that a chunk is counted, and reports whether memory has room.
 func (s *Sender) SetLastChunk(now, number int64) bool {
 	if !s.Exists() {
-		hour := limit.Limit{Algorithm: limit.SlidingWindow, TwoWindows: true, Count: limit.MaxCount, Period: time.Hour}
-		rule := &rules.Rule{Limit: hour, Hash: senderHash}
+		rule := &rules.Rule{Limit: rules.SenderLimit, Hash: rules.SenderHash}
 		if !s.makeRoom(rule, now) {
 			return false
 		}
 		s.table.Add(s.name(), rule)
 	}
-	return s.edit(func(sl *slots.Slot) { sl.State, sl.Last = limit.State{A: now, B: number}, now })
+	return s.edit(func(sl *slots.Slot) {
+		*sl.State.Window(), sl.Last = limit.Window{Start: now, Hits: number, End: now + int64(rules.SenderLimit.Period)}, now
+	})
 }

@@ -133,7 +133,7 @@ func (w *UpdateWriter) appendOwed(p *Links, name rules.Hash, to RegionID, r *reg
 		return
 	}
 	var e slots.Entry
-	w.copyOut(&e, p.table, &s, u.Time)
+	w.cells = p.table.CopyReal(&e, &s, u.Time, w.cells[:0])
 	if e.Rule != nil {
 		w.begin(sentRule{e.Rule, local.Hash, true}, name)
 		e.Gen, e.Until = 0, 0

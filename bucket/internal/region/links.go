@@ -10,7 +10,6 @@ package region
 import (
 	"maps"
 	"slices"
-	"sync"
 	"sync/atomic"
 
 	"github.com/zeebo/xxh3"
@@ -33,8 +32,6 @@ type Exchange struct {
 	links  []*Links
 	others atomic.Pointer[regions]
 	reader updateReader
-	// readsLogs has a key for each RegionID whose last update had [UpdateReadsLogs].
-	readsLogs sync.Map
 }
 
 // regions is what [Exchange.Set] was told. It is immutable.
@@ -71,7 +68,6 @@ func (x *Exchange) Set(others []RegionID, global map[rules.Hash]*rules.Rule) {
 		if slices.Contains(others, id) {
 			continue
 		}
-		x.readsLogs.Delete(id)
 		for _, p := range x.links {
 			p.table.Lock()
 			if p.table.State() == slots.Serving {
@@ -114,8 +110,6 @@ type link struct {
 	unsent []rules.Hash
 	// sentAll is when unsent was last emptied. It is 0 until the first pass over all buckets has ended.
 	sentAll int64
-	// sentTwoWindows is set if a log was sent as two windows.
-	sentTwoWindows bool
 
 	// series numbers the stream of updates that the partition accepts. It is 0 if a new one must begin.
 	series uint32

@@ -3,7 +3,6 @@ package region
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -27,7 +26,11 @@ type updateReader struct {
 
 // A foreignLimit is a limit as its region sent it, and the rule of its slots here. kept is nil if the limit is not global
 // in this region.
-type foreignLimit struct{ sent, kept *rules.Rule }
+type foreignLimit struct {
+	sent, kept *rules.Rule
+	// twoWindows is set if its states come as [limit.TwoWindows].
+	twoWindows bool
+}
 
 // A foreignState is the entry of a window or a log, or the total of a token or leaky bucket.
 type foreignState struct {
@@ -49,14 +52,7 @@ func (x *Exchange) TakeUpdates(now int64, from RegionID, limits [][]byte, update
 		if err != nil {
 			return nil, err
 		}
-		m.limits = append(m.limits, foreignLimit{sent, x.keptRule(r.rules[sent.Hash], sent, from)})
-	}
-	if len(updates) > 0 && slices.Contains(r.ids, from) {
-		if updates[0].Flags&UpdateReadsLogs != 0 {
-			x.readsLogs.Store(from, nil)
-		} else {
-			x.readsLogs.Delete(from)
-		}
+		m.limits = append(m.limits, foreignLimit{sent, x.keptRule(r.rules[sent.Hash], sent, from), rules.HasTwoWindows(numbers, sent)})
 	}
 	for i := range updates {
 		if err := m.read(&updates[i]); err != nil {
@@ -94,7 +90,7 @@ func (m *updateReader) read(u *Update) (err error) {
 			continue
 		}
 		l := m.limits[place-1]
-		st.Rule, st.back = l.sent, l.sent.Yields
+		st.Rule, st.TwoWindows, st.back = l.sent, l.twoWindows, l.sent.Yields
 		if l.sent.Limit.Drains() && !st.back {
 			st.total = record.Total{Began: d.Time(u.Time), Hits: d.Varint(), Last: d.Time(u.Time), Drained: d.Time(u.Time)}
 			st.total.Hits = min(max(st.total.Hits, -1<<record.NumberBits), 1<<record.NumberBits)

@@ -23,7 +23,8 @@ const (
 	UpdateOld  UpdateFlags = 1 << iota // some changes have waited for long
 	UpdateMore                         // further buckets wait
 	UpdateCold                         // the sender has lost buckets, so one that it does not send may have hits
-	// UpdateReadsLogs says that all nodes of the sender's region read sliding windows as logs.
+	// UpdateReadsLogs says that all nodes of the sender's region read sliding windows as logs. A region of
+	// v0.11.0 sends two windows until it has seen this flag.
 	UpdateReadsLogs
 )
 
@@ -58,9 +59,6 @@ type UpdateWriter struct {
 	// last is the rule that was named last, and place is its place.
 	last  sentRule
 	place uint64
-	// twoWindows is set if the receiver of the present update may not read logs of sliding windows, and converted if
-	// that has changed a state.
-	twoWindows, converted bool
 }
 
 // Send switches on or off that a partition remembers its changes for a region. When it is switched on, every
@@ -80,17 +78,12 @@ func (x *Exchange) Send(now int64, partition int, to RegionID, on bool) bool {
 		return true
 	}
 	p.oweHeld(l, to)
-	p.markAllUnsent(l, r)
-	return true
-}
-
-func (p *Links) markAllUnsent(l *link, r *regions) {
-	l.sentTwoWindows = false
 	for s, rule := range p.table.All() {
 		if rule.Global || r.rules[rule.Hash] != nil {
 			l.unsent = append(l.unsent, s.Name())
 		}
 	}
+	return true
 }
 
 // Changed records the change of a window or a log for the other regions. CountOwn records those of token buckets.
@@ -162,14 +155,7 @@ func (x *Exchange) ReadUpdate(now int64, to RegionID, w *UpdateWriter, u *Update
 	if l == nil || !l.sending {
 		return false
 	}
-	if !p.table.TwoWindows() {
-		u.Flags |= UpdateReadsLogs
-	}
-	_, readsLogs := x.readsLogs.Load(to)
-	if readsLogs && l.sentTwoWindows { // that form has lost the times of the hits
-		p.markAllUnsent(l, r)
-	}
-	w.twoWindows, w.converted = !readsLogs, false
+	u.Flags |= UpdateReadsLogs
 	if u.Time-l.sentAll > timely {
 		u.Flags |= UpdateOld
 	}
@@ -201,7 +187,6 @@ func (x *Exchange) ReadUpdate(now int64, to RegionID, w *UpdateWriter, u *Update
 	for ; len(l.owed) > 0 && len(w.buf) < updateBytes; l.owed = l.owed[1:] {
 		w.appendOwed(p, l.owed[0], to, r, u)
 	}
-	l.sentTwoWindows = l.sentTwoWindows || w.converted
 	if left > 0 || len(l.owed) > 0 {
 		u.Flags |= UpdateMore
 	} else {
@@ -244,21 +229,12 @@ func (w *UpdateWriter) append(p *Links, name rules.Hash, inForce map[rules.Hash]
 	}
 	var e slots.Entry
 	if rule != nil {
-		w.copyOut(&e, p.table, &s, u.Time)
+		w.cells = p.table.CopyReal(&e, &s, u.Time, w.cells[:0])
 	}
 	w.begin(ownRule(e.Rule), name)
 	if e.Rule != nil {
 		e.Gen, e.Until = 0, 0
 		w.buf = e.Append(w.buf, w.cells, u.Time)
-	}
-}
-
-// copyOut makes e the entry of a slot, in a form that the receiver reads.
-func (w *UpdateWriter) copyOut(e *slots.Entry, t *slots.Table, s *slots.Slot, at int64) {
-	w.cells = t.CopyReal(e, s, at, w.cells[:0])
-	if rule := e.Rule; w.twoWindows {
-		e.InTwoWindows(w.cells, at)
-		w.converted = w.converted || e.Rule != rule
 	}
 }
 

@@ -73,23 +73,24 @@ const (
 )
 
 // AppendRule appends all that another node needs to decide by r.
-func AppendRule(b []byte, r *Rule) []byte { return appendRule(b, r, r.Limit.Algorithm) }
+func AppendRule(b []byte, r *Rule) []byte { return appendRule(b, r, &r.Limit) }
 
 // AppendStoredRule is AppendRule for a rule that goes with states. It also says which form they have.
-func AppendStoredRule(b []byte, r *Rule) []byte { return appendRule(b, r, storedAlgorithm(&r.Limit)) }
+func AppendStoredRule(b []byte, r *Rule) []byte { return appendRule(b, r, storedLimit(r)) }
 
-func appendRule(b []byte, r *Rule, algorithm limit.Algorithm) []byte {
-	b = appendNumber(appendCommon(b, r, algorithm), fieldDomain, r.Domain)
+// appendRule appends r with l in place of its limit.
+func appendRule(b []byte, r *Rule, l *limit.Limit) []byte {
+	b = appendNumber(appendCommon(b, r, l), fieldDomain, r.Domain)
 	if r.ColdStart == ColdFresh {
 		b = appendNumber(b, fieldColdFresh, 1)
 	}
 	if r.Yields {
 		b = appendNumber(b, fieldYields, 1)
 	}
-	if r.Limit.FirstHit {
+	if l.FirstHit {
 		b = appendNumber(b, fieldFirstHit, 1)
 	}
-	if r.Limit.Drain {
+	if l.Drain {
 		b = appendNumber(b, fieldDrain, 1)
 	}
 	if r.Global {
@@ -127,13 +128,12 @@ func appendNumber(b []byte, field protowire.Number, n uint64) []byte {
 
 // appendCommon appends the fields that nodes of every release keep. A digest covers only these: a node
 // that skips the others must come to the same sum.
-func appendCommon(b []byte, r *Rule, algorithm limit.Algorithm) []byte {
-	l := &r.Limit
+func appendCommon(b []byte, r *Rule, l *limit.Limit) []byte {
 	number := func(field protowire.Number, n uint64) { b = appendNumber(b, field, n) }
 	hash := func(field protowire.Number, half uint64) {
 		b = protowire.AppendFixed64(protowire.AppendTag(b, field, protowire.Fixed64Type), half)
 	}
-	number(fieldAlgorithm, uint64(algorithm))
+	number(fieldAlgorithm, uint64(l.Algorithm))
 	number(fieldCount, uint64(l.Count))
 	number(fieldPeriod, uint64(l.Period))
 	number(fieldBurst, uint64(l.Burst))
@@ -159,7 +159,7 @@ func appendCommon(b []byte, r *Rule, algorithm limit.Algorithm) []byte {
 }
 
 // Digest returns a hash of the fields of r that nodes of every release keep.
-func Digest(r *Rule) uint64 { return xxh3.Hash(appendCommon(nil, r, storedAlgorithm(&r.Limit))) }
+func Digest(r *Rule) uint64 { return xxh3.Hash(appendCommon(nil, r, storedLimit(r))) }
 
 // ReadRule reads what AppendRule appended, and nothing behind it. Fields that it does not
 // know are skipped. The error wraps ErrMalformed; it includes numbers that Validate
@@ -187,7 +187,7 @@ func readRule(b []byte, stored bool) (*Rule, error) {
 		r.ColdStart = ColdFresh
 	}
 	if stored {
-		readForm(&r.Limit)
+		r.readStoredLimit()
 	}
 	if zone != "" {
 		location, err := time.LoadLocation(zone)

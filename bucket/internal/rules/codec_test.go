@@ -41,7 +41,6 @@ func TestEveryFieldOfALimitReachesOtherNodes(t *testing.T) {
 			t.Errorf("another node reads %+v, want %+v", got.Limit, l)
 		}
 	}
-	delete(unset, "Limit.TwoWindows") // it goes with states, and not with charges
 	for name, isUnset := range unset {
 		if isUnset {
 			t.Errorf("no limit of this test sets %s: add one that does", name)
@@ -49,19 +48,25 @@ func TestEveryFieldOfALimitReachesOtherNodes(t *testing.T) {
 	}
 }
 
-func TestOnlyAStoredRuleSaysTheFormOfItsWindow(t *testing.T) {
-	for _, twoWindows := range []bool{false, true} {
-		r := &Rule{Limit: limit.Limit{Algorithm: limit.SlidingWindow, Count: 65, Period: time.Minute, TwoWindows: twoWindows}}
-		stored, err := (&RuleReader{Stored: true}).Read(AppendStoredRule(nil, r))
-		if err != nil || stored.Limit != r.Limit {
-			t.Errorf("%+v is stored as %+v, %v", r.Limit, stored, err)
-		}
-		if sent, err := ReadRule(AppendRule(nil, r)); err != nil || sent.Limit.TwoWindows {
-			t.Errorf("%+v is sent as %+v, %v", r.Limit, sent, err)
-		}
-		// This is also how release v0.10.0 reads a stored rule.
-		if _, err := ReadRule(AppendStoredRule(nil, r)); (err == nil) != twoWindows {
-			t.Errorf("a reader that knows no forms reads %+v: %v", r.Limit, err)
+func TestAStoredRuleSaysTheFormOfItsWindow(t *testing.T) {
+	window := func(count int64) *Rule {
+		return &Rule{Limit: limit.Limit{Algorithm: limit.SlidingWindow, Count: count, Period: time.Minute}}
+	}
+	sender := &Rule{Limit: SenderLimit, Hash: SenderHash}
+	for _, tt := range []struct {
+		name           string
+		rule           *Rule
+		stored         []byte
+		wantTwoWindows bool
+	}{
+		{"a log", window(65), AppendStoredRule(nil, window(65)), false},
+		{"a window of v0.10.0", window(65), AppendRule(nil, window(65)), true},
+		{"a small window of v0.10.0", window(64), AppendRule(nil, window(64)), false},
+		{"the record of a sender", sender, AppendStoredRule(nil, sender), false},
+	} {
+		got, err := (&RuleReader{Stored: true}).Read(tt.stored)
+		if err != nil || got.Limit != tt.rule.Limit || HasTwoWindows(tt.stored, got) != tt.wantTwoWindows {
+			t.Errorf("%s is read as %+v, %v; want two windows = %t", tt.name, got, err, tt.wantTwoWindows)
 		}
 	}
 }

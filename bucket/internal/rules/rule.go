@@ -73,8 +73,7 @@ type Rule struct {
 	factor limit.Factor         // by which Limit is scaled already; 0 = it is as written
 	scaled atomic.Pointer[Rule] // the rule under the last factor
 
-	otherForm atomic.Pointer[Rule] // see InForm
-	traits    atomic.Uint32        // 0 until Traits is called
+	traits atomic.Uint32 // 0 until Traits is called
 
 	known atomic.Pointer[Numbered] // the number a store last knew the rule by
 }

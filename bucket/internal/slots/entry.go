@@ -15,6 +15,8 @@ type Entry struct {
 	// Rule is nil if the bucket says nothing that a fresh one would not.
 	Rule *rules.Rule
 	Gen  uint32
+	// TwoWindows is set before Read if the state that follows is [limit.TwoWindows]. Read turns it into a log.
+	TwoWindows bool
 	// first and end delimit the cells of a log or of permits, which are in order of time.
 	first, end  int32
 	Last, Until int64
@@ -101,7 +103,7 @@ func (e *Entry) Append(b []byte, cells []limit.Cell, at int64) []byte {
 	if !l.Holds() {
 		b = binary.AppendVarint(b, at-e.State.A)
 		b = binary.AppendVarint(b, e.State.B)
-		return binary.AppendVarint(b, e.State.C-l.EndOf(e.State.A))
+		return binary.AppendVarint(b, e.State.C-e.Rule.EndOf(e.State.A))
 	}
 	b = binary.AppendUvarint(b, uint64(e.end-e.first))
 	for _, c := range cells[e.first:e.end] {
@@ -186,11 +188,14 @@ func (e *Entry) Read(d *Decoder, cells []limit.Cell, at int64) ([]limit.Cell, er
 		e.Until = d.Time(at)
 	}
 	l := &e.Rule.Limit
-	if l.Holds() {
+	switch {
+	case e.TwoWindows:
+		cells = e.readTwoWindows(d, cells, at)
+	case l.Holds():
 		cells = e.readCells(d, cells, at)
-	} else {
+	default:
 		e.State.A, e.State.B = d.Time(at), d.Varint()
-		e.State.C = d.Varint() + l.EndOf(e.State.A)
+		e.State.C = d.Varint() + e.Rule.EndOf(e.State.A)
 		d.Bad = d.Bad || !l.Possible(&e.State)
 	}
 	if d.Bad || marked>>1 > math.MaxUint32 {

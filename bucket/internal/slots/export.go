@@ -133,9 +133,6 @@ func (x *Exporter) read(t *Table, receiver int, at int64, room int, first bool) 
 			done.add(i)
 			continue
 		}
-		if t.TwoWindows() {
-			t.keepReadable(i, at)
-		}
 		s := &t.slots[i]
 		cells := t.cellsOf(s)
 		if cells > heavyCells && receiver < Receivers && t.state == Serving && at < c.heavy[receiver] {

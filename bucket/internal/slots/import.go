@@ -18,8 +18,14 @@ type Importer struct {
 	mu      sync.Mutex
 	entries []Entry // of one section
 	cells   []limit.Cell
-	rules   []*rules.Rule // of the section, by place
+	rules   []sectionRule // by place
 	reader  rules.RuleReader
+}
+
+// A sectionRule is a rule that a section names, and the form of its states.
+type sectionRule struct {
+	rule       *rules.Rule
+	twoWindows bool
 }
 
 // NewImporter returns an importer for the tables of a store.
@@ -67,12 +73,15 @@ func (m *Importer) read(section []byte) (at int64, err error) {
 		switch {
 		case named == ruleNone:
 		case named == ruleNew:
-			if e.Rule, err = m.reader.Read(d.bytes(d.Uvarint())); err != nil {
+			stored := d.bytes(d.Uvarint())
+			if e.Rule, err = m.reader.Read(stored); err != nil {
 				return 0, err
 			}
-			m.rules = append(m.rules, e.Rule)
+			e.TwoWindows = rules.HasTwoWindows(stored, e.Rule)
+			m.rules = append(m.rules, sectionRule{e.Rule, e.TwoWindows})
 		case named-ruleKnown < uint64(len(m.rules)):
-			e.Rule = m.rules[named-ruleKnown]
+			known := &m.rules[named-ruleKnown]
+			e.Rule, e.TwoWindows = known.rule, known.twoWindows
 		default:
 			return 0, fmt.Errorf("%w bucket: rule %d of %d", rules.ErrMalformed, named, len(m.rules))
 		}
@@ -109,6 +118,9 @@ func (m *Importer) applyBatch(t *Table, entries []Entry, at int64) error {
 		t.Touch(entries[i].Name) // so that the cache misses overlap
 	}
 	for i := range entries {
+		if entries[i].TwoWindows {
+			t.admitConverted(&entries[i], m.cells)
+		}
 		if !t.Replace(&entries[i], m.cells, at) {
 			return ErrNoRoom
 		}

@@ -30,7 +30,7 @@ func (t *Table) SetState(to PartitionState) {
 	if to == Shadow {
 		pool = rules.PoolCopies
 	}
-	t.state = to
+	t.state, t.converted = to, t.converted && to == Shadow
 	if pool != t.pool {
 		t.billAll(-1)
 		t.pool = pool

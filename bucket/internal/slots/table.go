@@ -40,8 +40,10 @@ type Table struct {
 	// converter may be nil.
 	converter Converter
 	// hand is the next slot that sweep looks at.
-	hand     int32
-	uncopied uncopiedPermits
+	hand int32
+	// converted is the result of [Table.Converted].
+	converted bool
+	uncopied  uncopiedPermits
 }
 
 // Commons is what the tables of a store share. It is safe for concurrent use.
@@ -51,12 +53,12 @@ type Commons struct {
 	Sharing atomic.Pointer[Sharing]
 	// Short is set when memory is refused.
 	Short atomic.Bool
-	// TwoWindows is set while a peer reads large sliding windows only as two windows.
-	TwoWindows atomic.Bool
 	// Checkpoints returns the newest checkpoints of balances. nil stands for none.
 	Checkpoints atomic.Pointer[func() *spending.Table]
 
-	permit func(n int64) limit.Receipt
+	// convertedBytes is what the logs that were two windows have asked for so far.
+	convertedBytes atomic.Int64
+	permit         func(n int64) limit.Receipt
 }
 
 // NewCommons returns the commons of a store, which names n new permits by a function.
@@ -192,6 +194,7 @@ func (t *Table) Clear() {
 	t.heap.Budget.Release(t.Bytes())
 	t.slots, t.live, t.hand, t.heap.Arena = nil, 0, 0, limit.Arena{}
 	t.capture, t.catches, t.row, t.shifted, t.provisional = capture{}, false, row{}, false, false
+	t.converted = false
 	t.layout++
 	t.index.Store(nil)
 }

@@ -1,35 +1,39 @@
 package slots
 
-import (
-	"github.com/weir-io/weir/bucket/internal/rules"
-	"github.com/weir-io/weir/bucket/limit"
+import "github.com/weir-io/weir/bucket/limit"
+
+// Two windows fit into their slot, and a log may need a chunk of 4 KB. So that every bucket of a stored copy still finds
+// room, the logs that were two windows get chunks of at most one convertedShare of a store's memory in all, and only while
+// one convertedFree of it is free.
+const (
+	convertedShare = 16
+	convertedFree  = 4
 )
 
-// TwoWindows reports whether a peer reads large sliding windows only as two windows. It needs no lock.
-func (t *Table) TwoWindows() bool { return t.commons.TwoWindows.Load() }
-
-// keepReadable turns the i-th slot into two windows if it is a log that a peer cannot read. Such logs are left from before
-// that peer came. A shadow stays as its owner has written it.
-func (t *Table) keepReadable(i int, now int64) {
-	rule := t.ruleOf(&t.slots[i])
-	readable := rules.InForm(rule, true)
-	if readable == rule || t.state == Shadow {
-		return
+// readTwoWindows reads a state of two windows, and appends the cells of the log that counts the same at a time.
+func (e *Entry) readTwoWindows(d *Decoder, cells []limit.Cell, at int64) []limit.Cell {
+	w := limit.TwoWindows{Latest: d.Time(at), Current: d.Varint(), Before: d.Varint()}
+	if d.Bad = d.Bad || w.Current < 0 || w.Before < 0; d.Bad {
+		return cells
 	}
-	t.change(i, func(s *Slot, _ *rules.Rule) bool {
-		rule.Limit.ChangeForm(&s.State, &limit.Place{Heap: &t.heap}, max(now, s.Last))
-		t.setRule(s, readable)
-		return true
-	})
+	e.first = int32(len(cells))
+	cells = e.Rule.Limit.Spread(cells, w, at)
+	e.end = int32(len(cells))
+	return cells
 }
 
-// InTwoWindows turns an entry that was copied out at a time into two windows, if its limit has two forms.
-func (e *Entry) InTwoWindows(cells []limit.Cell, at int64) {
-	if e.Rule == nil {
-		return
-	}
-	if other := rules.InForm(e.Rule, true); other != e.Rule {
-		e.Rule, e.State = other, e.Rule.Limit.TwoWindowsOf(e.Cells(cells), at)
+// admitConverted prepares a shadow for an entry that was read as two windows. If the entry may have no chunk, its cells are
+// merged into its state, which counts the hits for longer.
+func (t *Table) admitConverted(e *Entry, cells []limit.Cell) {
+	t.converted = true
+	budget := t.heap.Budget
+	memory, most := budget.Used()+budget.Free(), 2*cellWeight*int64(e.end-e.first) // a chunk is a power of two
+	if budget.Free() < memory/convertedFree+most || t.commons.convertedBytes.Add(most) > memory/convertedShare {
+		e.State = limit.InlineState(e.Cells(cells))
 		e.first, e.end = 0, 0
 	}
 }
+
+// Converted reports whether a shadow has got two windows, and has turned them into logs. Its digest then differs from its
+// owner's. The table's lock is held.
+func (t *Table) Converted() bool { return t.converted }

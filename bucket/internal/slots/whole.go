@@ -20,9 +20,6 @@ func (t *Table) Export(now int64) (sections [][]byte) {
 		if t.slots[i].rule == 0 {
 			continue
 		}
-		if t.TwoWindows() {
-			t.keepReadable(i, at)
-		}
 		var e Entry
 		if x.cells = t.CopyOut(&e, &t.slots[i], at, x.cells); e.Rule != nil {
 			x.entries = append(x.entries, e)

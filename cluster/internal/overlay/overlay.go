@@ -198,9 +198,6 @@ func (o *Overlay) close(now int64, partition int, onlyDue bool) (tallies []bucke
 		}
 		e.unsent = false
 		if t := e.rule.Limit.Close(&e.share, &p.heap.Arena, now); len(t.Cells) > 0 {
-			if o.base.TwoWindows() {
-				t = e.rule.Limit.InTwoWindows(t)
-			}
 			tallies = append(tallies, bucket.Tally{Hash: e.name.Xor(e.rule.Hash), Rule: e.rule, Base: e.generation, Tally: t})
 			cells += len(t.Cells)
 		}

@@ -27,6 +27,7 @@ type Store interface {
 	Offset(now int64, partition int) time.Duration
 	SetOffset(now int64, partition int, offset time.Duration)
 	Digest(partition int, rowTime int64) (buckets int, sum uint64)
+	Converted(partition int) bool
 	ExpediteLogs(partition, receiver int)
 	TakeOverLedger(partition int, copiedUntil int64)
 }

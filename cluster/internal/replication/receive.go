@@ -187,7 +187,9 @@ func (m *Machine) importFrame(now event.Time, in *inbound, f *Frame) bool {
 	}
 	m.store.SetHeader(f.Partition, f.Header)
 	m.store.SetOffset(now.Now, f.Partition, f.Offset)
-	if buckets, sum := m.store.Digest(f.Partition, f.Header.Time); !r.filled || buckets != f.Buckets || sum != f.Digest {
+	buckets, sum := m.store.Digest(f.Partition, f.Header.Time)
+	differs := buckets != f.Buckets || sum != f.Digest
+	if !r.filled || (differs && !m.store.Converted(f.Partition)) {
 		r.begun, r.filled, r.kept = false, false, false
 		return false
 	}

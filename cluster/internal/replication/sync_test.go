@@ -1,6 +1,8 @@
 package replication_test
 
 import (
+	"bytes"
+	"encoding/binary"
 	"math"
 	"slices"
 	"testing"
@@ -133,6 +135,29 @@ func TestWrongDigestTakesTheCutBack(t *testing.T) {
 	l.deliver(l.cut())
 	if got := l.owner.machine.Moves(l.now); len(got) != 1 {
 		t.Errorf("after the fill the owner asks for %+v, want the hand-over", got)
+	}
+}
+
+// An owner of v0.11.0 may still have a sliding window as two windows. Its digest covers those, and the replica keeps a log.
+func TestTwoWindowsDoNotStopAHandOver(t *testing.T) {
+	l := newLink(0, 1<<20)
+	l.run(1, true)
+	f := l.cut()
+	last := &f.Frames[len(f.Frames)-1]
+	rule := bucket.AppendRule(nil, &bucket.Rule{Limit: bucket.Limit{Algorithm: bucket.SlidingWindow, Count: 1000, Period: time.Hour}})
+	const sectionFormat, ruleFollows = 1, 1
+	head := binary.LittleEndian.AppendUint64([]byte{sectionFormat}, uint64(last.Header.Time))
+	name, fiveHitsNow := bytes.Repeat([]byte{7}, 16), []byte{0, 0, 0, 2 * 5, 0}
+	section := slices.Concat(head, []byte{ruleFollows, byte(len(rule))}, rule, name, fiveHitsNow)
+	last.Entries = append(binary.LittleEndian.AppendUint32(last.Entries, uint32(len(section))), section...)
+	last.Buckets, last.Digest = last.Buckets+1, last.Digest+1
+	l.deliver(f)
+	if got := l.owner.machine.Moves(l.now); len(got) != 1 {
+		t.Errorf("the owner asks for %+v, want the hand-over", got)
+	}
+	l.assign(l.replica, 2, 1, 0)
+	if l.replica.store.Converted(partition) {
+		t.Error("the new owner would accept any digest when it is a replica again")
 	}
 }
 

@@ -38,7 +38,6 @@ import (
 	"github.com/weir-io/weir/internal/watch/directory"
 	"github.com/weir-io/weir/internal/watch/label"
 	"github.com/weir-io/weir/policystore"
-	"github.com/weir-io/weir/policystore/active"
 	"github.com/weir-io/weir/policystore/history"
 	"github.com/weir-io/weir/policystore/state"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -321,8 +320,8 @@ func addPlan(out *weirv1.ApplyPoliciesResponse, plan []document.PlanEntry) {
 func changeError(ctx context.Context, err error) *limiter.Error {
 	problems, invalid := errors.AsType[document.Problems](err)
 	switch {
-	case active.IsUpgradePending(err):
-		return &limiter.Error{Code: limiter.InvalidArgument, Reason: errreason.UpgradePending, Message: err.Error(), Problems: problems}
+	case errors.Is(err, policystore.ErrUnknown):
+		return &limiter.Error{Code: problem.Conflict, Reason: errreason.UpgradePending, Message: err.Error()}
 	case invalid:
 		return &limiter.Error{Code: limiter.InvalidArgument, Message: problems.Error(), Problems: problems}
 	case errors.Is(err, policystore.ErrInvalid) && strings.Contains(err.Error(), policystore.ErrNoRecord.Error()): // over the wire its text is left
@@ -331,8 +330,7 @@ func changeError(ctx context.Context, err error) *limiter.Error {
 		return &limiter.Error{Code: limiter.InvalidArgument, Message: err.Error()}
 	case errors.Is(err, policystore.ErrStale):
 		return &limiter.Error{Code: problem.Stale, Message: err.Error()}
-	case errors.Is(err, policystore.ErrRollout), errors.Is(err, policystore.ErrUnknown),
-		errors.Is(err, policystore.ErrFollowed):
+	case errors.Is(err, policystore.ErrRollout), errors.Is(err, policystore.ErrFollowed):
 		return &limiter.Error{Code: problem.Conflict, Message: err.Error()}
 	case errors.Is(err, policystore.ErrAudit):
 		return &limiter.Error{Code: limiter.Shed, Message: err.Error()}

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/base/await"
-	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/limiter"
 )
 
@@ -20,12 +19,12 @@ const (
 type starter interface {
 	// Ready returns nil once the node is a member, and otherwise what is missing.
 	Ready() error
-	// Protocol returns the oldest peer protocol while the release of any member is unknown.
-	Protocol() uint32
+	// ReachesMembers reports whether the node knows the members, and all of them respond.
+	ReachesMembers() bool
 }
 
-// awaitStart waits briefly for a node that is not a member yet and does not know that all members run its
-// release, and returns an error if that lasts. Such a node would plan against outdated policies, or wrongly ask for an upgrade.
+// awaitStart waits briefly for a node that is not a member yet and does not reach all members, and returns an
+// error if that lasts. Such a node would plan against outdated policies.
 // It also waits for the seed of an empty cluster, which any earlier change would make the cluster refuse.
 func (a *Admin) awaitStart(ctx context.Context) *limiter.Error {
 	node, ok := a.cfg.Members.(starter)
@@ -36,7 +35,7 @@ func (a *Admin) awaitStart(ctx context.Context) *limiter.Error {
 	defer cancel()
 	for {
 		missing := node.Ready()
-		if missing == nil || node.Protocol() >= format.NewestProtocol {
+		if missing == nil || node.ReachesMembers() {
 			missing = a.pendingSeed()
 		}
 		if missing == nil {

@@ -13,9 +13,11 @@ import (
 // The versions that this release writes. One is raised if an earlier release would misread or lose
 // something, and not for a field or record that it keeps or may ignore.
 const (
-	// DataDir is the version of a data directory as a whole. It is raised with Log and State too, so
-	// that an older node stops before it has written anything.
-	DataDir = 2
+	// DataDir is the version of a data directory as a whole, once all nodes of its cluster have spoken NewestProtocol. It
+	// is raised with that, and with Log and State, so that an older node stops before it has written anything.
+	DataDir = 3
+	// PreviousDataDir is the version of a data directory until then. The previous release opens it.
+	PreviousDataDir = 2
 	// Log is the version of raft's entries, term and vote.
 	Log = 2
 	// State is the version of raft's snapshots, the last-good bundle and the policies of a cold snapshot.
@@ -48,12 +50,10 @@ const (
 	Envelope = 1
 )
 
-// The versions in which no sliding window above a count of 64 is a log. This release writes them too while that is so,
-// since the previous one reads no others.
+// The oldest versions that a release has written. This release reads them, and writes the ones above.
 const (
-	ChunkOfTwoWindows  = 3
-	CountsOfTwoWindows = 1
-	UnsentWithoutHits  = 1
+	OldestChunk  = 3
+	OldestCounts = 1
 )
 
 // LogKey is the key under which raft's store keeps the version of the log, as a number with a checksum.
@@ -61,21 +61,15 @@ const LogKey = "WeirFormat"
 
 // The peer protocols that this release speaks. Two nodes use the newest one that both speak.
 const (
-	OldestProtocol = 12
-	NewestProtocol = 13
+	OldestProtocol = 13
+	NewestProtocol = 14
 )
 
 // OldestRelease is the oldest release whose nodes run beside those of this one.
-const OldestRelease = "v0.10.0"
+const OldestRelease = "v0.11.0"
 
-// WindowLogs is the first peer protocol whose nodes read every sliding window as a log.
-const WindowLogs = 13
-
-// StandardYAML is the first peer protocol whose nodes read wrapped values, tabs and tagged merge keys as YAML defines them.
-const StandardYAML = 13
-
-// KeptForms is the first peer protocol whose nodes keep a key in the ledger readable or hashed, as it was first named.
-const KeptForms = 13
+// MergedGrants is the first peer protocol whose nodes keep the grants of both records if a client's id and its digest have one each.
+const MergedGrants = 14
 
 // A NewerError is returned for data that a newer release wrote. The data must be left as it is.
 type NewerError struct {

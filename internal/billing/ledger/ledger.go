@@ -25,7 +25,6 @@ import (
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/internal/watch"
 	"github.com/weir-io/weir/internal/watch/directory"
-	"github.com/weir-io/weir/internal/watch/label"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -53,9 +52,6 @@ type Config struct {
 	Replaced func() []string
 	// Joined reports whether the cluster has other regions.
 	Joined func() bool
-	// EarlierNamer, unless it is nil, names keys as release v0.10.0 does, while Protocol says that an owner may be of that release.
-	EarlierNamer *label.Namer
-	Protocol     func() uint32
 }
 
 // maxReaders is how many pages a node puts together at a time; further requests wait.

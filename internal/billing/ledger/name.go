@@ -8,7 +8,6 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/attribute/credential"
-	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/billing/rowname"
 	"github.com/weir-io/weir/internal/limiter"
 	"github.com/weir-io/weir/internal/policy"
@@ -63,12 +62,9 @@ func (l *Ledger) Name(snapshot *policy.Snapshot, request *policy.Reader, s *limi
 		n.id = spec.ID
 	}
 	b, room := n.appendHead(make([]byte, 0, 128)), bucket.MaxName-len(n.appendID(nil))
-	names, credentials := l.cfg.Namer, request.Value(credential.Attribute)
-	if l.cfg.EarlierNamer != nil && l.cfg.Protocol() < format.KeptForms { // an owner would rename the rows of closed periods
-		names, credentials = l.cfg.EarlierNamer, ""
-	}
+	credentials := request.Value(credential.Attribute)
 	add := func(tag, attribute, value string) {
-		label := string(names.Finish(snapshot, credentials, attribute, []byte(value), 0))
+		label := string(l.cfg.Namer.Finish(snapshot, credentials, attribute, []byte(value), 0))
 		if longer := rowname.AppendText(rowname.AppendText(b, tag+attribute), label); len(longer) <= room {
 			b = longer
 		}

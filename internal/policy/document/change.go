@@ -20,7 +20,3 @@ func (r *reader) refuseChange(at *strictyaml.Node, path, format string, args ...
 	}
 	r.warn(at, path, format+"; nodes refuse a change that has this", args...)
 }
-
-// NewerYAML returns the first form of YAML, route or matched value in the document that v0.10.0 may refuse or read in another way,
-// or nil. The message says how to do without it.
-func (d *Document) NewerYAML() *Problem { return d.newerYAML }

@@ -65,7 +65,6 @@ type Document struct {
 	NotOfHTTP Problems
 
 	respelled Problems // has the first value that is not in its usual spelling
-	newerYAML *Problem // see NewerYAML
 	size      int      // see Size
 }
 

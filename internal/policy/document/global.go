@@ -108,7 +108,7 @@ func (p *Policy) meaning() []string {
 		n := &plain.Limits[i].Numbers
 		plain.Limits[i].Rate = fmt.Sprintf("%d/%d/%d", n.Count, n.Period, n.Calendar)
 	}
-	if !p.namesPartitionMode { // a region of release v0.10.0 has this default, and must get the same digest
+	if !p.namesPartitionMode { // regions compare this digest across releases, and it had this default first
 		plain.PartitionMode = bucket.PartitionBalanced
 	}
 	if p.Meter != nil && p.Meter.DefaultDays {

@@ -1,7 +1,6 @@
 package document
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -47,7 +46,6 @@ type reader struct {
 	change    bool     // see ParseChange
 	respelled Problems // see Document.respelled
 	widenings int      // values and routes that match more requests than in v0.10.0
-	widened   *Problem // the first of them
 
 	nameNotes map[string]Problem // by subject: see noteOnce
 
@@ -145,7 +143,7 @@ func (r *reader) document(text []byte, firstLine int) (*Document, Problems) {
 		implyNetworks(d)
 	}
 	d.Warnings, d.Notes, d.respelled, d.size = r.warnings.Sorted(), r.notes(), r.respelled, r.Size()
-	d.newerYAML, d.NotOfHTTP = cmp.Or(r.Newer(), r.widened), r.notOfHTTP
+	d.NotOfHTTP = r.notOfHTTP
 	return d, r.Problems.Sorted()
 }
 

@@ -121,7 +121,7 @@ func (r *reader) pattern(f strictyaml.Field, n *strictyaml.Node, path, s string)
 		return p.CrossSlashesBehindHost()
 	}
 	if usual := usualCase(f.Name, s); usual != s {
-		r.noteWidened(n, path, usual)
+		r.widenings++
 		r.adviseSpelling(n, path, f.Name, usual, strings.Contains(s, "*"))
 		return p
 	}

@@ -3,7 +3,6 @@ package document
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/weir-io/weir/internal/attribute/httpattr"
 	"github.com/weir-io/weir/internal/attribute/route"
@@ -69,7 +68,7 @@ func (r *reader) route(n *strictyaml.Node, path string) (route.Route, bool) {
 		return route.Route{}, false
 	}
 	if one.HasParameters() {
-		r.noteWidened(n, path, strings.TrimSpace(method+" "+one.Path.Values[0]))
+		r.widenings++
 	}
 	if why := route.AdviseMethod(method, glob); route.MeansEveryMethod(method) {
 		r.refuseChange(n, path, "%s", why)

@@ -33,8 +33,6 @@ func (r *reader) segmentOf(at *strictyaml.Node, path, attribute string, routes [
 		}
 		position = own
 	}
-	// It replaces the advice to write * in the route, which would remove the name.
-	r.widened = new(r.Problem(at, path, "remove %s from the key", attribute))
 	return position
 }
 

@@ -14,14 +14,6 @@ import (
 // tooManyParameters is the message for a path whose parameters exceed the wildcards of a glob. It takes that error.
 const tooManyParameters = "the parameters count as plain text, since the path would have %v: end it with /**"
 
-// noteWidened records a text that v0.10.0 compares byte for byte. Both releases read portable in the same way.
-func (r *reader) noteWidened(at *strictyaml.Node, path, portable string) {
-	r.widenings++
-	if r.widened == nil {
-		r.widened = new(r.Problem(at, path, "write %s", strictyaml.Clip(portable)))
-	}
-}
-
 // withParameters returns a pattern of paths in which a whole segment {name} or :name matches any segment.
 func (r *reader) withParameters(at *strictyaml.Node, path string, p pattern.Pattern) pattern.Pattern {
 	glob := route.ExpandParameters(p.Text)
@@ -33,7 +25,7 @@ func (r *reader) withParameters(at *strictyaml.Node, path string, p pattern.Patt
 		r.refuseChange(at, path, tooManyParameters, err)
 		return p
 	}
-	r.noteWidened(at, path, glob)
+	r.widenings++
 	return expanded.NoEmptySegments()
 }
 

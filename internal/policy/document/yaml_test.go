@@ -141,35 +141,6 @@ func TestChangesWithoutEffect(t *testing.T) {
 	}
 }
 
-func TestNewerYAML(t *testing.T) {
-	const wrapped = "match:\n    tier: 'free\n      plan'"
-	for text, wantLine := range map[string]int{
-		withFields(wrapped): 0,
-		withCRLF(withFields("when: >-\n    attr['a'] ==\n    'b'")): 0,
-		withFields(`match: {a: &x "\ud83d\ude00", b: *x}`):          0,
-		withFields("match:\n    client_ip: [2001:db8::, ::1]"):      0,
-		withFields("group: g # a\tb ! c"):                           0,
-		manyPolicies("policies"):                                    0,
-		withCRLF(withFields(wrapped)):                               7,
-		withFields("match:\n    a: \"b\\ \n\n      c\""):            7,
-		withFields("match: {tier: free\n    plan}"):                 6,
-		withFields("match: {tier: free\tplan}"):                     6,
-		withFields("match: {client_ip: [2001:db8::, ::1]}"):         6,
-		withFields("!!merge <<: {group: g}"):                        6,
-		withFields("? group\n  : g"):                                6,
-		withFields("response:\n    body: |\n      a\n      \tb"):    9,
-		withFields("group: g\n\t\n  mode: shadow"):                  7,
-		manyPolicies(`"policies"`):                                  3,
-	} {
-		d, err := document.Parse("a.yaml", []byte(text))
-		if err != nil {
-			t.Errorf("%.200q: %v", text, err)
-		} else if p := d.NewerYAML(); (p == nil) != (wantLine == 0) || (p != nil && p.Line != wantLine) {
-			t.Errorf("%.200q: NewerYAML = %v, want line %d", text, p, wantLine)
-		}
-	}
-}
-
 func TestAFieldThatIsIndentedTooLittle(t *testing.T) {
 	for text, place := range map[string]string{
 		"domain: a\npolicies:\n  - name: p\n   key: [user]\n":                        "a.yaml:4:4",

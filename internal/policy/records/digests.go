@@ -2,9 +2,11 @@ package records
 
 import (
 	"iter"
+	"maps"
 	"unsafe"
 
 	"github.com/weir-io/weir/internal/attribute/credential"
+	"github.com/weir-io/weir/internal/billing/terms"
 	"github.com/weir-io/weir/internal/policy"
 )
 
@@ -78,18 +80,28 @@ func ReadableValue(value string) bool {
 	return !isNetwork && !credential.IsDigest(value)
 }
 
-// ReadableClients yields the present and former clients whose ids are [Readable], in no order.
+// ReadableClients yields the present and former clients whose ids are [Readable], in no order. It leaves out those that
+// [Edit.HashClient] would not change.
 func (t *Table) ReadableClients(yield func(*Client) bool) {
 	if t == nil {
 		return
 	}
 	for _, some := range []*sharded[*Client]{&t.clients, &t.former} {
 		for _, c := range some.all() {
-			if Readable(c.ID) && !yield(c) {
+			if Readable(c.ID) && t.mayHash(c) && !yield(c) {
 				return
 			}
 		}
 	}
+}
+
+// mayHash reports whether the grants of a client, and those that its digest may have, fit into one record.
+func (t *Table) mayHash(c *Client) bool {
+	if !t.hasDigests || len(c.Grants) == 0 {
+		return true
+	}
+	other := t.KnownClient(c.Domain, credential.Digest(c.ID))
+	return other == nil || len(grantsOfBoth(c, other)) <= terms.MaxGrants
 }
 
 // ReadableLists yields the lists of the attributes that pass a test, if they have a [ReadableValue].
@@ -169,17 +181,48 @@ func (e *Edit) HashList(domain, list string) {
 }
 
 // HashClient replaces the id of a present or former client by its digest. All else stays, including its version and its past.
-func (e *Edit) HashClient(domain, id string, aliases policy.Aliases) {
-	c := e.KnownClient(domain, id)
+//
+// The digest may have a record too. The one of the id then stays, unless only that of the digest is present. With merge it
+// gets the grants of both, and nothing changes if those are too many for one record.
+func (e *Edit) HashClient(domain, id string, aliases policy.Aliases, merge bool) {
+	c, digest := e.KnownClient(domain, id), credential.Digest(id)
 	if c == nil {
 		return
 	}
+	isPresent := e.clients.get(c.name()) != nil
 	hashed := c.WithAliases(aliases)
-	hashed.ID = credential.Digest(id)
-	if e.RemoveClient(domain, id) {
-		e.PutClient(hashed)
-		return
+	if other := e.KnownClient(domain, digest); other != nil && merge {
+		grants := grantsOfBoth(c, other)
+		if len(grants) > terms.MaxGrants {
+			return
+		}
+		if !isPresent && e.clients.get(other.name()) != nil {
+			hashed, isPresent = other.WithAliases(aliases), true
+		}
+		hashed.Grants = grants
+		hashed.compile()
 	}
+	hashed.ID = digest
+	e.RemoveClient(domain, id)
 	e.removeFormer(c.name())
-	e.PutFormer(hashed)
+	if isPresent {
+		e.PutClient(hashed)
+	} else {
+		e.PutFormer(hashed)
+	}
+}
+
+// grantsOfBoth returns the grants of two records of one client, each id once. Only the id of a sum of old grants may stand
+// for two amounts, and the larger one includes the other. The result is nil if there are none.
+func grantsOfBoth(c, other *Client) map[string]terms.Grant {
+	if len(other.Grants) == 0 {
+		return c.Grants
+	}
+	all := maps.Clone(other.Grants)
+	for id, g := range c.Grants {
+		if had, known := all[id]; !known || g.Amount >= had.Amount {
+			all[id] = g
+		}
+	}
+	return all
 }

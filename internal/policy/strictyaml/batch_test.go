@@ -37,7 +37,7 @@ func FuzzBatchesChangeNothing(f *testing.F) {
 			for _, p := range append([]*Piece{rest}, policies...) {
 				all = append(all, r.Parse(p))
 			}
-			return append(all, r.Problems, r.Ambiguous(), r.Newer(), r.Size())
+			return append(all, r.Problems, r.Ambiguous(), r.Size())
 		}
 		if got, want := read(true), read(false); !reflect.DeepEqual(got, want) {
 			t.Errorf("%q: got %+v\nwant %+v", text, got, want)

@@ -29,9 +29,6 @@ type Loader struct {
 	Legacy bool
 	// Ambiguous is the warning for the first text that Legacy would read in another way; nil if there is none.
 	Ambiguous *Problem
-	// Newer is at the first form that v0.10.0 may refuse or read in another way, and says how to do without it; nil
-	// if there is none.
-	Newer *Problem
 
 	anchors map[string]*Node // a value is nil while the anchor's own value is read
 }
@@ -47,9 +44,6 @@ func (l *Loader) compose(text string, line func(int) int, docs []yaml.Node) (bod
 	s := scan(text, l.Legacy)
 	if l.Ambiguous == nil {
 		l.Ambiguous = s.ambiguous.problem(s.text, line)
-	}
-	if l.Newer == nil {
-		l.Newer = s.newer.problem(s.text, line)
 	}
 	var err error
 	if docs == nil {

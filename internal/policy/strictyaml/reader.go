@@ -26,12 +26,8 @@ type Reader struct {
 }
 
 // Ambiguous returns [Loader.Ambiguous] for the pieces so far.
-func (r *Reader) Ambiguous() *Problem { return r.inFile(r.loader.Ambiguous) }
-
-// Newer returns [Loader.Newer] for the pieces so far.
-func (r *Reader) Newer() *Problem { return r.inFile(r.loader.Newer) }
-
-func (r *Reader) inFile(p *Problem) *Problem {
+func (r *Reader) Ambiguous() *Problem {
+	p := r.loader.Ambiguous
 	if p != nil {
 		p.File = r.File
 	}

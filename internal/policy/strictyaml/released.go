@@ -16,11 +16,10 @@ import (
 // such forms into YAML. The edits keep all line numbers, and a text that the library accepts is read without them.
 type scanner struct {
 	text   string // with line feeds as line ends
-	crlf   bool   // the original had CRLF
 	legacy bool   // see Loader.Legacy
 
-	edits            []edit
-	ambiguous, newer *note // see the fields of Loader
+	edits     []edit
+	ambiguous *note // see Loader.Ambiguous
 
 	at        int    // offset of the next byte
 	lineStart int    // offset of the current line
@@ -54,14 +53,12 @@ func (n *note) problem(text string, line func(int) int) *Problem {
 
 func scan(text string, legacy bool) *scanner {
 	s := &scanner{text: strings.ReplaceAll(text, "\r\n", "\n"), legacy: legacy, first: -1, parent: -1, lastLine: -1}
-	s.crlf = len(s.text) < len(text)
 	for s.at < len(s.text) {
 		switch c := s.text[s.at]; c {
 		case '\n':
 			s.at++
 			s.lineStart, s.first = s.at, -1
 		case '\t':
-			s.noteNewer(s.at, "replace the tab with spaces")
 			if s.lastLine == s.lineStart { // behind a dash
 				s.edit(s.at, 1, " ")
 			}
@@ -96,12 +93,6 @@ func (s *scanner) indentInBrackets() {
 func (s *scanner) edit(at, n int, with string) { s.edits = append(s.edits, edit{at, n, with}) }
 
 func (s *scanner) mask(at int) { s.edit(at, 1, masked(rune(s.text[at]))) }
-
-func (s *scanner) noteNewer(at int, remedy string) {
-	if s.newer == nil {
-		s.newer = &note{at, remedy}
-	}
-}
 
 // edited returns the text with its edits.
 func (s *scanner) edited() string {
@@ -161,7 +152,6 @@ func (s *scanner) token(c byte) byte {
 	}
 	switch {
 	case c == '-' && flow && s.blank(s.at): // {key: - user}
-		s.noteNewer(start, "write the list in brackets")
 		if s.inDashes() {
 			s.edit(start, 1, ",")
 		} else {
@@ -188,17 +178,12 @@ func (s *scanner) token(c byte) byte {
 	case c == ':' && (s.braces == 0 || s.last != ':') && (s.blank(s.at) || (flow && oneOf(s.last, `a"']}`))):
 		s.colon(start)
 		return c
-	case c == '?' && s.blank(s.at) && !s.is(s.at, "\n"):
-		s.noteNewer(start, `write "name: value" without the question mark`)
+	case c == '?' && s.blank(s.at) && !s.is(s.at, "\n"): // it begins a name, and no value
 	case c == '!':
-		s.noteNewer(start, "remove the tag")
 		s.at = s.until(start, " \t\n")
 	case c == '&' || c == '*':
 		s.at = s.until(s.at, " \t\n,[]{}")
 		name := s.text[start+1 : s.at]
-		if !usualAnchor.MatchString(name) {
-			s.noteNewer(start, "name the anchor with letters, digits, - and _")
-		}
 		if utf8.RuneCountInString(name) < len(name) { // the library takes only ASCII
 			s.edit(start+1, len(name), hex.EncodeToString([]byte(name)))
 		}
@@ -212,26 +197,17 @@ func (s *scanner) token(c byte) byte {
 	}
 	if below && !s.is(s.skip(s.at, " \t"), ":") {
 		s.edit(start, 0, " ")
-		s.noteNewer(start, "indent the value")
 	}
 	return c
 }
-
-var usualAnchor = regexp.MustCompile(`^\w[\w.-]*$`)
 
 // colon handles a colon that ends a name.
 func (s *scanner) colon(at int) {
 	if len(s.brackets) == 0 {
 		s.parent = s.first
 	}
-	if s.lastLine != s.lineStart {
-		s.noteNewer(at, "put the colon on the line of its name")
-	}
 	if !s.blank(at + 1) {
 		s.edit(at+1, 0, " ")
-		if s.braces == 0 {
-			s.noteNewer(at, "put a space after the colon")
-		}
 	}
 }
 
@@ -258,9 +234,6 @@ func (s *scanner) blockText(start int) {
 		if !s.is(text, "\n") && text-(s.at+1) <= s.parent {
 			return
 		}
-		if s.is(text, "\t") {
-			s.noteNewer(text, "replace the tab with spaces")
-		}
 		s.at = s.lineEnd(text)
 	}
 }
@@ -274,8 +247,6 @@ func (s *scanner) quoted(start int) {
 		switch {
 		case s.text[s.at] == '\n':
 			s.lineStart = s.at + 1
-		case s.text[s.at] == '\t':
-			s.noteNewer(s.at, `write the value in double quotes, with \t for the tab`)
 		case s.text[s.at] == '\\' && quote == '"' && !s.is(s.at+1, "\n"):
 			escapes := surrogates.FindString(s.text[s.at:])
 			var decoded string
@@ -288,7 +259,6 @@ func (s *scanner) quoted(start int) {
 		}
 	}
 	s.at = min(s.at+1, len(s.text))
-	s.noteWrapped(start, false)
 }
 
 // numericEscapes matches an escape by number, whatever its digits are.
@@ -357,38 +327,18 @@ scan:
 		end = s.at + 1
 	}
 	s.at = end
-	s.noteWrapped(start, flow)
 	s.notePlain(start, joined)
-}
-
-// simpleWrap matches a line break between two words of a value.
-var simpleWrap = regexp.MustCompile(`[^\s\\]\n +[^\s\\'-]`)
-
-// noteWrapped records a value of several lines that ends at the current offset, unless it is a simple case.
-func (s *scanner) noteWrapped(start int, plainInBrackets bool) {
-	text := s.text[start:s.at]
-	breaks := strings.Count(text, "\n")
-	if breaks > 0 && (s.crlf || plainInBrackets || len(simpleWrap.FindAllStringIndex(text, -1)) < breaks) {
-		s.noteNewer(start, "write the value on one line, or as block text")
-	}
 }
 
 // notePlain records what the second reading would change in the text without quotes that ends at the current offset.
 func (s *scanner) notePlain(start int, joined bool) {
 	text := s.text[start:s.at]
-	if text[0] == '?' || (strings.HasSuffix(text, ":") && (s.braces > 0 || len(s.brackets) == 0)) {
-		s.noteNewer(start, "quote the value")
-	}
-	tab := strings.Contains(text, "\t")
-	if tab {
-		s.noteNewer(start, `write the value in double quotes, with \t for the tab`)
-	}
 	switch {
 	case s.ambiguous != nil:
 	case joined:
 		s.ambiguous = &note{start, fmt.Sprintf("%s is read as a name and a value, but in YAML a colon ends a name only "+
 			"before a space: put a space after such colons, and quote strings that contain a colon", Clip(text))}
-	case tab:
+	case strings.Contains(text, "\t"):
 		s.ambiguous = &note{start, Clip(text) + " is read without its tabs, but YAML keeps them: remove them"}
 	}
 }

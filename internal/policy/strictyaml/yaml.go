@@ -50,9 +50,7 @@ func (r *Reader) Divide(text []byte, firstLine int) (rest *Piece, policies []*Pi
 	}
 	rest, policies = divide(body, firstLine, "policies")
 	if rest.text.Len() > maxPart && len(policies) == 0 { // a smaller list stays whole, as in stored documents
-		if rest, policies = divide(body, firstLine, `"policies"`, `'policies'`); len(policies) > 0 {
-			r.loader.Newer = &Problem{Line: policies[0].line(1), Column: 1, Message: "write the name of this list, policies, without quotes"}
-		}
+		rest, policies = divide(body, firstLine, `"policies"`, `'policies'`)
 	}
 	if len(rest.lines) == 0 {
 		rest.add("\n", 1)

@@ -42,7 +42,7 @@ func (c *Recorder) Do(ctx context.Context, r chain.Record, change func() error) 
 	named := caller(ctx).Name != ""
 	missed := c.note(ctx, r, named)
 	switch {
-	case errors.Is(missed, policystore.ErrAudit), named && missed != nil && !errors.Is(missed, policystore.ErrUnknown):
+	case errors.Is(missed, policystore.ErrAudit), named && missed != nil:
 		c.logAccess(ctx, r, "denied", missed)
 		return fmt.Errorf("%w: %w", ErrUnrecorded, missed)
 	case missed != nil:

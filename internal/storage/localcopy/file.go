@@ -113,7 +113,7 @@ func readFirstLine(r *bufio.Reader, cluster string) error {
 		return err
 	}
 	switch {
-	case version < format.CountsOfTwoWindows:
+	case version < format.OldestCounts:
 	case string(line) == firstLine(version, cluster):
 		return nil
 	case strings.HasSuffix(string(line), "\n"):

@@ -26,7 +26,6 @@ type output struct {
 
 	file      *os.File // nil before the first round and after a failure
 	buffer    *bufio.Writer
-	version   uint64    // that its first line names
 	unnamed   bool      // the file is unfinished
 	unsynced  bool      // records were written since the last commit
 	size      int64     // in bytes, before encryption
@@ -52,9 +51,9 @@ func (o *output) write(last bool) error {
 	}
 	large := o.size > 2*o.wholeSize+slackBytes
 	obsolete := !o.obsolete.IsZero() && time.Since(o.obsolete) > keepObsolete
-	if o.file == nil || o.version != o.versionOfStore() || (!last && (large || obsolete)) {
+	if o.file == nil || (!last && (large || obsolete)) {
 		o.abandon()
-		if err := o.begin(o.versionOfStore()); err != nil {
+		if err := o.begin(); err != nil {
 			return err
 		}
 	}
@@ -64,14 +63,6 @@ func (o *output) write(last bool) error {
 		}
 	}
 	return o.writeSpares() // after the rows, so that one which the node loses meanwhile is among them
-}
-
-// versionOfStore returns the version of a file that has the buckets in the store's present form.
-func (o *output) versionOfStore() uint64 {
-	if o.cfg.Buckets.TwoWindows() {
-		return format.CountsOfTwoWindows
-	}
-	return format.Counts
 }
 
 // writeSpares writes the spare copies that the file lacks.
@@ -111,14 +102,13 @@ func (o *output) noteObsolete() {
 }
 
 // begin starts a new file beside the present one.
-func (o *output) begin(version uint64) error {
+func (o *output) begin() error {
 	file, err := os.OpenFile(o.cfg.Path+unfinished, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}
 	o.file, o.buffer, o.unnamed, o.unsynced = file, bufio.NewWriterSize(o.cfg.Keys.Writer(seal.Counts, o), bufferBytes), true, true
-	o.version = version
-	n, err := o.buffer.WriteString(firstLine(o.version, o.cfg.Cluster()))
+	n, err := o.buffer.WriteString(firstLine(format.Counts, o.cfg.Cluster()))
 	o.size = int64(n)
 	return err
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/security/seal"
 	"github.com/weir-io/weir/internal/storage/recovery"
 	"github.com/weir-io/weir/internal/storage/snapshot/chunk"
@@ -36,7 +35,7 @@ func Restore(path, cluster string, copies []recovery.Copy, keys *seal.Keys) erro
 		own[i].Outdated = own[i].Outdated && !covered
 	}
 	defer o.close()
-	if err := o.begin(format.Counts); err != nil {
+	if err := o.begin(); err != nil {
 		return err
 	}
 	for _, c := range slices.Concat(own, copies) {

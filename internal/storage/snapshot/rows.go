@@ -112,7 +112,6 @@ func (c *Copier) copyRow(ctx context.Context, p int) error {
 		r.lasts = max(r.lasts, lasts)
 		data := chunk.Append(nil, &chunk.Chunk{
 			Cluster: c.cluster, Partition: p, ID: r.id, Whole: !r.whole && !more, Time: h.Time, Lost: h.Lost(), Buckets: c.buf,
-			TwoWindows: c.cfg.Buckets.TwoWindows(),
 		})
 		r.bytes += max(len(data), blockBytes)
 		r.written = now

@@ -125,10 +125,7 @@ func (f *File) read() (plain []byte, key string, err error) {
 }
 
 // Save replaces the content unless it is unchanged, and reports whether it is on disk now.
-func (f *File) Save(content []byte) bool { return f != nil && f.SaveAs(f.version, content) }
-
-// SaveAs is Save for content that an earlier version of the file can hold too.
-func (f *File) SaveAs(version uint64, content []byte) bool {
+func (f *File) Save(content []byte) bool {
 	if f == nil {
 		return false
 	}
@@ -138,7 +135,7 @@ func (f *File) SaveAs(version uint64, content []byte) bool {
 	if f.readOnly || sum == f.saved {
 		return !f.readOnly
 	}
-	err := f.write(append(fmt.Appendf(nil, headLine, version, sum), content...))
+	err := f.write(append(fmt.Appendf(nil, headLine, f.version, sum), content...))
 	if err == nil {
 		f.saved = sum
 		condition.End(f.dir.Logger, f)

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/weir-io/weir/internal/attribute/credential"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/internal/test/process"
 	"github.com/weir-io/weir/internal/test/volume"
@@ -42,11 +43,12 @@ func holderOf(dir, text string) error {
 	})
 }
 
-// The last release has stored API keys in records and a list. They apply in each step of a rolling upgrade, and after a
-// restart. No file has one of them in the end, and the bill is as it was.
+// The last release without digests has stored API keys in records and a list, and a second record of one client under its
+// digest. They apply after the upgrade, and after a restart. No file has one of them in the end, and the bill is as it was.
 func TestUpgradeHashesStoredCredentials(t *testing.T) {
 	t.Parallel()
-	forLastRelease(t, func(t *testing.T, r release) {
+	const r release = "v0.10.0"
+	t.Run(string(r), func(t *testing.T) {
 		old, present, dir := r.binary(t), thisTree.binary(t), volume.InMemory(t)
 		nodes := newCluster(t, dir, 3)
 		start(old, nodes...)
@@ -66,12 +68,13 @@ func TestUpgradeHashesStoredCredentials(t *testing.T) {
 			nodes[0].awaitExact(request(key, 0))
 			nodes[0].check(request(key, 3))
 		}
+		weir(old, "clients grant paid "+credential.Digest("paying"+keyMark)+" plan/quota 300 --id earlier-payment")
 		weir(old, "clients remove paid removed$")
 		weir(old, "keys forget api_key=forgotten$")
 		const billPath = "/v1/billing?domain=paid&period=current&format=csv"
 		bill := nodes[0].text(http.MethodGet, billPath)
 		if strings.Count(bill, "-17,") < 2 || holderOf(dir, keyMark) == nil {
-			t.Fatalf("the last release has stored no API key, or its bill lacks the clients' own periods:\n%s", bill)
+			t.Fatalf("the release has stored no API key, or its bill lacks the clients' own periods:\n%s", bill)
 		}
 
 		verify := func() {
@@ -84,18 +87,16 @@ func TestUpgradeHashesStoredCredentials(t *testing.T) {
 					}
 				}
 				p.awaitExact(request("paying", 0))
-				if got := p.check(request("paying", 0)).GetRemaining(); got != 107 {
-					t.Errorf("the paying client has %d left at %s, want 107", got, p.ID)
+				if got := p.check(request("paying", 0)).GetRemaining(); got != 407 {
+					t.Errorf("the paying client has %d left at %s, want 407", got, p.ID)
 				}
 			}
 		}
-		for _, p := range nodes {
-			process.Stop(syscall.SIGTERM, p)
-			start(present, p)
-			verify()
-			weir(present, "clients set paid after-"+p.ID+"$ --access block")
-		}
+		process.Stop(syscall.SIGTERM, nodes...)
+		start(present, nodes...)
+		weir(present, "clients set paid after$ --access block")
 		poll.Eventually(t, "no file has an API key", func() error { return holderOf(dir, keyMark) })
+		verify()
 		for _, p := range nodes {
 			process.Stop(syscall.SIGTERM, p)
 			start(present, p)
@@ -104,8 +105,8 @@ func TestUpgradeHashesStoredCredentials(t *testing.T) {
 		if got := nodes[0].text(http.MethodGet, billPath); got != bill {
 			t.Errorf("the bill is\n%s, and was\n%s", got, bill)
 		}
-		if got := weir(present, "keys inspect paid --customer paying"); !strings.Contains(got, "107") {
-			t.Errorf("the paying client's limits are\n%s, want 107 left", got)
+		if got := weir(present, "keys inspect paid --customer paying"); !strings.Contains(got, "407") {
+			t.Errorf("the paying client's limits are\n%s, want 407 left", got)
 		}
 	})
 }

@@ -16,6 +16,7 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 
 	"github.com/weir-io/weir/internal/base/format"
+	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/internal/test/volume"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
@@ -77,10 +78,14 @@ func TestFormatsAreNamed(t *testing.T) {
 	named := func(t *testing.T, dir string, rec *recording) {
 		c := &reopened{t: t, dir: dir, rec: rec}
 		c.start(1)
+		poll.Eventually(t, "node.json to name its format", func() error {
+			meta, err := os.ReadFile(filepath.Join(dir, "n1/node.json"))
+			if !strings.Contains(string(meta), fmt.Sprintf(`"format": %d,`, format.DataDir)) {
+				return errors.Join(err, fmt.Errorf("it lacks format %d: %s", format.DataDir, meta))
+			}
+			return nil
+		})
 		c.kill()
-		if meta := string(contents(t, dir)["n1/node.json"]); !strings.Contains(meta, fmt.Sprintf(`"format": %d,`, format.DataDir)) {
-			t.Errorf("node.json lacks format %d: %s", format.DataDir, meta)
-		}
 		store, err := raftboltdb.NewBoltStore(filepath.Join(dir, "n1/raft/raft.db"))
 		must(t, err)
 		got, err := raftdisk.New(raftdisk.Bolt{BoltStore: store}).GetUint64([]byte(format.LogKey))

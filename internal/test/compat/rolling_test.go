@@ -24,7 +24,7 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-// Three nodes of the last release are replaced one by one under load, and then replaced by that release again. No
+// Three nodes of the last release are replaced one by one under load, in the order of upgradeSteps. No
 // check fails, every count is exact, and each node takes a change after each step. The load is metered and its ledger is exact
 // too, and a reservation and a report that one binary took count once at the other. The same holds for grants and for
 // reservations that are cancelled by their ids.
@@ -39,6 +39,22 @@ func TestSecuredRollingUpgrade(t *testing.T) {
 	t.Parallel()
 	forLastRelease(t, func(t *testing.T, r release) { roll(t, r, true) })
 }
+
+// An upgradeStep restarts a node with this tree or with the last release.
+type upgradeStep struct {
+	node     int
+	upgraded bool
+}
+
+func (s upgradeStep) binary(old, present string) string {
+	if s.upgraded {
+		return present
+	}
+	return old
+}
+
+// upgradeSteps upgrade three nodes. The last old node returns once with its release, and an upgraded one goes back once.
+var upgradeSteps = []upgradeStep{{0, true}, {1, true}, {2, false}, {0, false}, {2, true}, {0, true}}
 
 func roll(t *testing.T, r release, secured bool) {
 	old, present := r.binary(t), thisTree.binary(t)
@@ -60,43 +76,26 @@ func roll(t *testing.T, r release, secured bool) {
 	_, audited := auditLog(t, nodes[0].Dir)
 
 	changes := 0
-	for _, binary := range []string{present, old} {
-		for i, p := range nodes {
-			goesBack := binary == old && i == 0 // upgrading.md says what that step needs and loses
-			finishWindows := func() {}
-			if !goesBack {
-				finishWindows = beginWindows(p, fmt.Sprint("client-", changes))
-			}
-			finishTopUp := beginTopUp(p, nodes, old, fmt.Sprint("client-", changes))
-			finishCalls := beginCalls(p, nodes, fmt.Sprint("client-", changes))
-			process.Stop(syscall.SIGTERM, p)
-			if goesBack {
-				must(t, os.Remove(filepath.Join(p.Dir, "counts")))
-			}
-			start(binary, p)
-			for _, through := range nodes {
-				changes++
-				through.apply(change{Domain: "search", Text: document("search", fmt.Sprint(changes, "/1s"))})
-			}
-			settle(t, nodes)
-			l.await(200)
-			finishCalls()
-			finishTopUp()
-			finishWindows()
-			if secured {
-				changeKeys(t, p, nodes, fmt.Sprint("service-", changes))
-			} else {
-				version := format.CountsOfTwoWindows
-				if binary == present && i == len(nodes)-1 {
-					version = format.Counts
-				}
-				for _, each := range nodes {
-					each.awaitCountsFormat(version)
-				}
-			}
-			awaitStatisticsOfAll(t, nodes)
+	for _, step := range upgradeSteps {
+		p, prefix := nodes[step.node], fmt.Sprint("client-", changes)
+		finishWindows, finishTopUp, finishCalls := beginWindows(p, prefix), beginTopUp(p, nodes, old, prefix), beginCalls(p, nodes, prefix)
+		process.Stop(syscall.SIGTERM, p)
+		start(step.binary(old, present), p)
+		for _, through := range nodes {
+			changes++
+			through.apply(change{Domain: "search", Text: document("search", fmt.Sprint(changes, "/1s"))})
 		}
+		settle(t, nodes)
+		l.await(200)
+		finishCalls()
+		finishTopUp()
+		finishWindows()
+		if secured {
+			changeKeys(t, p, nodes, fmt.Sprint("service-", changes))
+		}
+		awaitStatisticsOfAll(t, nodes)
 	}
+	awaitUpgraded(t, nodes)
 
 	l.stop()
 	for _, p := range nodes {

@@ -16,7 +16,7 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-// Three stateless nodes of a release are replaced one by one under load, and then replaced by that release again. No check
+// Three stateless nodes of a release are replaced one by one under load, and one of them goes back meanwhile. No check
 // fails, and every count is exact. So both releases derive the same certificates from the gossip key.
 func TestStatelessRollingUpgrade(t *testing.T) {
 	t.Parallel()
@@ -36,7 +36,8 @@ func TestEmbeddedRollingUpgrade(t *testing.T) {
 	})
 }
 
-// rollStateless upgrades nodes and rolls them back. The upgrade also brings a further domain, which must be added once.
+// rollStateless upgrades nodes, and then replaces all of them at once by the release again. The upgrade also brings a
+// further domain.
 func rollStateless(t *testing.T, old, present string, args ...string) {
 	policies := map[string]string{old: slowQuota, present: slowQuota + "---\n" + document("search", "10/1s")}
 	var nodes []*server
@@ -50,30 +51,36 @@ func rollStateless(t *testing.T, old, present string, args ...string) {
 	start(old, nodes...)
 	settle(t, nodes)
 	l := startLoad(t, nodes)
-	for _, binary := range []string{present, old} {
-		for _, p := range nodes {
-			process.Stop(syscall.SIGTERM, p)
+	replace := func(binary string, some ...*server) {
+		process.Stop(syscall.SIGTERM, some...)
+		for _, p := range some {
 			p.ID += "-next" // each process has another id
 			must(t, os.WriteFile(p.Dir+".yaml", []byte(policies[binary]), 0o600))
-			start(binary, p)
-			settle(t, nodes)
-			l.await(200)
 		}
-		if binary == present {
-			poll.Eventually(t, "the new domain", func() error { return nodes[0].hasPolicyVersion(2) })
-		}
+		start(binary, some...)
+		settle(t, nodes)
 	}
+	// A stateless node that has stopped is gone for good, so an old one keeps running until the last step.
+	for _, step := range []upgradeStep{{0, true}, {1, true}, {0, false}, {2, true}, {0, true}} {
+		replace(step.binary(old, present), nodes[step.node])
+		l.await(200)
+	}
+	awaitUpgraded(t, nodes)
+	poll.Eventually(t, "the new domain", func() error { return nodes[0].hasDomains(2) })
 	l.stop()
 	for _, p := range nodes {
 		poll.Eventually(t, "exact counts at "+p.ID, func() error { return l.countedBy(p) })
 	}
 	t.Logf("%d checks, %d of them degraded", l.checks.Load(), l.degraded.Load())
+
+	replace(old, nodes...)
+	poll.Eventually(t, "the earlier policies", func() error { return nodes[0].hasDomains(1) })
 }
 
-func (p *server) hasPolicyVersion(want uint64) error {
+func (p *server) hasDomains(want int) error {
 	got, err := p.admin().GetPolicies(p.t.Context(), &weirv1.GetPoliciesRequest{})
-	if err == nil && got.GetPolicyVersion() != want {
-		err = fmt.Errorf("the policy version is %d, want %d", got.GetPolicyVersion(), want)
+	if err == nil && len(got.GetDocuments()) != want {
+		err = fmt.Errorf("the documents are %v, want %d", got.GetDocuments(), want)
 	}
 	return err
 }

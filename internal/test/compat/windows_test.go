@@ -12,7 +12,7 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-// windows has the default algorithm, whose form changes with the last node of an upgrade.
+// windows has the default algorithm.
 const windows = `domain: windows
 policies:
   - {name: tokens, key: [client], limits: [{rate: 1000/366d, cost: {attribute: tokens}}]}
@@ -57,17 +57,5 @@ func (p *server) awaitWindow(client string, tokens uint64) {
 			return fmt.Errorf("%s has %v", client, v)
 		}
 		return nil
-	})
-}
-
-// awaitCountsFormat waits until the local copy of a node without a data key has a version.
-func (p *server) awaitCountsFormat(version int) {
-	p.t.Helper()
-	poll.Eventually(p.t, fmt.Sprintf("counts of format %d at %s", version, p.ID), func() error {
-		content, err := os.ReadFile(filepath.Join(p.Dir, "counts"))
-		if err == nil && !bytes.HasPrefix(content, fmt.Appendf(nil, "weir counts %d ", version)) {
-			return fmt.Errorf("the file begins with %.14q", content)
-		}
-		return err
 	})
 }

@@ -78,8 +78,8 @@ func testScopeOfChecks(t *testing.T) {
 	bubble.Step(t, "permits and reservations are of their domain", func(t *testing.T) {
 		v := must(both.Check(both.ctx, &weirv1.CheckRequest{Domain: "shop", Hits: 5, Reserve: true, Attributes: attributes("client", "r", "job", "j")}))
 		unsigned := append([]byte{1}, permitOf(v)[1:41]...)
-		if _, err := blog.Release(blog.ctx, &weirv1.ReleaseRequest{Permits: [][]byte{unsigned}}); status.Code(err) != codes.PermissionDenied {
-			t.Errorf("a foreign permit without its signature: %v, want PermissionDenied", err)
+		if _, err := blog.Release(blog.ctx, &weirv1.ReleaseRequest{Permits: [][]byte{unsigned}}); status.Code(err) != codes.InvalidArgument {
+			t.Errorf("a foreign permit without its signature: %v, want InvalidArgument", err)
 		}
 		released := must(both.Release(both.ctx, &weirv1.ReleaseRequest{Permits: [][]byte{permitOf(v)}})).GetReleased()
 		must(both.Settle(both.ctx, &weirv1.SettleRequest{Reservation: v.GetReservation(), Hits: 2}))

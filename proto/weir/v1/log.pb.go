@@ -111,7 +111,7 @@ func (x CommandResult_Refusal) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CommandResult_Refusal.Descriptor instead.
 func (CommandResult_Refusal) EnumDescriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{27, 0}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{28, 0}
 }
 
 // One entry of the replicated log.
@@ -135,6 +135,7 @@ type Command struct {
 	//	*Command_Regions
 	//	*Command_Checkpoint
 	//	*Command_HashSecrets
+	//	*Command_RaiseProtocol
 	Kind isCommand_Kind `protobuf_oneof:"kind"`
 	// Of an entry of any kind: its record in the audit log. Unset: it has none.
 	Audit *AuditWords `protobuf:"bytes,14,opt,name=audit,proto3" json:"audit,omitempty"`
@@ -307,6 +308,15 @@ func (x *Command) GetHashSecrets() *HashSecrets {
 	return nil
 }
 
+func (x *Command) GetRaiseProtocol() *RaiseProtocol {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_RaiseProtocol); ok {
+			return x.RaiseProtocol
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetAudit() *AuditWords {
 	if x != nil {
 		return x.Audit
@@ -395,6 +405,11 @@ type Command_HashSecrets struct {
 	HashSecrets *HashSecrets `protobuf:"bytes,51,opt,name=hash_secrets,json=hashSecrets,proto3,oneof"`
 }
 
+type Command_RaiseProtocol struct {
+	// Records that all nodes have spoken a version of the peer protocol.
+	RaiseProtocol *RaiseProtocol `protobuf:"bytes,52,opt,name=raise_protocol,json=raiseProtocol,proto3,oneof"`
+}
+
 func (*Command_Init) isCommand_Kind() {}
 
 func (*Command_Policies) isCommand_Kind() {}
@@ -422,6 +437,8 @@ func (*Command_Regions) isCommand_Kind() {}
 func (*Command_Checkpoint) isCommand_Kind() {}
 
 func (*Command_HashSecrets) isCommand_Kind() {}
+
+func (*Command_RaiseProtocol) isCommand_Kind() {}
 
 // Whose change an entry is, and on what condition it is made.
 type Origin struct {
@@ -579,6 +596,52 @@ func (x *PinInlineHash) GetKeyed() bool {
 	return false
 }
 
+// Records that all nodes have spoken a version of the peer protocol. From then on the cluster refuses nodes that lack it.
+type RaiseProtocol struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A version below the recorded one changes nothing.
+	Version       uint32 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RaiseProtocol) Reset() {
+	*x = RaiseProtocol{}
+	mi := &file_weir_v1_log_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RaiseProtocol) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RaiseProtocol) ProtoMessage() {}
+
+func (x *RaiseProtocol) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_log_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RaiseProtocol.ProtoReflect.Descriptor instead.
+func (*RaiseProtocol) Descriptor() ([]byte, []int) {
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *RaiseProtocol) GetVersion() uint32 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
 // Names the cluster.
 type InitCluster struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -592,7 +655,7 @@ type InitCluster struct {
 
 func (x *InitCluster) Reset() {
 	*x = InitCluster{}
-	mi := &file_weir_v1_log_proto_msgTypes[3]
+	mi := &file_weir_v1_log_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -604,7 +667,7 @@ func (x *InitCluster) String() string {
 func (*InitCluster) ProtoMessage() {}
 
 func (x *InitCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[3]
+	mi := &file_weir_v1_log_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -617,7 +680,7 @@ func (x *InitCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitCluster.ProtoReflect.Descriptor instead.
 func (*InitCluster) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{3}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *InitCluster) GetClusterId() string {
@@ -654,7 +717,7 @@ type ChangePolicies struct {
 
 func (x *ChangePolicies) Reset() {
 	*x = ChangePolicies{}
-	mi := &file_weir_v1_log_proto_msgTypes[4]
+	mi := &file_weir_v1_log_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -666,7 +729,7 @@ func (x *ChangePolicies) String() string {
 func (*ChangePolicies) ProtoMessage() {}
 
 func (x *ChangePolicies) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[4]
+	mi := &file_weir_v1_log_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -679,7 +742,7 @@ func (x *ChangePolicies) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangePolicies.ProtoReflect.Descriptor instead.
 func (*ChangePolicies) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{4}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ChangePolicies) GetDocuments() []*StoredDocument {
@@ -730,7 +793,7 @@ type Warm struct {
 
 func (x *Warm) Reset() {
 	*x = Warm{}
-	mi := &file_weir_v1_log_proto_msgTypes[5]
+	mi := &file_weir_v1_log_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -742,7 +805,7 @@ func (x *Warm) String() string {
 func (*Warm) ProtoMessage() {}
 
 func (x *Warm) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[5]
+	mi := &file_weir_v1_log_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -755,7 +818,7 @@ func (x *Warm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Warm.ProtoReflect.Descriptor instead.
 func (*Warm) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{5}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Warm) GetDomain() string {
@@ -785,7 +848,7 @@ type StartRollout struct {
 
 func (x *StartRollout) Reset() {
 	*x = StartRollout{}
-	mi := &file_weir_v1_log_proto_msgTypes[6]
+	mi := &file_weir_v1_log_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -797,7 +860,7 @@ func (x *StartRollout) String() string {
 func (*StartRollout) ProtoMessage() {}
 
 func (x *StartRollout) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[6]
+	mi := &file_weir_v1_log_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -810,7 +873,7 @@ func (x *StartRollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRollout.ProtoReflect.Descriptor instead.
 func (*StartRollout) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{6}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *StartRollout) GetPolicies() *ChangePolicies {
@@ -840,7 +903,7 @@ type MoveRollout struct {
 
 func (x *MoveRollout) Reset() {
 	*x = MoveRollout{}
-	mi := &file_weir_v1_log_proto_msgTypes[7]
+	mi := &file_weir_v1_log_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -852,7 +915,7 @@ func (x *MoveRollout) String() string {
 func (*MoveRollout) ProtoMessage() {}
 
 func (x *MoveRollout) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[7]
+	mi := &file_weir_v1_log_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -865,7 +928,7 @@ func (x *MoveRollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveRollout.ProtoReflect.Descriptor instead.
 func (*MoveRollout) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{7}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *MoveRollout) GetMove() RolloutMove {
@@ -897,7 +960,7 @@ type StoredRollout struct {
 
 func (x *StoredRollout) Reset() {
 	*x = StoredRollout{}
-	mi := &file_weir_v1_log_proto_msgTypes[8]
+	mi := &file_weir_v1_log_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -909,7 +972,7 @@ func (x *StoredRollout) String() string {
 func (*StoredRollout) ProtoMessage() {}
 
 func (x *StoredRollout) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[8]
+	mi := &file_weir_v1_log_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -922,7 +985,7 @@ func (x *StoredRollout) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredRollout.ProtoReflect.Descriptor instead.
 func (*StoredRollout) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{8}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *StoredRollout) GetRollout() *Rollout {
@@ -963,7 +1026,7 @@ type ChangeEmergency struct {
 
 func (x *ChangeEmergency) Reset() {
 	*x = ChangeEmergency{}
-	mi := &file_weir_v1_log_proto_msgTypes[9]
+	mi := &file_weir_v1_log_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -975,7 +1038,7 @@ func (x *ChangeEmergency) String() string {
 func (*ChangeEmergency) ProtoMessage() {}
 
 func (x *ChangeEmergency) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[9]
+	mi := &file_weir_v1_log_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -988,7 +1051,7 @@ func (x *ChangeEmergency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeEmergency.ProtoReflect.Descriptor instead.
 func (*ChangeEmergency) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{9}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ChangeEmergency) GetName() string {
@@ -1032,7 +1095,7 @@ type StoredEmergency struct {
 
 func (x *StoredEmergency) Reset() {
 	*x = StoredEmergency{}
-	mi := &file_weir_v1_log_proto_msgTypes[10]
+	mi := &file_weir_v1_log_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1044,7 +1107,7 @@ func (x *StoredEmergency) String() string {
 func (*StoredEmergency) ProtoMessage() {}
 
 func (x *StoredEmergency) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[10]
+	mi := &file_weir_v1_log_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1057,7 +1120,7 @@ func (x *StoredEmergency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredEmergency.ProtoReflect.Descriptor instead.
 func (*StoredEmergency) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{10}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *StoredEmergency) GetEmergency() *Emergency {
@@ -1087,7 +1150,7 @@ type ChangeRecords struct {
 
 func (x *ChangeRecords) Reset() {
 	*x = ChangeRecords{}
-	mi := &file_weir_v1_log_proto_msgTypes[11]
+	mi := &file_weir_v1_log_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1099,7 +1162,7 @@ func (x *ChangeRecords) String() string {
 func (*ChangeRecords) ProtoMessage() {}
 
 func (x *ChangeRecords) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[11]
+	mi := &file_weir_v1_log_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1112,7 +1175,7 @@ func (x *ChangeRecords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeRecords.ProtoReflect.Descriptor instead.
 func (*ChangeRecords) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{11}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ChangeRecords) GetChanges() []*RecordChange {
@@ -1149,7 +1212,7 @@ type KeepHistory struct {
 
 func (x *KeepHistory) Reset() {
 	*x = KeepHistory{}
-	mi := &file_weir_v1_log_proto_msgTypes[12]
+	mi := &file_weir_v1_log_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1161,7 +1224,7 @@ func (x *KeepHistory) String() string {
 func (*KeepHistory) ProtoMessage() {}
 
 func (x *KeepHistory) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[12]
+	mi := &file_weir_v1_log_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1174,7 +1237,7 @@ func (x *KeepHistory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepHistory.ProtoReflect.Descriptor instead.
 func (*KeepHistory) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{12}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *KeepHistory) GetSinceNanos() int64 {
@@ -1227,7 +1290,7 @@ type HashSecrets struct {
 
 func (x *HashSecrets) Reset() {
 	*x = HashSecrets{}
-	mi := &file_weir_v1_log_proto_msgTypes[13]
+	mi := &file_weir_v1_log_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1239,7 +1302,7 @@ func (x *HashSecrets) String() string {
 func (*HashSecrets) ProtoMessage() {}
 
 func (x *HashSecrets) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[13]
+	mi := &file_weir_v1_log_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1252,7 +1315,7 @@ func (x *HashSecrets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HashSecrets.ProtoReflect.Descriptor instead.
 func (*HashSecrets) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{13}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *HashSecrets) GetDomains() []string {
@@ -1291,7 +1354,7 @@ type SecretClient struct {
 
 func (x *SecretClient) Reset() {
 	*x = SecretClient{}
-	mi := &file_weir_v1_log_proto_msgTypes[14]
+	mi := &file_weir_v1_log_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1303,7 +1366,7 @@ func (x *SecretClient) String() string {
 func (*SecretClient) ProtoMessage() {}
 
 func (x *SecretClient) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[14]
+	mi := &file_weir_v1_log_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1316,7 +1379,7 @@ func (x *SecretClient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretClient.ProtoReflect.Descriptor instead.
 func (*SecretClient) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{14}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *SecretClient) GetDomain() string {
@@ -1367,7 +1430,7 @@ type ChangePrincipals struct {
 
 func (x *ChangePrincipals) Reset() {
 	*x = ChangePrincipals{}
-	mi := &file_weir_v1_log_proto_msgTypes[15]
+	mi := &file_weir_v1_log_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1379,7 +1442,7 @@ func (x *ChangePrincipals) String() string {
 func (*ChangePrincipals) ProtoMessage() {}
 
 func (x *ChangePrincipals) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[15]
+	mi := &file_weir_v1_log_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1392,7 +1455,7 @@ func (x *ChangePrincipals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangePrincipals.ProtoReflect.Descriptor instead.
 func (*ChangePrincipals) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{15}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ChangePrincipals) GetOrigin() *Origin {
@@ -1473,7 +1536,7 @@ type ChangeRegions struct {
 
 func (x *ChangeRegions) Reset() {
 	*x = ChangeRegions{}
-	mi := &file_weir_v1_log_proto_msgTypes[16]
+	mi := &file_weir_v1_log_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1485,7 +1548,7 @@ func (x *ChangeRegions) String() string {
 func (*ChangeRegions) ProtoMessage() {}
 
 func (x *ChangeRegions) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[16]
+	mi := &file_weir_v1_log_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1498,7 +1561,7 @@ func (x *ChangeRegions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeRegions.ProtoReflect.Descriptor instead.
 func (*ChangeRegions) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{16}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ChangeRegions) GetOrigin() *Origin {
@@ -1541,7 +1604,7 @@ type StoredPrincipals struct {
 
 func (x *StoredPrincipals) Reset() {
 	*x = StoredPrincipals{}
-	mi := &file_weir_v1_log_proto_msgTypes[17]
+	mi := &file_weir_v1_log_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1553,7 +1616,7 @@ func (x *StoredPrincipals) String() string {
 func (*StoredPrincipals) ProtoMessage() {}
 
 func (x *StoredPrincipals) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[17]
+	mi := &file_weir_v1_log_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1566,7 +1629,7 @@ func (x *StoredPrincipals) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredPrincipals.ProtoReflect.Descriptor instead.
 func (*StoredPrincipals) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{17}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *StoredPrincipals) GetVersion() uint64 {
@@ -1625,7 +1688,7 @@ type StoredPrincipal struct {
 
 func (x *StoredPrincipal) Reset() {
 	*x = StoredPrincipal{}
-	mi := &file_weir_v1_log_proto_msgTypes[18]
+	mi := &file_weir_v1_log_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1637,7 +1700,7 @@ func (x *StoredPrincipal) String() string {
 func (*StoredPrincipal) ProtoMessage() {}
 
 func (x *StoredPrincipal) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[18]
+	mi := &file_weir_v1_log_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1650,7 +1713,7 @@ func (x *StoredPrincipal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredPrincipal.ProtoReflect.Descriptor instead.
 func (*StoredPrincipal) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{18}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *StoredPrincipal) GetName() string {
@@ -1716,7 +1779,7 @@ type StoredKey struct {
 
 func (x *StoredKey) Reset() {
 	*x = StoredKey{}
-	mi := &file_weir_v1_log_proto_msgTypes[19]
+	mi := &file_weir_v1_log_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1728,7 +1791,7 @@ func (x *StoredKey) String() string {
 func (*StoredKey) ProtoMessage() {}
 
 func (x *StoredKey) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[19]
+	mi := &file_weir_v1_log_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1741,7 +1804,7 @@ func (x *StoredKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredKey.ProtoReflect.Descriptor instead.
 func (*StoredKey) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{19}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *StoredKey) GetId() string {
@@ -1820,7 +1883,7 @@ type StoredDocument struct {
 
 func (x *StoredDocument) Reset() {
 	*x = StoredDocument{}
-	mi := &file_weir_v1_log_proto_msgTypes[20]
+	mi := &file_weir_v1_log_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1832,7 +1895,7 @@ func (x *StoredDocument) String() string {
 func (*StoredDocument) ProtoMessage() {}
 
 func (x *StoredDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[20]
+	mi := &file_weir_v1_log_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1845,7 +1908,7 @@ func (x *StoredDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredDocument.ProtoReflect.Descriptor instead.
 func (*StoredDocument) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{20}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *StoredDocument) GetDomain() string {
@@ -1945,7 +2008,7 @@ type StoredDomain struct {
 
 func (x *StoredDomain) Reset() {
 	*x = StoredDomain{}
-	mi := &file_weir_v1_log_proto_msgTypes[21]
+	mi := &file_weir_v1_log_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1957,7 +2020,7 @@ func (x *StoredDomain) String() string {
 func (*StoredDomain) ProtoMessage() {}
 
 func (x *StoredDomain) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[21]
+	mi := &file_weir_v1_log_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1970,7 +2033,7 @@ func (x *StoredDomain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredDomain.ProtoReflect.Descriptor instead.
 func (*StoredDomain) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{21}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *StoredDomain) GetTexts() []*StoredDocument {
@@ -2002,7 +2065,7 @@ type StoredEntry struct {
 
 func (x *StoredEntry) Reset() {
 	*x = StoredEntry{}
-	mi := &file_weir_v1_log_proto_msgTypes[22]
+	mi := &file_weir_v1_log_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2014,7 +2077,7 @@ func (x *StoredEntry) String() string {
 func (*StoredEntry) ProtoMessage() {}
 
 func (x *StoredEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[22]
+	mi := &file_weir_v1_log_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2027,7 +2090,7 @@ func (x *StoredEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredEntry.ProtoReflect.Descriptor instead.
 func (*StoredEntry) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{22}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *StoredEntry) GetIndex() uint64 {
@@ -2064,7 +2127,7 @@ type StoredRevision struct {
 
 func (x *StoredRevision) Reset() {
 	*x = StoredRevision{}
-	mi := &file_weir_v1_log_proto_msgTypes[23]
+	mi := &file_weir_v1_log_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2076,7 +2139,7 @@ func (x *StoredRevision) String() string {
 func (*StoredRevision) ProtoMessage() {}
 
 func (x *StoredRevision) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[23]
+	mi := &file_weir_v1_log_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2089,7 +2152,7 @@ func (x *StoredRevision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredRevision.ProtoReflect.Descriptor instead.
 func (*StoredRevision) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{23}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *StoredRevision) GetRevision() *Revision {
@@ -2116,14 +2179,17 @@ type StoredTable struct {
 	// 1024 rows.
 	Rows []*Row `protobuf:"bytes,3,rep,name=rows,proto3" json:"rows,omitempty"`
 	// Epoch of the newest change of members.
-	MembersEpoch  uint64 `protobuf:"varint,4,opt,name=members_epoch,json=membersEpoch,proto3" json:"members_epoch,omitempty"`
+	MembersEpoch uint64 `protobuf:"varint,4,opt,name=members_epoch,json=membersEpoch,proto3" json:"members_epoch,omitempty"`
+	// The version of the newest RaiseProtocol; 0 = there was none. It is a field and no record of the state, so that a
+	// release which does not know it drops it when it restores a backup.
+	Protocol      uint32 `protobuf:"varint,5,opt,name=protocol,proto3" json:"protocol,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StoredTable) Reset() {
 	*x = StoredTable{}
-	mi := &file_weir_v1_log_proto_msgTypes[24]
+	mi := &file_weir_v1_log_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2135,7 +2201,7 @@ func (x *StoredTable) String() string {
 func (*StoredTable) ProtoMessage() {}
 
 func (x *StoredTable) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[24]
+	mi := &file_weir_v1_log_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2148,7 +2214,7 @@ func (x *StoredTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredTable.ProtoReflect.Descriptor instead.
 func (*StoredTable) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{24}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *StoredTable) GetEpoch() uint64 {
@@ -2179,6 +2245,13 @@ func (x *StoredTable) GetMembersEpoch() uint64 {
 	return 0
 }
 
+func (x *StoredTable) GetProtocol() uint32 {
+	if x != nil {
+		return x.Protocol
+	}
+	return 0
+}
+
 // Changes the list of members, rows, or both. Each row is a compare-and-set on its
 // epoch.
 type ChangeTable struct {
@@ -2200,7 +2273,7 @@ type ChangeTable struct {
 
 func (x *ChangeTable) Reset() {
 	*x = ChangeTable{}
-	mi := &file_weir_v1_log_proto_msgTypes[25]
+	mi := &file_weir_v1_log_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2212,7 +2285,7 @@ func (x *ChangeTable) String() string {
 func (*ChangeTable) ProtoMessage() {}
 
 func (x *ChangeTable) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[25]
+	mi := &file_weir_v1_log_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2225,7 +2298,7 @@ func (x *ChangeTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTable.ProtoReflect.Descriptor instead.
 func (*ChangeTable) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{25}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ChangeTable) GetMembersEpoch() uint64 {
@@ -2282,7 +2355,7 @@ type RowChange struct {
 
 func (x *RowChange) Reset() {
 	*x = RowChange{}
-	mi := &file_weir_v1_log_proto_msgTypes[26]
+	mi := &file_weir_v1_log_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2294,7 +2367,7 @@ func (x *RowChange) String() string {
 func (*RowChange) ProtoMessage() {}
 
 func (x *RowChange) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[26]
+	mi := &file_weir_v1_log_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2307,7 +2380,7 @@ func (x *RowChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RowChange.ProtoReflect.Descriptor instead.
 func (*RowChange) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{26}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *RowChange) GetPartition() uint32 {
@@ -2366,7 +2439,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_weir_v1_log_proto_msgTypes[27]
+	mi := &file_weir_v1_log_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2378,7 +2451,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[27]
+	mi := &file_weir_v1_log_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2391,7 +2464,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{27}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *CommandResult) GetPolicyVersion() uint64 {
@@ -2445,7 +2518,7 @@ type AuditNote struct {
 
 func (x *AuditNote) Reset() {
 	*x = AuditNote{}
-	mi := &file_weir_v1_log_proto_msgTypes[28]
+	mi := &file_weir_v1_log_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2457,7 +2530,7 @@ func (x *AuditNote) String() string {
 func (*AuditNote) ProtoMessage() {}
 
 func (x *AuditNote) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[28]
+	mi := &file_weir_v1_log_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2470,7 +2543,7 @@ func (x *AuditNote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditNote.ProtoReflect.Descriptor instead.
 func (*AuditNote) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{28}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{29}
 }
 
 // The audit record of an entry, in the leader's words. The state machine adds index, outcome and hashes.
@@ -2506,7 +2579,7 @@ type AuditWords struct {
 
 func (x *AuditWords) Reset() {
 	*x = AuditWords{}
-	mi := &file_weir_v1_log_proto_msgTypes[29]
+	mi := &file_weir_v1_log_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2518,7 +2591,7 @@ func (x *AuditWords) String() string {
 func (*AuditWords) ProtoMessage() {}
 
 func (x *AuditWords) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[29]
+	mi := &file_weir_v1_log_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2531,7 +2604,7 @@ func (x *AuditWords) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditWords.ProtoReflect.Descriptor instead.
 func (*AuditWords) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{29}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *AuditWords) GetChangeId() []byte {
@@ -2635,7 +2708,7 @@ type AuditHead struct {
 
 func (x *AuditHead) Reset() {
 	*x = AuditHead{}
-	mi := &file_weir_v1_log_proto_msgTypes[30]
+	mi := &file_weir_v1_log_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2647,7 +2720,7 @@ func (x *AuditHead) String() string {
 func (*AuditHead) ProtoMessage() {}
 
 func (x *AuditHead) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[30]
+	mi := &file_weir_v1_log_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2660,7 +2733,7 @@ func (x *AuditHead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditHead.ProtoReflect.Descriptor instead.
 func (*AuditHead) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{30}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *AuditHead) GetAsOf() uint64 {
@@ -2706,7 +2779,7 @@ type StoredAudit struct {
 
 func (x *StoredAudit) Reset() {
 	*x = StoredAudit{}
-	mi := &file_weir_v1_log_proto_msgTypes[31]
+	mi := &file_weir_v1_log_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2718,7 +2791,7 @@ func (x *StoredAudit) String() string {
 func (*StoredAudit) ProtoMessage() {}
 
 func (x *StoredAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[31]
+	mi := &file_weir_v1_log_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2731,7 +2804,7 @@ func (x *StoredAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoredAudit.ProtoReflect.Descriptor instead.
 func (*StoredAudit) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{31}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *StoredAudit) GetHead() *AuditHead {
@@ -2766,7 +2839,7 @@ type Checkpoint struct {
 
 func (x *Checkpoint) Reset() {
 	*x = Checkpoint{}
-	mi := &file_weir_v1_log_proto_msgTypes[32]
+	mi := &file_weir_v1_log_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2778,7 +2851,7 @@ func (x *Checkpoint) String() string {
 func (*Checkpoint) ProtoMessage() {}
 
 func (x *Checkpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[32]
+	mi := &file_weir_v1_log_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2791,7 +2864,7 @@ func (x *Checkpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Checkpoint.ProtoReflect.Descriptor instead.
 func (*Checkpoint) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{32}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Checkpoint) GetEntries() []byte {
@@ -2812,7 +2885,7 @@ type CheckpointQuery struct {
 
 func (x *CheckpointQuery) Reset() {
 	*x = CheckpointQuery{}
-	mi := &file_weir_v1_log_proto_msgTypes[33]
+	mi := &file_weir_v1_log_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2824,7 +2897,7 @@ func (x *CheckpointQuery) String() string {
 func (*CheckpointQuery) ProtoMessage() {}
 
 func (x *CheckpointQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_log_proto_msgTypes[33]
+	mi := &file_weir_v1_log_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2837,7 +2910,7 @@ func (x *CheckpointQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointQuery.ProtoReflect.Descriptor instead.
 func (*CheckpointQuery) Descriptor() ([]byte, []int) {
-	return file_weir_v1_log_proto_rawDescGZIP(), []int{33}
+	return file_weir_v1_log_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *CheckpointQuery) GetMaxEntries() uint32 {
@@ -2851,7 +2924,7 @@ var File_weir_v1_log_proto protoreflect.FileDescriptor
 
 const file_weir_v1_log_proto_rawDesc = "" +
 	"\n" +
-	"\x11weir/v1/log.proto\x12\aweir.v1\x1a\x13weir/v1/admin.proto\x1a\x15weir/v1/peering.proto\x1a\x15weir/v1/rollout.proto\"\xd1\x06\n" +
+	"\x11weir/v1/log.proto\x12\aweir.v1\x1a\x13weir/v1/admin.proto\x1a\x15weir/v1/peering.proto\x1a\x15weir/v1/rollout.proto\"\x92\a\n" +
 	"\aCommand\x12*\n" +
 	"\x04init\x18\x01 \x01(\v2\x14.weir.v1.InitClusterH\x00R\x04init\x125\n" +
 	"\bpolicies\x18\x02 \x01(\v2\x17.weir.v1.ChangePoliciesH\x00R\bpolicies\x12,\n" +
@@ -2870,7 +2943,8 @@ const file_weir_v1_log_proto_rawDesc = "" +
 	"\n" +
 	"checkpoint\x182 \x01(\v2\x13.weir.v1.CheckpointH\x00R\n" +
 	"checkpoint\x129\n" +
-	"\fhash_secrets\x183 \x01(\v2\x14.weir.v1.HashSecretsH\x00R\vhashSecrets\x12)\n" +
+	"\fhash_secrets\x183 \x01(\v2\x14.weir.v1.HashSecretsH\x00R\vhashSecrets\x12?\n" +
+	"\x0eraise_protocol\x184 \x01(\v2\x16.weir.v1.RaiseProtocolH\x00R\rraiseProtocol\x12)\n" +
 	"\x05audit\x18\x0e \x01(\v2\x13.weir.v1.AuditWordsR\x05audit\x12'\n" +
 	"\x06origin\x18\x0f \x01(\v2\x0f.weir.v1.OriginR\x06originB\x06\n" +
 	"\x04kind\"\x80\x02\n" +
@@ -2889,7 +2963,9 @@ const file_weir_v1_log_proto_rawDesc = "" +
 	"\aaddress\x18\b \x01(\tR\aaddressB\r\n" +
 	"\v_if_version\"%\n" +
 	"\rPinInlineHash\x12\x14\n" +
-	"\x05keyed\x18\x01 \x01(\bR\x05keyed\"D\n" +
+	"\x05keyed\x18\x01 \x01(\bR\x05keyed\")\n" +
+	"\rRaiseProtocol\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\rR\aversion\"D\n" +
 	"\vInitCluster\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x16\n" +
@@ -3005,12 +3081,13 @@ const file_weir_v1_log_proto_rawDesc = "" +
 	"\x05entry\x18\x03 \x01(\fR\x05entry\"\\\n" +
 	"\x0eStoredRevision\x12-\n" +
 	"\brevision\x18\x01 \x01(\v2\x11.weir.v1.RevisionR\brevision\x12\x1b\n" +
-	"\tchange_id\x18\x02 \x01(\fR\bchangeId\"\x95\x01\n" +
+	"\tchange_id\x18\x02 \x01(\fR\bchangeId\"\xb1\x01\n" +
 	"\vStoredTable\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12)\n" +
 	"\amembers\x18\x02 \x03(\v2\x0f.weir.v1.MemberR\amembers\x12 \n" +
 	"\x04rows\x18\x03 \x03(\v2\f.weir.v1.RowR\x04rows\x12#\n" +
-	"\rmembers_epoch\x18\x04 \x01(\x04R\fmembersEpoch\"\xb3\x01\n" +
+	"\rmembers_epoch\x18\x04 \x01(\x04R\fmembersEpoch\x12\x1a\n" +
+	"\bprotocol\x18\x05 \x01(\rR\bprotocol\"\xb3\x01\n" +
 	"\vChangeTable\x12#\n" +
 	"\rmembers_epoch\x18\x01 \x01(\x04R\fmembersEpoch\x12\x18\n" +
 	"\areplace\x18\x02 \x01(\bR\areplace\x12)\n" +
@@ -3093,107 +3170,109 @@ func file_weir_v1_log_proto_rawDescGZIP() []byte {
 }
 
 var file_weir_v1_log_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_weir_v1_log_proto_msgTypes = make([]protoimpl.MessageInfo, 35)
+var file_weir_v1_log_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
 var file_weir_v1_log_proto_goTypes = []any{
 	(CommandResult_Refusal)(0), // 0: weir.v1.CommandResult.Refusal
 	(*Command)(nil),            // 1: weir.v1.Command
 	(*Origin)(nil),             // 2: weir.v1.Origin
 	(*PinInlineHash)(nil),      // 3: weir.v1.PinInlineHash
-	(*InitCluster)(nil),        // 4: weir.v1.InitCluster
-	(*ChangePolicies)(nil),     // 5: weir.v1.ChangePolicies
-	(*Warm)(nil),               // 6: weir.v1.Warm
-	(*StartRollout)(nil),       // 7: weir.v1.StartRollout
-	(*MoveRollout)(nil),        // 8: weir.v1.MoveRollout
-	(*StoredRollout)(nil),      // 9: weir.v1.StoredRollout
-	(*ChangeEmergency)(nil),    // 10: weir.v1.ChangeEmergency
-	(*StoredEmergency)(nil),    // 11: weir.v1.StoredEmergency
-	(*ChangeRecords)(nil),      // 12: weir.v1.ChangeRecords
-	(*KeepHistory)(nil),        // 13: weir.v1.KeepHistory
-	(*HashSecrets)(nil),        // 14: weir.v1.HashSecrets
-	(*SecretClient)(nil),       // 15: weir.v1.SecretClient
-	(*ChangePrincipals)(nil),   // 16: weir.v1.ChangePrincipals
-	(*ChangeRegions)(nil),      // 17: weir.v1.ChangeRegions
-	(*StoredPrincipals)(nil),   // 18: weir.v1.StoredPrincipals
-	(*StoredPrincipal)(nil),    // 19: weir.v1.StoredPrincipal
-	(*StoredKey)(nil),          // 20: weir.v1.StoredKey
-	(*StoredDocument)(nil),     // 21: weir.v1.StoredDocument
-	(*StoredDomain)(nil),       // 22: weir.v1.StoredDomain
-	(*StoredEntry)(nil),        // 23: weir.v1.StoredEntry
-	(*StoredRevision)(nil),     // 24: weir.v1.StoredRevision
-	(*StoredTable)(nil),        // 25: weir.v1.StoredTable
-	(*ChangeTable)(nil),        // 26: weir.v1.ChangeTable
-	(*RowChange)(nil),          // 27: weir.v1.RowChange
-	(*CommandResult)(nil),      // 28: weir.v1.CommandResult
-	(*AuditNote)(nil),          // 29: weir.v1.AuditNote
-	(*AuditWords)(nil),         // 30: weir.v1.AuditWords
-	(*AuditHead)(nil),          // 31: weir.v1.AuditHead
-	(*StoredAudit)(nil),        // 32: weir.v1.StoredAudit
-	(*Checkpoint)(nil),         // 33: weir.v1.Checkpoint
-	(*CheckpointQuery)(nil),    // 34: weir.v1.CheckpointQuery
-	nil,                        // 35: weir.v1.KeepHistory.AliasesEntry
-	(*RolloutTerms)(nil),       // 36: weir.v1.RolloutTerms
-	(RolloutMove)(0),           // 37: weir.v1.RolloutMove
-	(*Rollout)(nil),            // 38: weir.v1.Rollout
-	(*Emergency)(nil),          // 39: weir.v1.Emergency
-	(*RecordChange)(nil),       // 40: weir.v1.RecordChange
-	(*RecordName)(nil),         // 41: weir.v1.RecordName
-	(*StoredRegions)(nil),      // 42: weir.v1.StoredRegions
-	(*Revision)(nil),           // 43: weir.v1.Revision
-	(*Member)(nil),             // 44: weir.v1.Member
-	(*Row)(nil),                // 45: weir.v1.Row
+	(*RaiseProtocol)(nil),      // 4: weir.v1.RaiseProtocol
+	(*InitCluster)(nil),        // 5: weir.v1.InitCluster
+	(*ChangePolicies)(nil),     // 6: weir.v1.ChangePolicies
+	(*Warm)(nil),               // 7: weir.v1.Warm
+	(*StartRollout)(nil),       // 8: weir.v1.StartRollout
+	(*MoveRollout)(nil),        // 9: weir.v1.MoveRollout
+	(*StoredRollout)(nil),      // 10: weir.v1.StoredRollout
+	(*ChangeEmergency)(nil),    // 11: weir.v1.ChangeEmergency
+	(*StoredEmergency)(nil),    // 12: weir.v1.StoredEmergency
+	(*ChangeRecords)(nil),      // 13: weir.v1.ChangeRecords
+	(*KeepHistory)(nil),        // 14: weir.v1.KeepHistory
+	(*HashSecrets)(nil),        // 15: weir.v1.HashSecrets
+	(*SecretClient)(nil),       // 16: weir.v1.SecretClient
+	(*ChangePrincipals)(nil),   // 17: weir.v1.ChangePrincipals
+	(*ChangeRegions)(nil),      // 18: weir.v1.ChangeRegions
+	(*StoredPrincipals)(nil),   // 19: weir.v1.StoredPrincipals
+	(*StoredPrincipal)(nil),    // 20: weir.v1.StoredPrincipal
+	(*StoredKey)(nil),          // 21: weir.v1.StoredKey
+	(*StoredDocument)(nil),     // 22: weir.v1.StoredDocument
+	(*StoredDomain)(nil),       // 23: weir.v1.StoredDomain
+	(*StoredEntry)(nil),        // 24: weir.v1.StoredEntry
+	(*StoredRevision)(nil),     // 25: weir.v1.StoredRevision
+	(*StoredTable)(nil),        // 26: weir.v1.StoredTable
+	(*ChangeTable)(nil),        // 27: weir.v1.ChangeTable
+	(*RowChange)(nil),          // 28: weir.v1.RowChange
+	(*CommandResult)(nil),      // 29: weir.v1.CommandResult
+	(*AuditNote)(nil),          // 30: weir.v1.AuditNote
+	(*AuditWords)(nil),         // 31: weir.v1.AuditWords
+	(*AuditHead)(nil),          // 32: weir.v1.AuditHead
+	(*StoredAudit)(nil),        // 33: weir.v1.StoredAudit
+	(*Checkpoint)(nil),         // 34: weir.v1.Checkpoint
+	(*CheckpointQuery)(nil),    // 35: weir.v1.CheckpointQuery
+	nil,                        // 36: weir.v1.KeepHistory.AliasesEntry
+	(*RolloutTerms)(nil),       // 37: weir.v1.RolloutTerms
+	(RolloutMove)(0),           // 38: weir.v1.RolloutMove
+	(*Rollout)(nil),            // 39: weir.v1.Rollout
+	(*Emergency)(nil),          // 40: weir.v1.Emergency
+	(*RecordChange)(nil),       // 41: weir.v1.RecordChange
+	(*RecordName)(nil),         // 42: weir.v1.RecordName
+	(*StoredRegions)(nil),      // 43: weir.v1.StoredRegions
+	(*Revision)(nil),           // 44: weir.v1.Revision
+	(*Member)(nil),             // 45: weir.v1.Member
+	(*Row)(nil),                // 46: weir.v1.Row
 }
 var file_weir_v1_log_proto_depIdxs = []int32{
-	4,  // 0: weir.v1.Command.init:type_name -> weir.v1.InitCluster
-	5,  // 1: weir.v1.Command.policies:type_name -> weir.v1.ChangePolicies
-	26, // 2: weir.v1.Command.table:type_name -> weir.v1.ChangeTable
-	12, // 3: weir.v1.Command.records:type_name -> weir.v1.ChangeRecords
-	10, // 4: weir.v1.Command.emergency:type_name -> weir.v1.ChangeEmergency
-	7,  // 5: weir.v1.Command.start_rollout:type_name -> weir.v1.StartRollout
-	8,  // 6: weir.v1.Command.move_rollout:type_name -> weir.v1.MoveRollout
-	16, // 7: weir.v1.Command.principals:type_name -> weir.v1.ChangePrincipals
-	6,  // 8: weir.v1.Command.warm:type_name -> weir.v1.Warm
+	5,  // 0: weir.v1.Command.init:type_name -> weir.v1.InitCluster
+	6,  // 1: weir.v1.Command.policies:type_name -> weir.v1.ChangePolicies
+	27, // 2: weir.v1.Command.table:type_name -> weir.v1.ChangeTable
+	13, // 3: weir.v1.Command.records:type_name -> weir.v1.ChangeRecords
+	11, // 4: weir.v1.Command.emergency:type_name -> weir.v1.ChangeEmergency
+	8,  // 5: weir.v1.Command.start_rollout:type_name -> weir.v1.StartRollout
+	9,  // 6: weir.v1.Command.move_rollout:type_name -> weir.v1.MoveRollout
+	17, // 7: weir.v1.Command.principals:type_name -> weir.v1.ChangePrincipals
+	7,  // 8: weir.v1.Command.warm:type_name -> weir.v1.Warm
 	3,  // 9: weir.v1.Command.pin_inline_hash:type_name -> weir.v1.PinInlineHash
-	29, // 10: weir.v1.Command.note:type_name -> weir.v1.AuditNote
-	17, // 11: weir.v1.Command.regions:type_name -> weir.v1.ChangeRegions
-	33, // 12: weir.v1.Command.checkpoint:type_name -> weir.v1.Checkpoint
-	14, // 13: weir.v1.Command.hash_secrets:type_name -> weir.v1.HashSecrets
-	30, // 14: weir.v1.Command.audit:type_name -> weir.v1.AuditWords
-	2,  // 15: weir.v1.Command.origin:type_name -> weir.v1.Origin
-	21, // 16: weir.v1.ChangePolicies.documents:type_name -> weir.v1.StoredDocument
-	5,  // 17: weir.v1.StartRollout.policies:type_name -> weir.v1.ChangePolicies
-	36, // 18: weir.v1.StartRollout.terms:type_name -> weir.v1.RolloutTerms
-	37, // 19: weir.v1.MoveRollout.move:type_name -> weir.v1.RolloutMove
-	38, // 20: weir.v1.MoveRollout.seen:type_name -> weir.v1.Rollout
-	38, // 21: weir.v1.StoredRollout.rollout:type_name -> weir.v1.Rollout
-	21, // 22: weir.v1.StoredRollout.candidate:type_name -> weir.v1.StoredDocument
-	21, // 23: weir.v1.ChangeEmergency.documents:type_name -> weir.v1.StoredDocument
-	39, // 24: weir.v1.StoredEmergency.emergency:type_name -> weir.v1.Emergency
-	21, // 25: weir.v1.StoredEmergency.documents:type_name -> weir.v1.StoredDocument
-	40, // 26: weir.v1.ChangeRecords.changes:type_name -> weir.v1.RecordChange
-	13, // 27: weir.v1.ChangeRecords.history:type_name -> weir.v1.KeepHistory
-	35, // 28: weir.v1.KeepHistory.aliases:type_name -> weir.v1.KeepHistory.AliasesEntry
-	15, // 29: weir.v1.HashSecrets.clients:type_name -> weir.v1.SecretClient
-	41, // 30: weir.v1.HashSecrets.lists:type_name -> weir.v1.RecordName
-	2,  // 31: weir.v1.ChangePrincipals.origin:type_name -> weir.v1.Origin
-	2,  // 32: weir.v1.ChangeRegions.origin:type_name -> weir.v1.Origin
-	42, // 33: weir.v1.ChangeRegions.regions:type_name -> weir.v1.StoredRegions
-	19, // 34: weir.v1.StoredPrincipals.principals:type_name -> weir.v1.StoredPrincipal
-	20, // 35: weir.v1.StoredPrincipals.ended:type_name -> weir.v1.StoredKey
-	20, // 36: weir.v1.StoredPrincipal.keys:type_name -> weir.v1.StoredKey
-	21, // 37: weir.v1.StoredDomain.texts:type_name -> weir.v1.StoredDocument
-	43, // 38: weir.v1.StoredRevision.revision:type_name -> weir.v1.Revision
-	44, // 39: weir.v1.StoredTable.members:type_name -> weir.v1.Member
-	45, // 40: weir.v1.StoredTable.rows:type_name -> weir.v1.Row
-	44, // 41: weir.v1.ChangeTable.members:type_name -> weir.v1.Member
-	27, // 42: weir.v1.ChangeTable.rows:type_name -> weir.v1.RowChange
-	0,  // 43: weir.v1.CommandResult.refusal:type_name -> weir.v1.CommandResult.Refusal
-	31, // 44: weir.v1.AuditWords.base:type_name -> weir.v1.AuditHead
-	31, // 45: weir.v1.StoredAudit.head:type_name -> weir.v1.AuditHead
-	46, // [46:46] is the sub-list for method output_type
-	46, // [46:46] is the sub-list for method input_type
-	46, // [46:46] is the sub-list for extension type_name
-	46, // [46:46] is the sub-list for extension extendee
-	0,  // [0:46] is the sub-list for field type_name
+	30, // 10: weir.v1.Command.note:type_name -> weir.v1.AuditNote
+	18, // 11: weir.v1.Command.regions:type_name -> weir.v1.ChangeRegions
+	34, // 12: weir.v1.Command.checkpoint:type_name -> weir.v1.Checkpoint
+	15, // 13: weir.v1.Command.hash_secrets:type_name -> weir.v1.HashSecrets
+	4,  // 14: weir.v1.Command.raise_protocol:type_name -> weir.v1.RaiseProtocol
+	31, // 15: weir.v1.Command.audit:type_name -> weir.v1.AuditWords
+	2,  // 16: weir.v1.Command.origin:type_name -> weir.v1.Origin
+	22, // 17: weir.v1.ChangePolicies.documents:type_name -> weir.v1.StoredDocument
+	6,  // 18: weir.v1.StartRollout.policies:type_name -> weir.v1.ChangePolicies
+	37, // 19: weir.v1.StartRollout.terms:type_name -> weir.v1.RolloutTerms
+	38, // 20: weir.v1.MoveRollout.move:type_name -> weir.v1.RolloutMove
+	39, // 21: weir.v1.MoveRollout.seen:type_name -> weir.v1.Rollout
+	39, // 22: weir.v1.StoredRollout.rollout:type_name -> weir.v1.Rollout
+	22, // 23: weir.v1.StoredRollout.candidate:type_name -> weir.v1.StoredDocument
+	22, // 24: weir.v1.ChangeEmergency.documents:type_name -> weir.v1.StoredDocument
+	40, // 25: weir.v1.StoredEmergency.emergency:type_name -> weir.v1.Emergency
+	22, // 26: weir.v1.StoredEmergency.documents:type_name -> weir.v1.StoredDocument
+	41, // 27: weir.v1.ChangeRecords.changes:type_name -> weir.v1.RecordChange
+	14, // 28: weir.v1.ChangeRecords.history:type_name -> weir.v1.KeepHistory
+	36, // 29: weir.v1.KeepHistory.aliases:type_name -> weir.v1.KeepHistory.AliasesEntry
+	16, // 30: weir.v1.HashSecrets.clients:type_name -> weir.v1.SecretClient
+	42, // 31: weir.v1.HashSecrets.lists:type_name -> weir.v1.RecordName
+	2,  // 32: weir.v1.ChangePrincipals.origin:type_name -> weir.v1.Origin
+	2,  // 33: weir.v1.ChangeRegions.origin:type_name -> weir.v1.Origin
+	43, // 34: weir.v1.ChangeRegions.regions:type_name -> weir.v1.StoredRegions
+	20, // 35: weir.v1.StoredPrincipals.principals:type_name -> weir.v1.StoredPrincipal
+	21, // 36: weir.v1.StoredPrincipals.ended:type_name -> weir.v1.StoredKey
+	21, // 37: weir.v1.StoredPrincipal.keys:type_name -> weir.v1.StoredKey
+	22, // 38: weir.v1.StoredDomain.texts:type_name -> weir.v1.StoredDocument
+	44, // 39: weir.v1.StoredRevision.revision:type_name -> weir.v1.Revision
+	45, // 40: weir.v1.StoredTable.members:type_name -> weir.v1.Member
+	46, // 41: weir.v1.StoredTable.rows:type_name -> weir.v1.Row
+	45, // 42: weir.v1.ChangeTable.members:type_name -> weir.v1.Member
+	28, // 43: weir.v1.ChangeTable.rows:type_name -> weir.v1.RowChange
+	0,  // 44: weir.v1.CommandResult.refusal:type_name -> weir.v1.CommandResult.Refusal
+	32, // 45: weir.v1.AuditWords.base:type_name -> weir.v1.AuditHead
+	32, // 46: weir.v1.StoredAudit.head:type_name -> weir.v1.AuditHead
+	47, // [47:47] is the sub-list for method output_type
+	47, // [47:47] is the sub-list for method input_type
+	47, // [47:47] is the sub-list for extension type_name
+	47, // [47:47] is the sub-list for extension extendee
+	0,  // [0:47] is the sub-list for field type_name
 }
 
 func init() { file_weir_v1_log_proto_init() }
@@ -3219,6 +3298,7 @@ func file_weir_v1_log_proto_init() {
 		(*Command_Regions)(nil),
 		(*Command_Checkpoint)(nil),
 		(*Command_HashSecrets)(nil),
+		(*Command_RaiseProtocol)(nil),
 	}
 	file_weir_v1_log_proto_msgTypes[1].OneofWrappers = []any{}
 	type x struct{}
@@ -3227,7 +3307,7 @@ func file_weir_v1_log_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_weir_v1_log_proto_rawDesc), len(file_weir_v1_log_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   35,
+			NumMessages:   36,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

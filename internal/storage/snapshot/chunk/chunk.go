@@ -90,8 +90,6 @@ type Chunk struct {
 	Time      int64  // the partition's own when it was written, nanoseconds since the Unix epoch
 	Lost      int64  // when the partition last lost keys that it did not get back, as Time; 0 = never
 	Buckets   []byte // as Store.Changes appends them; may be empty
-	// TwoWindows is set if Buckets are those of a store that keeps sliding windows as two windows.
-	TwoWindows bool
 }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -104,11 +102,7 @@ const headBytes = 35
 func Append(b []byte, c *Chunk) []byte {
 	start := len(b)
 	b = slices.Grow(b, len(magic)+2+len(c.Cluster)+headBytes+len(c.Buckets)+crc32.Size)
-	version := byte(format.Chunk)
-	if c.TwoWindows {
-		version = format.ChunkOfTwoWindows
-	}
-	b = append(append(b, magic...), version, byte(len(c.Cluster)))
+	b = append(append(b, magic...), format.Chunk, byte(len(c.Cluster)))
 	b = append(b, c.Cluster...)
 	b = binary.BigEndian.AppendUint16(b, uint16(c.Partition))
 	b = binary.BigEndian.AppendUint64(b, uint64(c.ID.Since))
@@ -139,7 +133,7 @@ func Read(b []byte) (*Chunk, error) {
 	if err := format.Check(uint64(version), format.Chunk); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrVersion, err)
 	}
-	if version < format.ChunkOfTwoWindows { // no release wrote one
+	if version < format.OldestChunk { // no release wrote one
 		return nil, fmt.Errorf("%w: %d", ErrVersion, version)
 	}
 	if len(rest) < size+headBytes || rest[size+18] > 1 {
@@ -150,7 +144,6 @@ func Read(b []byte) (*Chunk, error) {
 		Cluster: string(cluster), Partition: int(binary.BigEndian.Uint16(head)),
 		ID:    ID{Since: ring.Epoch(binary.BigEndian.Uint64(head[2:])), Copy: binary.BigEndian.Uint32(head[10:]), Number: binary.BigEndian.Uint32(head[14:])},
 		Whole: head[18] == 1, Time: int64(binary.BigEndian.Uint64(head[19:])), Lost: int64(binary.BigEndian.Uint64(head[27:])), Buckets: buckets,
-		TwoWindows: version == format.ChunkOfTwoWindows,
 	}, nil
 }
 

@@ -106,6 +106,7 @@ func Open(cfg Config) (*Member, error) {
 	lossTopic.Handle(m.Cluster, m.recordLoss)
 	id := cfg.Cluster.Identity
 	id.ClusterID, id.Refuse, id.Member, id.Met = m.Store.ClusterName, m.Cluster.Refuse, m.Cluster.IsMember, m.met
+	id.Required = m.Store.Protocol
 	m.Regulator = adapt.New(adapt.Config{
 		Cluster: m.Cluster, Leading: m.Store.Leading, Apply: m.Buckets.SetFactors, CPU: adapt.CPUMeter(), Logger: cfg.Log,
 		Signals: func() []policy.Signal { return m.Store.Policies().Signals() },
@@ -120,8 +121,7 @@ func (m *Member) loadStore() (err error) {
 	c.Clock, c.Log, c.OnDamage = m.cfg.Clock, m.cfg.Log, m.cfg.Fail
 	c.OnTable = func(t *ring.Table) { m.Cluster.TableApplied(t) }
 	c.OnLead = func() { m.Cluster.LeadTaken() }
-	c.Kinds = func() map[string]uint64 { return m.Cluster.Kinds() }
-	c.Protocol = func() uint32 { return m.Cluster.Protocol() }
+	c.Protocols = func() map[string]uint32 { return m.Cluster.Protocols() }
 	c.Incompatible = func() error { return m.Cluster.Incompatible() }
 	c.Abstains = func(id string) (emptied, resigned bool) { return m.Cluster.Abstains(id) }
 	c.Address = func(id string) string { return m.Cluster.PeerAddr(id) }

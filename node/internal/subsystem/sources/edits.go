@@ -15,7 +15,6 @@ import (
 	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/storage/statefile"
 	"github.com/weir-io/weir/policystore"
-	"github.com/weir-io/weir/policystore/active"
 	"github.com/weir-io/weir/policystore/history"
 )
 
@@ -56,15 +55,12 @@ func (s *Sources) openEdits(dir statefile.Dir) {
 // applyEdits tries until the log has taken or refused the edits of docs. Refused edits are tried again at the next start.
 func (s *Sources) applyEdits(ctx context.Context, docs []policystore.Document) {
 	e := &s.edits
-	patience := int(seedPatience / seedRetry)
 	for e.pending.Load() {
 		err := s.proposeEdits(ctx, docs)
 		switch {
 		case err == nil:
 			e.pending.Store(false)
 			continue
-		case active.IsUpgradePending(err) && patience > 0:
-			patience--
 		case errors.Is(err, policystore.ErrInvalid), errors.Is(err, policystore.ErrRollout):
 			version := s.member.Store.State().Version
 			s.cfg.Log.Error("the edits of --policies are refused, and the earlier policies stay: correct the files, or run weir policy apply",

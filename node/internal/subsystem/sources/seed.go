@@ -13,7 +13,6 @@ import (
 	"github.com/weir-io/weir/internal/policy/statelessdoc"
 	"github.com/weir-io/weir/internal/source/follow"
 	"github.com/weir-io/weir/policystore"
-	"github.com/weir-io/weir/policystore/active"
 )
 
 // How often documents that are to seed the cluster are offered to it, and how long one
@@ -87,16 +86,11 @@ func checkFirstFiles(cfg *Config) error {
 	return nil
 }
 
-// seedPatience is how long a seed that the previous release cannot read is offered again. A new cluster refuses it
-// until its leader has listed and greeted the members.
-const seedPatience = 15 * time.Second
-
 // seed gives an empty cluster its first documents. It tries until the log says whether it
 // took them; each try waits for a leader by itself.
 func (s *Sources) seed(ctx context.Context, docs []policystore.Document, warnings []string) {
 	retry := time.NewTicker(seedRetry)
 	defer retry.Stop()
-	patience := int(seedPatience / seedRetry) // refusals that are tried again
 	for {
 		try, cancel := context.WithTimeout(ctx, seedTimeout)
 		res, err := s.member.Store.Apply(try, policystore.Change{
@@ -111,14 +105,12 @@ func (s *Sources) seed(ctx context.Context, docs []policystore.Document, warning
 			}
 			s.seeded.Store(true)
 			return
-		case errors.Is(err, policystore.ErrSeeded), active.IsUpgradePending(err) && s.member.Store.State().Version > 0:
+		case errors.Is(err, policystore.ErrSeeded), errors.Is(err, policystore.ErrInvalid) && s.member.Store.State().Version > 0:
 			if !s.edits.pending.Load() {
 				s.cfg.Log.Info("seed policies ignored: the cluster already has policies")
 			}
 			s.seeded.Store(true)
 			return
-		case active.IsUpgradePending(err) && patience > 0:
-			patience--
 		case errors.Is(err, policystore.ErrInvalid):
 			s.cfg.Log.Error("the cluster refuses the policies that were to seed it", "err", err,
 				condition.While(func() bool { return s.member.Store.State().Version == 0 }))

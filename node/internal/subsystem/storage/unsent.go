@@ -13,7 +13,6 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/base/clock"
-	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/billing/losscause"
 	"github.com/weir-io/weir/internal/storage/statefile"
 	"github.com/weir-io/weir/node/internal/subsystem"
@@ -184,11 +183,7 @@ func (u *unsentFile) write(head unsentHead, hits []byte) bool {
 	if head.Since != 0 {
 		content, _ = binary.Append(nil, binary.BigEndian, head) // its size is fixed
 	}
-	version := uint64(format.Unsent)
-	if len(hits) == 0 {
-		version = format.UnsentWithoutHits
-	}
-	saved := u.file.SaveAs(version, append(content, hits...))
+	saved := u.file.Save(append(content, hits...))
 	if saved {
 		u.written = head
 	}

@@ -3,8 +3,6 @@ package watching
 import (
 	"context"
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -12,7 +10,6 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/adapt"
 	"github.com/weir-io/weir/internal/attack/incidents"
-	"github.com/weir-io/weir/internal/attribute/credential"
 	"github.com/weir-io/weir/internal/attribute/reserved"
 	"github.com/weir-io/weir/internal/security/audit"
 	"github.com/weir-io/weir/internal/storage/statefile"
@@ -70,15 +67,6 @@ func withDefaults(names label.Config) label.Config {
 		names.Attributes = defaultAttributes
 	}
 	return names.WithDefaultSecrets()
-}
-
-// earlierNamer returns the namer of release v0.10.0, in which watch_secrets replaces the default words and has no whole names.
-func earlierNamer(names label.Config) *label.Namer {
-	names.Secrets = slices.DeleteFunc(slices.Clone(names.Secrets), func(word string) bool { return strings.HasPrefix(word, credential.Whole) })
-	if len(names.Secrets) == 0 {
-		names = names.WithDefaultSecrets()
-	}
-	return label.New(names)
 }
 
 // partConfig returns the configuration of a part that has a share of the memory.

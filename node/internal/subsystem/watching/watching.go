@@ -128,7 +128,7 @@ func (w *Watching) Attach(m *member.Member, changes *audit.Recorder) error {
 			}
 			return names
 		},
-		Customers: w.Customers, Replaced: m.Replaced, EarlierNamer: earlierNamer(w.cfg.Names), Protocol: m.Cluster.GreetedProtocol,
+		Customers: w.Customers, Replaced: m.Replaced,
 		Config: w.partConfig(0), Buckets: m.Buckets, InSync: m.Cluster.InSync, Records: m.Store.Records, AbsentSince: m.AbsentSince,
 		UnsentSince: m.UnsentSince,
 		Joined:      func() bool { return len(m.Store.State().Regions.GetPeers()) > 0 },
