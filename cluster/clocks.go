@@ -14,7 +14,7 @@ import (
 
 // observed returns what pings and checks have shown of the peers.
 func (n *Node) observed() (o core.Observed) {
-	overloaded := n.overloaded()
+	overloaded := n.forwarder.Overloaded()
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	cutOff := n.isCutOff()

@@ -11,7 +11,6 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/cluster/internal/route"
-	"github.com/weir-io/weir/internal/base/clock"
 	"github.com/weir-io/weir/internal/limiter/charge"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/errtest"
@@ -260,7 +259,7 @@ func testFailModes(t *testing.T) {
 	awaitSilence(t, members[0], "n3")
 	awaitSilence(t, members[1], "n3")
 	eventually(t, "n1 knows that n2 has lost n3", func() error {
-		if members[0].moment(t.Context()).Reach.Reaches("n2", "n3") {
+		if members[0].moment().Reach.Reaches("n2", "n3") {
 			return errors.New("n2 has not reported it")
 		}
 		return nil
@@ -440,17 +439,6 @@ func testDeadlineWithAnOwnerThatHangs(t *testing.T) {
 	}
 }
 
-// A slowClock calls a function before it tells the time.
-type slowClock struct {
-	clock.Clock
-	before func()
-}
-
-func (c slowClock) Now() int64 {
-	c.before()
-	return c.Clock.Now()
-}
-
 // Another node may have owned the key between two leases, so a decision that spans both is made again.
 func TestLeaseBreaksAndComesBackInADecision(t *testing.T) {
 	bubble.Run(t, testLeaseBreaksAndComesBackInADecision)
@@ -469,12 +457,12 @@ func testLeaseBreaksAndComesBackInADecision(t *testing.T) {
 		})
 	}
 	// The first decision reads the clock once, between its two looks at the lease.
-	m.clock = slowClock{m.clock, sync.OnceFunc(func() {
+	m.readings.beforeNext(func() {
 		resume := bubble.Network().Add(memnet.Fault{Port: leader.port(), Drop: true}) // no renewal reaches the leader
 		awaitLease(false)
 		resume()
 		awaitLease(true)
-	})}
+	})
 	b := decide(m, patience, false, []bucket.Charge{hit(keyAt(1, 1), window(10, 1, bucket.FailLocal))})
 	if wantDecided(t, b); b.Statuses[0].Remaining != 8 {
 		t.Errorf("%+v, want the answer of a second decision", b.Statuses[0])

@@ -1,11 +1,9 @@
 // Package cluster makes many nodes decide as one: membership by gossip, the peer
-// connections, and the way of a charge to the node that owns its partition.
+// connections, and the table that says which node owns a partition.
 //
 // Gossip detects; the replicated log decides. A [Node] never routes by what it
-// heard through gossip but by the newest table its log has applied. Charges of
-// partitions it owns are decided in its own store; the others join the queue of
-// their owner's one stream, which sends at once when it is idle and otherwise
-// takes along all that gathered meanwhile.
+// heard through gossip but by the newest table its log has applied. It gives that table
+// and its peers to package forward, which takes each charge to its owner.
 //
 // This package and those below it are not an API: they may change in any release. Programs use the packages
 // client and node.

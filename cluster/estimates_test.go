@@ -70,6 +70,7 @@ func TestCloseWaitsForReportsOfEstimatedHits(t *testing.T) {
 }
 
 func TestChecksGoToTheOwnerWhileReportsAreBehind(t *testing.T) {
+	const maxReports, reportDelay, backlogPause = 8192, 8 * time.Millisecond, time.Second // as in package forward
 	bubble.Run(t, func(t *testing.T) {
 		members := startMembers(t, 2)
 		routeBy(t, members, tableOf(1, members, func(int) int { return 1 }))
@@ -81,7 +82,7 @@ func TestChecksGoToTheOwnerWhileReportsAreBehind(t *testing.T) {
 			estimateHit(t, members[0], keyOf(i))
 		}
 		time.Sleep(reportDelay + time.Millisecond)
-		if !members[0].overloaded() {
+		if !members[0].Overloaded() {
 			t.Error("the node does not count as overloaded")
 		}
 		c := keyOf(0)

@@ -9,12 +9,15 @@ import (
 	"strconv"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/cluster/event"
+	"github.com/weir-io/weir/cluster/forward"
+	"github.com/weir-io/weir/cluster/internal/route"
 	"github.com/weir-io/weir/cluster/peer"
 	"github.com/weir-io/weir/internal/base/clock"
 	"github.com/weir-io/weir/internal/limiter/charge"
@@ -74,10 +77,31 @@ func (l quietLog) TransferLead(context.Context) error {
 // A member is a node of a test and what it was made of.
 type member struct {
 	*Node
+	*forward.Forwarder
 	listener  *peer.Listener
 	policies  atomic.Pointer[Policies]
 	transfers atomic.Int32 // how often it handed the lead on
 	stopped   bool
+	readings  hookedClock
+}
+
+// A hookedClock can call a function before it tells the time.
+type hookedClock struct {
+	clock.Clock
+	hook atomic.Pointer[func()]
+}
+
+func (c *hookedClock) Now() int64 {
+	if hook := c.hook.Swap(nil); hook != nil {
+		(*hook)()
+	}
+	return c.Clock.Now()
+}
+
+// beforeNext has hook called once, in the next reading by the test's own goroutine if that does not sleep until then.
+func (c *hookedClock) beforeNext(hook func()) {
+	synctest.Wait()
+	c.hook.Store(&hook)
 }
 
 func (m *member) kill() {
@@ -135,14 +159,14 @@ func startMemberAs(t testing.TB, self *peer.Identity, c clock.Clock, memory int6
 		t.Fatal(err)
 	}
 	addr := listener.Addr().String()
-	m := &member{listener: listener}
+	m := &member{listener: listener, readings: hookedClock{Clock: c}}
 	log := quietLog{cluster, id, &m.transfers}
 	cfg := Config{
 		Self:       ring.Member{ID: id, Boot: 1, PeerAddr: addr, GRPCAddr: addr, HTTPAddr: addr, State: ring.Up},
 		GossipAddr: "127.0.0.1:0", Voters: 1,
 		ForwardTimeout: forwardTimeout(),
 		Store:          bucket.NewStore(bucket.Config{Memory: memory, Seed: 1}), OverlayMemory: 8 << 20,
-		Clock: c, Identity: self, Listener: listener, Log: log, Quorum: log, Founder: log, Proposer: log,
+		Clock: &m.readings, Identity: self, Listener: listener, Log: log, Quorum: log, Founder: log, Proposer: log,
 		Policies: func() Policies {
 			if p := m.policies.Load(); p != nil {
 				return *p
@@ -158,7 +182,7 @@ func startMemberAs(t testing.TB, self *peer.Identity, c clock.Clock, memory int6
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.Node = node
+	m.Node, m.Forwarder = node, node.Forwarder()
 	t.Cleanup(m.kill)
 	if err := node.Start(); err != nil {
 		t.Fatal(err)
@@ -219,12 +243,18 @@ func meet(t testing.TB, members []*member) {
 	})
 }
 
+// moment returns the lease, the rights and the reach that a member has now.
+func (m *member) moment() (now route.Moment) {
+	m.control.Moment(&now)
+	return now
+}
+
 // awaitRights waits until members have their rights, which a new process has not at once.
 func awaitRights(t testing.TB, members ...*member) {
 	t.Helper()
 	eventually(t, "members hold their rights", func() error {
 		for _, m := range members {
-			if now := m.moment(t.Context()); now.Rights.Of(now.Time, bucket.Hash{}, 100) == 0 {
+			if now := m.moment(); now.Rights.Of(now.Time, bucket.Hash{}, 100) == 0 {
 				return fmt.Errorf("%s holds none", m.cfg.Self.ID)
 			}
 		}

@@ -9,15 +9,12 @@ import (
 // metrics are the cluster's metrics. Values that the node keeps anyway are read when
 // they are asked for; labels of peers are node ids, and go with them.
 type metrics struct {
-	node          *Node
-	batchItems    prometheus.Histogram
-	refundsUnsure prometheus.Counter
-	unreplicated  prometheus.Counter
+	node       *Node
+	batchItems prometheus.Histogram
 
 	queueItems, breakerState               *prometheus.Desc
 	epoch, members, buckets, bytes, rights *prometheus.Desc
-	policyConflicts, skew, cancelsIgnored  *prometheus.Desc
-	protocol, repeated, estimated, alone   *prometheus.Desc
+	policyConflicts, skew, protocol, alone *prometheus.Desc
 }
 
 var _ prometheus.Collector = (*metrics)(nil)
@@ -32,23 +29,11 @@ func newMetrics(n *Node) *metrics {
 			Name: "weir_peer_batch_items", Help: "Items per frame sent to a peer.",
 			Buckets: []float64{1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000, 10000},
 		}),
-		refundsUnsure: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "weir_refunds_unsure_total",
-			Help: "Denied or failed requests that may still be counted, because a response or a refund was lost. Too few hits may be admitted as a result.",
-		}),
-		unreplicated: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "weir_unreplicated_calls_total",
-			Help: "Releases, and metered reservations, settlements and keyed calls, that this node decided as their owner although the " +
-				"replica was missing or late, once for each limit. A crash of this node can lose them.",
-		}),
 		queueItems:      desc("weir_peer_queue_items", "Charges that wait to be sent to a peer.", "peer"),
 		breakerState:    desc("weir_peer_breaker_state", "Whether the circuit breaker of a peer is open: 0 closed, 1 open.", "peer"),
 		policyConflicts: desc("weir_policy_conflicts", "Members that have other policies than this node at the same version."),
 		skew:            desc("weir_clock_skew_seconds", "By how much the clock of this node is ahead of the median of the members that respond to it; negative if it is behind."),
-		cancelsIgnored:  desc("weir_cancels_ignored_total", "Cancellations from other nodes that were ignored because they were repeated or came too late."),
 		protocol:        desc("weir_peer_protocol", "Newest version of the peer protocol that all nodes of the cluster have spoken. It never falls."),
-		repeated:        desc("weir_denials_repeated_total", "Checks that this node denied without asking their owner, which had just denied the same check."),
-		estimated:       desc("weir_checks_estimated_total", "Checks of eventual policies that this node allowed without waiting for their owner."),
 		alone:           desc("weir_alone", "1 while this stateless node is a cluster by itself, and its seeds fail."),
 		epoch:           desc("weir_table_epoch", "Epoch of the newest applied table."),
 		members:         desc("weir_members", "Members in the table's list, by state.", "state"),
@@ -65,11 +50,10 @@ func (m *metrics) frameSent(items int) { m.batchItems.Observe(float64(items)) }
 func (m *metrics) Describe(ch chan<- *prometheus.Desc) {
 	m.node.control.Describe(ch)
 	m.batchItems.Describe(ch)
-	m.refundsUnsure.Describe(ch)
-	m.unreplicated.Describe(ch)
+	m.node.forwarder.Describe(ch)
 	for _, d := range []*prometheus.Desc{
 		m.queueItems, m.breakerState, m.epoch, m.members, m.buckets, m.bytes, m.rights, m.policyConflicts, m.skew,
-		m.cancelsIgnored, m.protocol, m.repeated, m.estimated, m.alone,
+		m.protocol, m.alone,
 	} {
 		ch <- d
 	}
@@ -79,15 +63,11 @@ func (m *metrics) Describe(ch chan<- *prometheus.Desc) {
 func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	m.node.control.Collect(ch)
 	m.batchItems.Collect(ch)
-	m.refundsUnsure.Collect(ch)
-	m.unreplicated.Collect(ch)
+	m.node.forwarder.Collect(ch)
 	gauge := func(d *prometheus.Desc, v float64, labels ...string) {
 		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
 	}
 	n := m.node
-	ch <- prometheus.MustNewConstMetric(m.cancelsIgnored, prometheus.CounterValue, float64(n.inboxes.cancelsIgnored()))
-	ch <- prometheus.MustNewConstMetric(m.repeated, prometheus.CounterValue, float64(n.denials.repeated.Load()))
-	ch <- prometheus.MustNewConstMetric(m.estimated, prometheus.CounterValue, float64(n.estimates.admitted.Load()))
 	n.mu.Lock()
 	peers := n.peers
 	n.mu.Unlock()

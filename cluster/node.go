@@ -16,6 +16,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/cluster/control"
 	"github.com/weir-io/weir/cluster/event"
+	"github.com/weir-io/weir/cluster/forward"
 	"github.com/weir-io/weir/cluster/gossip"
 	"github.com/weir-io/weir/cluster/internal/bootstrap"
 	"github.com/weir-io/weir/cluster/internal/overlay"
@@ -25,6 +26,7 @@ import (
 	"github.com/weir-io/weir/internal/base/broadcast"
 	"github.com/weir-io/weir/internal/base/clock"
 	"github.com/weir-io/weir/internal/base/condition"
+	"github.com/weir-io/weir/internal/limiter/denial"
 	"github.com/weir-io/weir/internal/membership/stateless"
 	"github.com/weir-io/weir/internal/security/keyring"
 	"github.com/weir-io/weir/ring"
@@ -67,7 +69,9 @@ type Config struct {
 	SnapshotLag func() time.Duration
 	Metrics     prometheus.Registerer // nil = none
 	Logger      *slog.Logger
-	Tracer      Tracer // nil = no spans
+	Tracer      forward.Tracer // nil = no spans
+	// Denials is where the node remembers denied buckets. nil = it has a table of its own.
+	Denials *denial.Table
 	// Overloaded reports whether the calls of this node's clients have to wait for their turn; nil = never.
 	Overloaded func() bool
 	// AtRisk is called before the node answers with a booking that its owner lacks, and before it applies a table. No other
@@ -86,20 +90,11 @@ type Node struct {
 	log     *slog.Logger
 	clock   clock.Clock
 	stores  route.Stores
-	routing route.Config
 	began   time.Time // what frames count their time from
 	metrics *metrics
-	inboxes inboxes
-	denials denials
 	oneWay  oneWayPeers
 	topics  sync.Map     // topic → Handler
 	led     atomic.Int64 // when CanAnswer saw a leader last, nanoseconds since began
-
-	estimates estimates
-	exhausted exhausted
-	releases  pendingReleases
-	// resets has the buckets of which announceResets is to tell the members.
-	resets chan bucket.Hash
 
 	// sendsMerge is set once this node has begun to tell the members that they have lost a merge.
 	sendsMerge atomic.Bool
@@ -119,13 +114,14 @@ type Node struct {
 	peers  map[string]*peer.Peer // guarded by mu, by id
 	closed bool                  // guarded by mu: no peer is begun any more
 
-	changes broadcast.Broadcast // gossip, table or what is known of a peer
-	control *control.Plane
-	keeper  *keeper
-	founder *founder
-	server  *grpc.Server
-	stop    context.CancelFunc // ends the goroutines of Start
-	wg      sync.WaitGroup     // the goroutines of Start, and peers that are being closed
+	changes   broadcast.Broadcast // gossip, table or what is known of a peer
+	control   *control.Plane
+	forwarder *forward.Forwarder
+	keeper    *keeper
+	founder   *founder
+	server    *grpc.Server
+	stop      context.CancelFunc // ends the goroutines of Start
+	wg        sync.WaitGroup     // the goroutines of Start, and peers that are being closed
 }
 
 // New returns a node that is not started.
@@ -146,10 +142,7 @@ func New(cfg Config) (*Node, error) {
 		cfg: cfg, log: cfg.Logger, clock: cfg.Clock, stores: route.Stores{Own: cfg.Store, Overlay: overlay.New(cfg.Store, cfg.OverlayMemory)},
 		peers: map[string]*peer.Peer{}, oneWay: oneWayPeers{all: map[event.Process]oneWayPeer{}},
 	}
-	n.estimates.due, n.estimates.last, n.estimates.done = make(chan struct{}, 1), make(chan struct{}), make(chan struct{})
-	n.releases.waiting, n.resets = make(chan struct{}, 1), make(chan bucket.Hash, maxUnannouncedResets)
 	n.stores.Overlay.OnDefer = cfg.AtRisk
-	n.routing = route.Config{Stores: n.stores, Hop: cfg.ForwardTimeout, Overloaded: overload(n.overloaded), HoldsAnswers: true}
 	n.view.Store(&view{View: route.View{Table: &ring.Table{}, Self: ring.None, Named: ring.None}})
 	n.metrics = newMetrics(n)
 	n.keeper = newKeeper(keeperConfig{
@@ -160,12 +153,17 @@ func New(cfg Config) (*Node, error) {
 	plane, err := control.New(control.Config{
 		Self: event.Process{ID: cfg.Self.ID, Boot: cfg.Self.Boot}, ClusterID: cfg.Founder.ClusterID, Store: cfg.Store, Overlay: n.stores.Overlay, Clock: cfg.Clock, Timings: event.Defaults(),
 		Raft: n.leadership, Alive: n.answering, Candidates: n.candidates, Propose: cfg.Log.ChangeTable,
-		Observed: n.observed, Served: n.tables.Send, Abstain: n.abstain, Sender: peer.CheckSender, Logger: cfg.Logger,
+		Observed: n.observed, Served: n.tables.Send, Abstain: cfg.Proposer.Abstain, Sender: peer.CheckSender, Logger: cfg.Logger,
 	})
 	if err != nil {
 		return nil, err
 	}
 	n.control, n.began = plane, plane.Began()
+	n.forwarder = forward.New(forward.Config{
+		View: func() *route.View { return &n.view.Load().View }, Changed: n.tables.Next, Unlisted: n.unlisted.Load, Overloaded: cfg.Overloaded,
+		Control: plane, Stores: n.stores, Denials: cmp.Or(cfg.Denials, new(denial.Table)), Members: n,
+		Hop: cfg.ForwardTimeout, Clock: cfg.Clock, Tracer: cfg.Tracer, Logger: cfg.Logger,
+	})
 	if cfg.Metrics != nil {
 		if err := cfg.Metrics.Register(n.metrics); err != nil {
 			return nil, fmt.Errorf("register metrics of the cluster: %w", err)
@@ -196,17 +194,14 @@ func (n *Node) Start() error {
 	})
 	n.gossip.Store(g) // after the founder, which Refuse uses once there is gossip
 	n.Handle(removedTopic, n.removed)
-	resetTopic.Handle(n, n.forgetResets)
 	n.server = newServer(n)
 	ctx, stop := context.WithCancel(context.Background())
 	n.stop = stop
 	n.control.Start()
 	n.wg.Go(func() { n.watchCold(ctx) })
-	n.wg.Go(func() { n.reportEstimates(ctx) })
-	n.wg.Go(func() { n.retryReleases(ctx) })
-	n.wg.Go(func() { n.announceResets(ctx) })
+	n.wg.Go(func() { n.forwarder.Run(ctx) })
 	n.wg.Go(func() { n.serve() })
-	n.wg.Go(func() { n.cfg.Listener.ServeStreams(n.serveFrames) })
+	n.wg.Go(func() { n.cfg.Listener.ServeStreams(n.forwarder.Serve) })
 	n.wg.Go(func() { n.keeper.run(ctx) })
 	if self.Stateless {
 		mergeTopic.Handle(n, n.merged)
@@ -313,10 +308,11 @@ func (n *Node) CanAnswer() error {
 	return nil
 }
 
-// sinceBegan returns a time as the exchange with peers counts it.
-func (n *Node) sinceBegan(t time.Time) time.Duration { return t.Sub(n.began) }
+// Forwarder returns what decides, resets and releases the charges of this node's callers.
+func (n *Node) Forwarder() *forward.Forwarder { return n.forwarder }
 
-func (n *Node) abstain(on bool) { n.cfg.Proposer.Abstain(on) }
+// Leased reports whether the node may decide as the owner of its partitions now.
+func (n *Node) Leased() bool { return n.control.Tenure() != 0 }
 
 func (n *Node) leader() string {
 	id, _ := n.cfg.Proposer.Leader()
@@ -326,8 +322,9 @@ func (n *Node) leader() string {
 // Close stops all the node started and waits for it. Hits on rights may be delivered, and hand-overs
 // and calls of peers may finish, until ctx ends.
 func (n *Node) Close(ctx context.Context) error {
-	n.finishReports(ctx)
-	n.deliverReleases(ctx)
+	if n.stop != nil {
+		n.forwarder.Finish(ctx)
+	}
 	n.control.Finish(ctx)
 	if g := n.gossip.Load(); g != nil {
 		if left := timeLeft(ctx); left > 0 {

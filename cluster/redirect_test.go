@@ -8,6 +8,7 @@ import (
 	"github.com/weir-io/weir/cluster/internal/route"
 	"github.com/weir-io/weir/internal/limiter/charge"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/memnet"
 	"github.com/weir-io/weir/ring"
 )
 
@@ -69,19 +70,15 @@ func TestRedirectToTheOneThatWasAsked(t *testing.T) { bubble.Run(t, testRedirect
 func testRedirectToTheOneThatWasAsked(t *testing.T) {
 	members := startMembers(t, 3)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 1 }))
-	old := members[0].view.Load()
 	members[1].TableApplied(tableOf(2, members, func(int) int { return 2 }))
+	const delay = 2 * time.Millisecond
+	bubble.Network().Add(memnet.Fault{Port: members[1].port(), Delay: delay})
 	newest := tableOf(3, members, func(int) int { return 1 })
-	members[0].TableApplied(newest)
+	onItsWay := time.AfterFunc(delay/2, func() { members[0].TableApplied(newest) })
+	defer onItsWay.Stop()
 	soon := time.AfterFunc(route.CatchUpTime/4, func() { members[1].TableApplied(newest) })
 	defer soon.Stop()
-	item := hit(keyAt(1, 1), window(9, 1, bucket.FailLocal))
-	n := members[0].Node
-	b := &charge.Batch{Items: []charge.Item{{End: 1}}, Charges: []bucket.Charge{item}, Statuses: make([]bucket.Status, 1)}
-	var r route.Batch
-	m := n.moment(t.Context())
-	m.View = &old.View
-	n.carryOut(t.Context(), &r, r.Take(&n.routing, m, b, []int32{0}))
+	b := decide(members[0], aWhile, false, []bucket.Charge{hit(keyAt(1, 1), window(9, 1, bucket.FailLocal))})
 	wantDecided(t, b)
 	if !b.Items[0].Allowed {
 		t.Errorf("%+v, want it allowed by its owner", b.Items[0])

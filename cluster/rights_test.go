@@ -175,10 +175,6 @@ func testPassOnAndCancel(t *testing.T) {
 	}
 }
 
-type clockFunc func() int64
-
-func (f clockFunc) Now() int64 { return f() }
-
 // A local check does not count as the owner's if the lease ends while it is decided.
 func TestLeaseIsReadAgain(t *testing.T) { bubble.Run(t, testLeaseIsReadAgain) }
 
@@ -186,10 +182,9 @@ func testLeaseIsReadAgain(t *testing.T) {
 	members := startMembers(t, 2)
 	routeBy(t, members, tableOf(1, members, func(int) int { return 1 }))
 	owner := members[1]
-	owner.clock = clockFunc(func() int64 { // Decide reads it between its two readings of the lease
+	owner.readings.beforeNext(func() { // Decide reads it between its two readings of the lease
 		members[0].kill()
 		eventually(t, "the lease has ended", poll.True(func() bool { return owner.control.Tenure() == 0 }))
-		return owner.cfg.Clock.Now()
 	})
 	if got := decide(owner, time.Hour, false, []bucket.Charge{hit(keyAt(1, 1), window(10, 1, bucket.FailLocal))}).Statuses[0]; got.Degraded == 0 {
 		t.Errorf("%+v, want it degraded", got)

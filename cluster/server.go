@@ -98,7 +98,7 @@ func (s *server) Ping(ctx context.Context, in *weirv1.PingRequest) (*weirv1.Ping
 		Receiver: n.nodeBoot(), Epoch: uint64(n.Table().Epoch), WallNanos: now.Wall, DecisionNanos: now.Now, PolicyVersion: uint64(policies.Version), PolicyHash: policies.Hash,
 		SnapshotLagSeconds: n.ownSnapshotLag(), Filling: filling, ReplicaLagMillis: lag, Version: n.cfg.Version,
 		CommandKinds: policies.Kinds, Quarantined: strings.Join(policies.firstQuarantined(), " "),
-		Cold: n.cold.Load(), Overloaded: n.overloaded(), Leased: new(n.Leased()),
+		Cold: n.cold.Load(), Overloaded: n.forwarder.Overloaded(), Leased: new(n.Leased()),
 	}, nil
 }
 

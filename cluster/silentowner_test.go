@@ -80,7 +80,7 @@ func withFullQueue(t *testing.T, members []*member, owner func(p int) int) {
 			c.Add(wire.Ask{Kind: wire.Take}, 0)
 			c.Charge(hit(keyAt(1, i), rule), 0)
 		}
-		c.Ready(members[0].sinceBegan(time.Now()), time.Minute)
+		c.Ready(time.Since(members[0].began), time.Minute)
 		members[0].peer(last.ID).Send(c)
 	}
 }

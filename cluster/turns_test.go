@@ -11,10 +11,9 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/cluster/internal/exchange"
-	"github.com/weir-io/weir/cluster/internal/route"
-	"github.com/weir-io/weir/cluster/internal/wire"
 	"github.com/weir-io/weir/internal/limiter/charge"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/memnet"
 	"github.com/weir-io/weir/internal/test/slow"
 	"github.com/weir-io/weir/ring"
 )
@@ -101,21 +100,19 @@ func TestRefundIsNotWaitedForToTheEnd(t *testing.T) { bubble.Run(t, testRefundIs
 func testRefundIsNotWaitedForToTheEnd(t *testing.T) {
 	members := startMembers(t, 3)
 	routeBy(t, members, tableOf(1, members, func(p int) int { return p % 3 }))
-	took := []bucket.Charge{hit(keyAt(1, 1), window(9, 1, bucket.FailLocal))}
-	statuses := make([]bucket.Status, 1)
-	members[1].stores.Own.Take(members[1].clock.Now(), took, statuses)
-	defer members[1].hang()()
-	ctx, cancel := context.WithTimeout(t.Context(), aWhile/2)
-	defer cancel()
-	n := members[0].Node
-	c := &route.Call{To: n.peer("n2"), Goes: true}
-	c.Add(wire.Ask{Kind: wire.Refund}, 0)
-	c.Charge(took[0], statuses[0].Receipt)
-	now := n.sinceBegan(time.Now())
-	c.Ready(now, aWhile)
-	c.Patience = now + 50*time.Millisecond
-	n.peer("n2").Send(&c.Call)
-	if n.await(ctx, c, 0); c.End != route.Left || ctx.Err() != nil {
-		t.Errorf("the refund ended with %d, %v; want it left to itself before the caller has gone", c.End, ctx.Err())
+	takes, refuses := hit(keyAt(1, 1), window(9, 1, bucket.FailLocal)), hit(keyAt(2, 1), window(1, 2, bucket.FailLocal))
+	decide(members[0], aWhile, false, []bucket.Charge{refuses})
+	const delay = 4 * time.Millisecond
+	bubble.Network().Add(memnet.Fault{Port: members[2].port(), Direction: memnet.Responses, Delay: delay})
+	hanging := make(chan func(), 1)
+	time.AfterFunc(delay/2, func() { hanging <- members[1].hang() }) // between its take and its refund
+	began := time.Now()
+	b := decide(members[0], aWhile, false, []bucket.Charge{takes, refuses})
+	if it, took := b.Items[0], time.Since(began); it.Allowed || it.Err != nil || b.Statuses[0].Degraded != 0 || took > aWhile/2 {
+		t.Errorf("%+v after %v, want the owners' refusal long before the caller has gone", it, took)
+	}
+	(<-hanging)()
+	if got := remaining(members[1], takes); got != 9 {
+		t.Errorf("%d remain at the owner that took, want 9", got)
 	}
 }

@@ -47,7 +47,7 @@ func withUndeliveredHit(t *testing.T, peers *peer.Listener, log *slog.Logger) *c
 	b := &charge.Batch{Charges: []bucket.Charge{{Rule: rule, Hits: 1}}, Statuses: make([]bucket.Status, 1), Items: []charge.Item{{End: 1}}}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
-	if c.Decide(ctx, b); !b.Items[0].Allowed {
+	if c.Forwarder().Decide(ctx, b); !b.Items[0].Allowed {
 		t.Fatalf("the hit was not admitted: %+v, %+v", b.Items[0], b.Statuses[0])
 	}
 	return c

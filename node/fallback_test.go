@@ -3,11 +3,15 @@ package node
 import (
 	"context"
 	"fmt"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/internal/base/inprocess"
+	"github.com/weir-io/weir/internal/limiter"
+	"github.com/weir-io/weir/internal/policy"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/memnet"
 	"github.com/weir-io/weir/internal/test/poll"
@@ -57,6 +61,46 @@ func TestClientWithAMemoryAndAFallback(t *testing.T) {
 			got := fmt.Sprint([]string{check(by, "user"), check(by, "user"), check(by, "user"), check(by, "team"), check(by, "team"), check(by, "team")})
 			if want := "[true 1 true 0 false 0 true 1 true 0 false 0]"; got != want {
 				t.Errorf("allowed and remaining are %s, want %s", got, want)
+			}
+		})
+	}
+}
+
+// The fallback repeats the node's denials, but none that has become untrue.
+func TestFallbackRepeatsNoDenialThatHasEnded(t *testing.T) {
+	const policies = "{domain: shop, policies: [{name: user, key: [user], limits: [{algorithm: fixed_window, rate: %d/d}]}]}"
+	ann := client.Request{Domain: "shop", Attributes: []client.Attribute{client.Attr("user", "ann")}}
+	for _, change := range []string{"nothing", "an edit of the limit", "a reset", "a refund"} {
+		bubble.Subtest(t, change, func(t *testing.T) {
+			cfg := Default()
+			cfg.InProcess, cfg.Policies = &inprocess.Options{Link: &inprocess.Link{OnlyFallback: true}}, filepath.Join(t.TempDir(), "shop.yaml")
+			setRate := func(rate int) error { return os.WriteFile(cfg.Policies, fmt.Appendf(nil, policies, rate), 0o600) }
+			if err := setRate(2); err != nil {
+				t.Fatal(err)
+			}
+			n, c := startEmbedded(t, cfg)
+			for _, want := range []bool{true, true, false} {
+				if v, err := c.Check(t.Context(), ann); err != nil || v.Allowed != want {
+					t.Fatalf("got %+v, %v; want allowed: %v", v, err, want)
+				}
+			}
+			var err error
+			switch change {
+			case "an edit of the limit":
+				err = setRate(1000)
+			case "a reset":
+				key := limiter.Request{Domain: "shop", Attributes: []policy.Attribute{{Key: "user", Value: "ann"}}}
+				_, err = n.current.Load().limiter.Reset(t.Context(), key, "")
+			case "a refund":
+				_, err = c.Refund(t.Context(), ann)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Minute)
+			n.Kill()
+			if v, err := c.Check(t.Context(), ann); err != nil || !v.Local || v.Allowed != (change != "nothing") {
+				t.Errorf("after %s, the fallback returns %+v, %v", change, v, err)
 			}
 		})
 	}

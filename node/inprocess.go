@@ -6,7 +6,7 @@ import (
 
 	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/internal/base/netstack"
-	"github.com/weir-io/weir/internal/limiter"
+	"github.com/weir-io/weir/internal/limiter/denial"
 	"github.com/weir-io/weir/internal/policy"
 	"github.com/weir-io/weir/internal/source/follow"
 	"github.com/weir-io/weir/node/internal/fallback"
@@ -37,12 +37,13 @@ func (n *instance) serveInProcess(ctx context.Context) {
 }
 
 // openFallback gives the client of a stateless node the limiter for the checks that get no verdict. policies may be nil.
-func openFallback(cfg *Config, policies *follow.Stateless) *fallback.Limiter {
+func openFallback(cfg *Config, policies *follow.Stateless, denials *denial.Table) *fallback.Limiter {
 	if cfg.InProcess == nil {
 		return nil
 	}
 	f := fallback.New(fallback.Config{
 		Own: follow.NewCompiled(policies).Snapshot, BucketMemory: cfg.BucketMemory, InlineLimits: cfg.InlineLimits, Clock: cfg.Clock,
+		Denials: denials,
 	})
 	cfg.InProcess.Link.Fallback = f
 	return f
@@ -54,14 +55,6 @@ func (n *instance) fallback() *fallback.Limiter {
 		return nil
 	}
 	return n.kept.fallback
-}
-
-// decider returns what decides the charges of the node's limiter.
-func (n *instance) decider() limiter.Decider {
-	if f := n.fallback(); f != nil {
-		return f.Watch(n.member.Cluster)
-	}
-	return n.member.Cluster
 }
 
 // activePolicies is [fallback.Instance.Active].

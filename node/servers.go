@@ -94,7 +94,7 @@ func (n *instance) makeLimiter() {
 	c, m := &n.cfg, n.member
 	n.limiter = limiter.New(n.watching.Observed(limiter.Config{
 		Policies: m.Store.Policies, Records: n.records, Geography: n.sources.Geography(), Signals: m.Regulator,
-		Decider: n.decider(), Keys: m.Cluster, Distance: m.Cluster.CheckTime,
+		Decider: m.Cluster.Forwarder(), Keys: m.Cluster.Forwarder(), Distance: m.Cluster.CheckTime,
 		CheckTimeout: c.CheckTimeout, InlineLimits: c.InlineLimits, Recorder: n.security.Recorder, Regions: n.regions.Links,
 		Clock: c.Clock, Metrics: n.metrics, Logger: n.log, Shed: &n.shed,
 		EditedSince: n.editedSince,

@@ -15,6 +15,7 @@ import (
 	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/internal/base/listen"
+	"github.com/weir-io/weir/internal/limiter/denial"
 	"github.com/weir-io/weir/internal/membership/stateless"
 	"github.com/weir-io/weir/internal/policy/document"
 	"github.com/weir-io/weir/internal/security/keyring"
@@ -39,6 +40,8 @@ var errStartingOver = errors.New("the stateless node is starting over")
 type statelessState struct {
 	// policies is nil if the node has no policy files.
 	policies *follow.Stateless
+	// denials is filled by the cluster of each instance, and is also read by the fallback.
+	denials *denial.Table
 	// fallback is nil unless the node runs inside another program.
 	fallback *fallback.Limiter
 	// gossipKeys are the last valid keys. If it is nil, an instance reads them from their file.
@@ -86,7 +89,8 @@ func openStateless(cfg *Config) (kept *statelessState, err error) {
 	if cfg.NodeID == "" && cfg.TLSCert == "" {
 		cfg.NodeID = randomID()
 	}
-	kept.fallback = openFallback(cfg, kept.policies)
+	kept.denials = &denial.Table{KeepsAll: cfg.InProcess != nil}
+	kept.fallback = openFallback(cfg, kept.policies, kept.denials)
 	return kept, nil
 }
 

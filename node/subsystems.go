@@ -7,6 +7,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/cluster"
 	"github.com/weir-io/weir/internal/base/clock"
+	"github.com/weir-io/weir/internal/limiter/denial"
 	"github.com/weir-io/weir/internal/security/certs"
 	"github.com/weir-io/weir/internal/security/login"
 	"github.com/weir-io/weir/internal/source/follow"
@@ -102,8 +103,9 @@ func (n *instance) watchingConfig(id string) watching.Config {
 func (n *instance) memberConfig(self ring.Member, bound *listeners, system *clock.System) member.Config {
 	c := &n.cfg
 	var carryover *member.Carryover
+	var denials *denial.Table
 	if n.kept != nil {
-		carryover = &n.kept.carryover
+		carryover, denials = &n.kept.carryover, n.kept.denials
 	}
 	return member.Config{
 		Env: n.env(), Carryover: carryover, BucketMemory: c.BucketMemory, System: system, InlineDomain: n.inlineDomain, Fail: n.fail,
@@ -120,7 +122,7 @@ func (n *instance) memberConfig(self ring.Member, bound *listeners, system *cloc
 			GossipAddr: c.GossipAddr, Advertise: n.advertisedHost(c.GossipAddr), Join: c.Join, GossipKeys: n.security.GossipKeys(),
 			Expect: c.expect(), Voters: c.Voters, ForwardTimeout: c.ForwardTimeout, Overloaded: n.shed.Overloaded,
 			SnapshotLag: n.storage.SnapshotLag(), Tracer: n.watching.ClusterTracer(), AtRisk: n.storage.AtRisk,
-			Stateless: n.statelessHooks(),
+			Stateless: n.statelessHooks(), Denials: denials,
 		},
 	}
 }

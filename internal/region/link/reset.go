@@ -92,7 +92,7 @@ func (l *Links) ResetBuckets(ctx context.Context, in *weirv1.ResetBucketsRequest
 		Before: fmt.Sprintf("key %016x%016x", charges[0].Hash.Hi, charges[0].Hash.Lo),
 		After:  fmt.Sprintf("fresh buckets: %d", len(charges)),
 	}
-	if err := l.cfg.Recorder.Do(ctx, record, func() error { return l.cfg.Cluster.Reset(ctx, charges) }); err != nil {
+	if err := l.cfg.Recorder.Do(ctx, record, func() error { return l.cfg.Cluster.Forwarder().Reset(ctx, charges) }); err != nil {
 		return nil, status.Error(codes.Unavailable, err.Error())
 	}
 	return &weirv1.ResetBucketsResponse{}, nil

@@ -17,6 +17,7 @@ import (
 	"github.com/weir-io/weir/internal/base/clock"
 	"github.com/weir-io/weir/internal/base/inprocess"
 	"github.com/weir-io/weir/internal/limiter"
+	"github.com/weir-io/weir/internal/limiter/denial"
 	"github.com/weir-io/weir/internal/policy"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -34,6 +35,8 @@ type Config struct {
 	// BucketMemory and InlineLimits are the node's settings.
 	BucketMemory int64
 	InlineLimits bool
+	// Denials has what the node has denied. Those callers stay denied until their retry time.
+	Denials *denial.Table
 	// Clock is the node's clock. If it is nil, the system's is used.
 	Clock clock.Clock
 }
@@ -48,8 +51,7 @@ type Instance struct {
 
 // A Limiter decides the checks that the node of its process does not.
 type Limiter struct {
-	cfg     Config
-	denials denials
+	cfg Config
 
 	// mu guards the rest.
 	mu sync.Mutex
@@ -121,7 +123,7 @@ type generation struct {
 
 func (l *Limiter) newGeneration() *generation {
 	g := new(generation)
-	counts := newStore(min(max(l.cfg.BucketMemory, leastMemory), mostMemory), l.cfg.Clock, &l.denials)
+	counts := newStore(min(max(l.cfg.BucketMemory, leastMemory), mostMemory), l.cfg.Clock, l.cfg.Denials)
 	cfg := limiter.Config{
 		Policies: func() *policy.Snapshot { return g.policies }, Records: func() policy.Records { return l.records },
 		Decider: counts, Keys: counts, Clock: l.cfg.Clock, InlineLimits: l.cfg.InlineLimits,

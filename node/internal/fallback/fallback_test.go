@@ -1,13 +1,16 @@
 package fallback
 
 import (
+	"context"
 	"strconv"
 	"testing"
 	"time"
 
 	"github.com/weir-io/weir/internal/api/codec"
 	"github.com/weir-io/weir/internal/limiter"
+	"github.com/weir-io/weir/internal/limiter/charge"
 	"github.com/weir-io/weir/internal/limiter/charge/chargetest"
+	"github.com/weir-io/weir/internal/limiter/denial"
 	"github.com/weir-io/weir/internal/policy"
 	"github.com/weir-io/weir/internal/policy/document"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -50,8 +53,22 @@ func newProgram(t *testing.T, limit string) *program {
 	own, buckets := compile(t, limit, 1), chargetest.New(0)
 	buckets.Time.Store(time.Date(2025, 3, 13, 12, 0, 0, 0, time.UTC).UnixNano())
 	policies := func() *policy.Snapshot { return own }
-	l := New(Config{Own: policies, Clock: buckets})
-	return &program{l, t, buckets, limiter.New(limiter.Config{Policies: policies, Decider: l.Watch(buckets), Keys: buckets, Clock: buckets})}
+	cluster := recorder{buckets, &denial.Table{KeepsAll: true}}
+	l := New(Config{Own: policies, Clock: buckets, Denials: cluster.denials})
+	return &program{l, t, buckets, limiter.New(limiter.Config{Policies: policies, Decider: cluster, Keys: buckets, Clock: buckets})}
+}
+
+// A recorder fills a table of denials as a cluster does. The tests of package node have a real one.
+type recorder struct {
+	*chargetest.Buckets
+	denials *denial.Table
+}
+
+func (r recorder) Decide(ctx context.Context, b *charge.Batch) {
+	r.Buckets.Decide(ctx, b)
+	for i := range b.Charges {
+		r.denials.Record(r.Now(), &b.Charges[i], &b.Statuses[i])
+	}
 }
 
 func (p *program) attach(policies *policy.Snapshot) {
@@ -132,18 +149,6 @@ func TestADenialOfManyHitsDoesNotDenyFewer(t *testing.T) {
 	p.wantAllowed("ann", 5)
 }
 
-func TestARefundEndsADenial(t *testing.T) {
-	p := newProgram(t, twoPerMinute)
-	for _, want := range []bool{true, true, false} {
-		p.atNode(request("ann"), want)
-	}
-	p.wantAllowed("ann", 0)
-	refund := request("ann")
-	refund.Refund = true
-	p.atNode(refund, true)
-	p.wantAllowed("ann", 2)
-}
-
 func TestADenialOfAConcurrencyLimitDoesNotOutlastARelease(t *testing.T) {
 	p := newProgram(t, onePermit)
 	permit := p.atNode(request("ann"), true).GetPermit()
@@ -196,7 +201,7 @@ func TestLimiterFollowsTheFailMode(t *testing.T) {
 
 func TestLimiterHasAsMuchMemoryAsItsNode(t *testing.T) {
 	own := compile(t, "{rate: 5/h}", 1)
-	p := &program{Limiter: New(Config{Own: func() *policy.Snapshot { return own }, BucketMemory: 4 << 20}), t: t}
+	p := &program{Limiter: New(Config{Own: func() *policy.Snapshot { return own }, BucketMemory: 4 << 20, Denials: new(denial.Table)}), t: t}
 	for i := range 15_000 {
 		if got := p.check(strconv.Itoa(i)); !got.GetAllowed() || got.GetDegraded() {
 			t.Fatalf("the first request of user %d got %v", i, got)

@@ -9,6 +9,7 @@ import (
 	"github.com/weir-io/weir/bucket/limit"
 	"github.com/weir-io/weir/internal/base/clock"
 	"github.com/weir-io/weir/internal/limiter/charge"
+	"github.com/weir-io/weir/internal/limiter/denial"
 )
 
 // A check looks at sweepSlots slots for expired buckets if none has done so for sweepEvery.
@@ -21,11 +22,11 @@ const (
 type store struct {
 	buckets *bucket.Store
 	clock   clock.Clock
-	denials *denials
+	denials *denial.Table
 	sweepAt int64
 }
 
-func newStore(memory int64, c clock.Clock, d *denials) *store {
+func newStore(memory int64, c clock.Clock, d *denial.Table) *store {
 	return &store{buckets: bucket.NewStore(bucket.Config{Memory: memory, Seed: rand.Uint64()}), clock: c, denials: d}
 }
 
@@ -52,7 +53,7 @@ func (s *store) decide(now int64, charges []bucket.Charge, statuses []bucket.Sta
 		}
 	}
 	allowed, _ = s.buckets.Peek(now, charges, statuses)
-	denied := s.denials.repeat(now, charges, statuses)
+	denied := s.repeatDenials(now, charges, statuses)
 	for i := range charges {
 		if c := &charges[i]; failsBy(c, bucket.FailClosed) {
 			statuses[i], denied = bucket.Status{Degraded: bucket.Closed, Limit: c.Rule.Limit.Most(), RetryAfter: limit.NoRightRetry}, true
@@ -60,12 +61,30 @@ func (s *store) decide(now int64, charges []bucket.Charge, statuses []bucket.Sta
 	}
 	if !denied && !peek {
 		allowed, _ = s.buckets.Take(now, charges, statuses)
-		s.denials.forgetRefunded(charges)
+		for i := range charges {
+			if charges[i].Intent == bucket.Return {
+				s.denials.Forget(charges[i].Bucket())
+			}
+		}
 	}
 	for _, i := range open {
 		charges[i].Shadow, statuses[i].Allowed, statuses[i].RetryAfter = false, true, 0
 	}
 	return allowed && !denied
+}
+
+// repeatDenials writes the node's denials that still hold for some charges to their statuses, and reports whether there is one.
+func (s *store) repeatDenials(now int64, charges []bucket.Charge, statuses []bucket.Status) (denied bool) {
+	for i := range charges {
+		known, status := s.denials.Find(now, &charges[i]), &statuses[i]
+		if known == nil {
+			continue
+		}
+		remaining := min(status.Remaining, known.Remaining)
+		status.Block(known.Until - now)
+		status.Remaining, status.Reset, denied = remaining, max(status.Reset, time.Duration(known.Reset-now)), true
+	}
+	return denied
 }
 
 // failsBy reports whether a charge asks an enforcing limit that has a fail mode.

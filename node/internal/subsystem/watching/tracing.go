@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/weir-io/weir/cluster"
+	"github.com/weir-io/weir/cluster/forward"
 	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/internal/watch/tracing"
 )
@@ -25,7 +25,7 @@ func (w *Watching) openTracer(ctx context.Context) (err error) {
 }
 
 // ClusterTracer returns the tracer, or a nil interface.
-func (w *Watching) ClusterTracer() cluster.Tracer {
+func (w *Watching) ClusterTracer() forward.Tracer {
 	if w.Tracer == nil {
 		return nil
 	}

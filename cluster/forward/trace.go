@@ -1,4 +1,4 @@
-package cluster
+package forward
 
 import (
 	"context"
@@ -56,12 +56,12 @@ func (s *hopSpan) note(kind wire.Kind, outcome wire.Outcome, allowed bool) {
 }
 
 // traceCalls begins a span for each call before it is sent. It returns nil if the caller is not traced.
-func (n *Node) traceCalls(ctx context.Context, calls []*route.Call) (spans []hopSpan) {
-	if n.cfg.Tracer == nil {
+func (f *Forwarder) traceCalls(ctx context.Context, calls []*route.Call) (spans []hopSpan) {
+	if f.cfg.Tracer == nil {
 		return nil
 	}
 	for _, c := range calls {
-		parent, end := n.cfg.Tracer.Ask(ctx, c.To.(*peer.Peer).Process().ID, len(c.Items))
+		parent, end := f.cfg.Tracer.Ask(ctx, c.To.(*peer.Peer).Process().ID, len(c.Items))
 		if end == nil {
 			return nil
 		}
@@ -89,19 +89,19 @@ func (s *hopSpan) awaited(c *route.Call) {
 type frameSpans []hopSpan
 
 // traceFrame begins the spans of a frame that has arrived. It returns nil if there are none.
-func (n *Node) traceFrame(f *wire.Frame, from string) (spans frameSpans) {
-	if n.cfg.Tracer == nil {
+func (f *Forwarder) traceFrame(frame *wire.Frame, from string) (spans frameSpans) {
+	if f.cfg.Tracer == nil {
 		return nil
 	}
-	for _, t := range f.Traces {
+	for _, t := range frame.Traces {
 		items := int(t.End - t.First)
-		spans = append(spans, hopSpan{end: n.cfg.Tracer.Answer(t.Parent, from, items), left: items})
+		spans = append(spans, hopSpan{end: f.cfg.Tracer.Answer(t.Parent, from, items), left: items})
 	}
 	return spans
 }
 
 // answered ends the spans whose last items are answered in a part that this node wrote.
-func (spans frameSpans) answered(f *wire.Frame, part []byte) {
+func (spans frameSpans) answered(frame *wire.Frame, part []byte) {
 	if len(spans) == 0 {
 		return
 	}
@@ -111,9 +111,9 @@ func (spans frameSpans) answered(f *wire.Frame, part []byte) {
 	}
 	var a wire.Answer
 	for more, err := p.Next(&a); more && err == nil; more, err = p.Next(&a) {
-		i := sort.Search(len(spans), func(i int) bool { return f.Traces[i].End > a.Place })
-		if i < len(spans) && f.Traces[i].First <= a.Place {
-			spans[i].note(f.Items[a.Place].Kind, a.Outcome, a.Allowed)
+		i := sort.Search(len(spans), func(i int) bool { return frame.Traces[i].End > a.Place })
+		if i < len(spans) && frame.Traces[i].First <= a.Place {
+			spans[i].note(frame.Items[a.Place].Kind, a.Outcome, a.Allowed)
 		}
 	}
 }

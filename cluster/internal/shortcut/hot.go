@@ -1,4 +1,4 @@
-package cluster
+package shortcut
 
 import (
 	"slices"
@@ -13,18 +13,19 @@ import (
 
 const (
 	denialSlots = 4096
-	// hotDenials is how often an item must be denied within charge.RepeatTime before its denial is repeated.
-	hotDenials = 8
+	// hotCount is how often an item must be denied within charge.RepeatTime before its denial is repeated.
+	hotCount = 8
 	// maxRepeated is the most charges of an item whose denial is repeated.
 	maxRepeated = 16
 )
 
-// denials answers items that their owners have just denied many times, so that a flood on one key does not reach
+// hotDenials answers items that their owners have just denied many times, so that a flood on one key does not reach
 // its owner. It never allows an item. Other hits can only make a bucket fuller, so a denial stays true until its
 // retry time, unless hits are given back. The zero value is ready, and is safe for concurrent use.
-type denials struct {
+type hotDenials struct {
 	slots [denialSlots]denialSlot
-	// freed has, for each partition, the monotonic time at which hits were last given back through this node.
+	// refunds counts the calls that have given hits back through this node. freed has the last one's number for each partition.
+	refunds  atomic.Int64
 	freed    [bucket.Partitions]atomic.Int64
 	lastKept atomic.Int64 // is when the owners were asked for the newest denial
 	repeated atomic.Int64
@@ -32,7 +33,7 @@ type denials struct {
 
 // A denialSlot belongs to the item that was denied last among those that hash to it.
 type denialSlot struct {
-	denial atomic.Pointer[denial]
+	denial atomic.Pointer[hotDenial]
 
 	mu    sync.Mutex // guards the rest
 	item  uint64     // is the item's fingerprint
@@ -45,10 +46,12 @@ type reading struct {
 	mono  time.Duration // since the process began
 	now   int64         // by the clock of limits, which may jump ahead
 	epoch ring.Epoch
+	// refunds is the value of hotDenials.refunds.
+	refunds int64
 }
 
-// A denial is an answer of owners. Only renewing changes once it is stored.
-type denial struct {
+// A hotDenial is an answer of owners. Only renewing changes once it is stored.
+type hotDenial struct {
 	charges  []bucket.Charge
 	statuses []bucket.Status
 	asked    reading
@@ -73,17 +76,18 @@ func askTheSame(charges, others []bucket.Charge) bool {
 }
 
 // void ends the denials of the partitions in which charges may have made room.
-func (d *denials) void(now time.Duration, charges []bucket.Charge) {
+func (d *hotDenials) void(charges []bucket.Charge) {
+	number := d.refunds.Add(1)
 	for i := range charges {
 		freed := &d.freed[charges[i].Hash.Partition()]
-		for old := freed.Load(); old < int64(now) && !freed.CompareAndSwap(old, int64(now)); {
+		for old := freed.Load(); old < number && !freed.CompareAndSwap(old, number); {
 			old = freed.Load()
 		}
 	}
 }
 
 // repeat denies those items at some places of a batch for which it has a denial, and returns the other places.
-func (d *denials) repeat(at reading, b *charge.Batch, places []int32) []int32 {
+func (d *hotDenials) repeat(at reading, b *charge.Batch, places []int32) []int32 {
 	if at.mono-time.Duration(d.lastKept.Load()) >= charge.RepeatTime {
 		return places
 	}
@@ -118,13 +122,13 @@ func countDown(s bucket.Status, passed time.Duration) bucket.Status {
 
 // answers reports whether a denial is the answer to charges now. Rules are compared by address, so a change of policy
 // ends it. One item goes to the owners after half of charge.RepeatTime; otherwise all would go there when the denial ends.
-func (d *denials) answers(known *denial, at reading, charges []bucket.Charge) bool {
+func (d *hotDenials) answers(known *hotDenial, at reading, charges []bucket.Charge) bool {
 	age := max(at.mono-known.asked.mono, time.Duration(at.now-known.asked.now))
 	if age >= known.holds || at.epoch != known.asked.epoch || !askTheSame(charges, known.charges) {
 		return false
 	}
 	for i := range charges {
-		if d.freed[charges[i].Hash.Partition()].Load() >= int64(known.asked.mono) {
+		if d.freed[charges[i].Hash.Partition()].Load() > known.asked.refunds {
 			return false
 		}
 	}
@@ -132,7 +136,7 @@ func (d *denials) answers(known *denial, at reading, charges []bucket.Charge) bo
 }
 
 // record counts the denials among the decided items at some places of a batch, and keeps those that are hot.
-func (d *denials) record(asked reading, answered int64, b *charge.Batch, places []int32) {
+func (d *hotDenials) record(asked reading, answered int64, b *charge.Batch, places []int32) {
 	for _, i := range places {
 		it := &b.Items[i]
 		if it.Allowed || it.Peek || it.Err != nil || !it.Forwarded || it.End-it.First > maxRepeated {
@@ -150,7 +154,7 @@ func (d *denials) record(asked reading, answered int64, b *charge.Batch, places 
 			continue
 		}
 		if holds := denialHolds(answered, charges, statuses); holds > 0 {
-			slot.denial.Store(&denial{
+			slot.denial.Store(&hotDenial{
 				charges: slices.Clone(charges), statuses: slices.Clone(statuses), asked: asked, answered: answered, holds: holds,
 			})
 			d.lastKept.Store(int64(asked.mono))
@@ -166,7 +170,7 @@ func (s *denialSlot) countDenial(item uint64, now time.Duration) bool {
 		s.item, s.since, s.count = item, now, 0
 	}
 	s.count++
-	return s.count >= hotDenials
+	return s.count >= hotCount
 }
 
 // denialHolds returns for how long the owners would deny charges in the same way without changing a bucket. It

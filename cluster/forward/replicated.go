@@ -1,4 +1,4 @@
-package cluster
+package forward
 
 // This file delays the answers to metered calls and releases until replicas have them: see docs/adr/0073.
 
@@ -18,20 +18,20 @@ import (
 const maxHeld = exchange.MaxFlights - 4
 
 // awaitBatch waits for the replicas of what this node has applied of a batch.
-func (n *Node) awaitBatch(ctx context.Context, b *charge.Batch) {
-	v := n.view.Load()
+func (f *Forwarder) awaitBatch(ctx context.Context, b *charge.Batch) {
+	v := f.cfg.View()
 	var partitions []int
 	for i := range b.Items {
 		if it := &b.Items[i]; it.Allowed && !it.Peek {
 			partitions = v.AppendAwaited(partitions, b.Charges[it.First:it.End])
 		}
 	}
-	n.awaitOwn(ctx, partitions)
+	f.awaitOwn(ctx, partitions)
 }
 
 // awaitOwn waits for the replicas of some partitions, for at most half of the time that the caller has left. It reports
 // whether they have the changes.
-func (n *Node) awaitOwn(ctx context.Context, partitions []int) (copied bool) {
+func (f *Forwarder) awaitOwn(ctx context.Context, partitions []int) (copied bool) {
 	if len(partitions) == 0 {
 		return true
 	}
@@ -39,40 +39,40 @@ func (n *Node) awaitOwn(ctx context.Context, partitions []int) (copied bool) {
 	if end, ok := ctx.Deadline(); ok {
 		most = time.Until(end) / 2
 	}
-	copied, _ = n.awaitReplicas(ctx, partitions, most)
+	copied, _ = f.awaitReplicas(ctx, partitions, most)
 	return copied
 }
 
 // awaitReplicas reports whether the replicas have the changes, and whether the node has stopped replicating before that.
-func (n *Node) awaitReplicas(ctx context.Context, partitions []int, most time.Duration) (copied, stopped bool) {
-	copied, stopped = n.control.AwaitReplicas(ctx, partitions, most)
+func (f *Forwarder) awaitReplicas(ctx context.Context, partitions []int, most time.Duration) (copied, stopped bool) {
+	copied, stopped = f.cfg.Control.AwaitReplicas(ctx, partitions, most)
 	if !copied {
-		n.metrics.unreplicated.Add(float64(len(partitions)))
+		f.metrics.unreplicated.Add(float64(len(partitions)))
 	}
 	return copied, stopped
 }
 
 // sendHeld sends the held part of a receiver's round, if there is one, when the replicas have its charges.
-func (s *frameServer) sendHeld(receiver *route.Receiver, f *wire.Frame, r *exchange.Received, spans frameSpans) {
-	n := s.node
+func (s *frameServer) sendHeld(receiver *route.Receiver, frame *wire.Frame, r *exchange.Received, spans frameSpans) {
+	f := s.forwarder
 	part, partitions, most := receiver.Held()
 	if part == nil {
 		return
 	}
 	released := receiver.HeldReleases()
-	spans.answered(f, part)
-	n.inboxes.hold(r, part)
+	spans.answered(frame, part)
+	f.inboxes.hold(r, part)
 	held := s.held.Add(1)
 	send := func(most time.Duration) {
-		copied, stopped := n.awaitReplicas(context.Background(), partitions, most) // if this stream ends, the frame may come on another
+		copied, stopped := f.awaitReplicas(context.Background(), partitions, most) // if this stream ends, the frame may come on another
 		s.held.Add(-1)
 		if !copied {
-			n.repeatAfterLease(released)
+			f.repeatAfterLease(released)
 		}
 		if stopped { // the sender fails over, and the calls count once there
 			return
 		}
-		_ = n.inboxes.add(s.box, r, part).Send(part) // the stream's reader handles its end
+		_ = f.inboxes.add(s.box, r, part).Send(part) // the stream's reader handles its end
 	}
 	if held > maxHeld {
 		send(0)

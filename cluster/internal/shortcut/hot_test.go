@@ -1,4 +1,4 @@
-package cluster
+package shortcut
 
 import (
 	"math/rand/v2"
@@ -27,7 +27,7 @@ func TestRepeatedDenialsChangeNoVerdict(t *testing.T) {
 		{bucket.Limit{Algorithm: bucket.TokenBucket, Count: 5, Period: second, Burst: 5, Drain: true}, 1},
 	} {
 		const checks = 30_000 // at 10,000 a second
-		random, d, rule := rand.New(rand.NewPCG(1, 2)), new(denials), &bucket.Rule{Limit: tt.limit}
+		random, d, rule := rand.New(rand.NewPCG(1, 2)), new(hotDenials), &bucket.Rule{Limit: tt.limit}
 		plain, owner := bucket.NewStore(bucket.Config{Memory: 1 << 20}), bucket.NewStore(bucket.Config{Memory: 1 << 20})
 		for i := range checks {
 			at := reading{mono: time.Duration(i+1) * 100 * time.Microsecond}
@@ -38,8 +38,9 @@ func TestRepeatedDenialsChangeNoVerdict(t *testing.T) {
 			}
 			if random.IntN(8000) == 0 {
 				b.Charges[0].Intent = bucket.Return
-				d.void(at.mono, b.Charges)
+				d.void(b.Charges)
 			}
+			at.refunds = d.refunds.Load()
 			want := make([]bucket.Status, 1)
 			if _, state := plain.Take(at.now, b.Charges, want); state != bucket.Serving {
 				t.Fatal("the store does not serve")
@@ -83,7 +84,7 @@ func TestWhichDenialsAreRepeated(t *testing.T) {
 		{"after its time", none, func(s *state) { s.at.mono += charge.RepeatTime }, false},
 		{"after a step of the clock", none, func(s *state) { s.at.now += int64(time.Hour) }, false},
 	} {
-		d, s := new(denials), &state{at: reading{mono: time.Second}, denials: hotDenials}
+		d, s := new(hotDenials), &state{at: reading{mono: time.Second}, denials: hotCount}
 		s.Items, s.Charges = []charge.Item{{End: 1, Forwarded: true}}, []bucket.Charge{{Rule: new(bucket.Rule), Hits: 1}}
 		s.Statuses = []bucket.Status{{RetryAfter: time.Minute}}
 		tt.before(s)

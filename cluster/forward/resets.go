@@ -1,4 +1,4 @@
-package cluster
+package forward
 
 // This file tells all members of reset buckets, so that none of them takes such a bucket for exhausted during a later fault.
 
@@ -31,28 +31,28 @@ const (
 var resetTopic = fanout.NewTopic[*wrapperspb.BytesValue, *emptypb.Empty]("buckets.reset")
 
 // queueResets leaves the buckets of some charges to announceResets.
-func (n *Node) queueResets(charges []bucket.Charge) {
+func (f *Forwarder) queueResets(charges []bucket.Charge) {
 	for i := range charges {
 		select {
-		case n.resets <- charges[i].Bucket():
+		case f.resets <- charges[i].Bucket():
 		default:
 		}
 	}
 }
 
 // announceResets sends the queued names to all members, until ctx ends.
-func (n *Node) announceResets(ctx context.Context) {
-	asker := fanout.NewAsker(n, n.log)
+func (f *Forwarder) announceResets(ctx context.Context) {
+	asker := fanout.NewAsker(f.cfg.Members, f.cfg.Logger)
 	for {
 		var names []byte
 		select {
-		case name := <-n.resets:
+		case name := <-f.resets:
 			names = appendName(names, name)
 		case <-ctx.Done():
 			return
 		}
-		for range len(n.resets) {
-			names = appendName(names, <-n.resets)
+		for range len(f.resets) {
+			names = appendName(names, <-f.resets)
 		}
 		send, cancel := context.WithTimeout(ctx, resetTimeout)
 		_, _ = resetTopic.Gather(send, asker, wrapperspb.Bytes(names)) // see resetTimeout
@@ -68,10 +68,10 @@ func appendName(b []byte, name bucket.Hash) []byte {
 }
 
 // forgetResets is the handler of resetTopic.
-func (n *Node) forgetResets(_ context.Context, names *wrapperspb.BytesValue) (*emptypb.Empty, error) {
+func (f *Forwarder) forgetResets(_ context.Context, names *wrapperspb.BytesValue) (*emptypb.Empty, error) {
 	for name := range slices.Chunk(names.GetValue(), nameBytes) {
 		if len(name) == nameBytes {
-			n.exhausted.forgetBucket(bucket.Hash{Hi: binary.BigEndian.Uint64(name), Lo: binary.BigEndian.Uint64(name[8:])})
+			f.cfg.Denials.Forget(bucket.Hash{Hi: binary.BigEndian.Uint64(name), Lo: binary.BigEndian.Uint64(name[8:])})
 		}
 	}
 	return &emptypb.Empty{}, nil

@@ -1,4 +1,4 @@
-package cluster
+package forward
 
 // This file releases and renews permits, and repeats the releases that have reached no owner.
 
@@ -77,12 +77,12 @@ func (q *pendingReleases) take(now time.Duration) (permits []charge.Permit) {
 
 // refuseAbandoned refuses a batch that asks for permits with a check's id, if this process has just resumed. Its client has
 // probably got them from another node by now, and would never release these. A client that still waits asks again.
-func (n *Node) refuseAbandoned(b *charge.Batch) (refused bool) {
+func (f *Forwarder) refuseAbandoned(b *charge.Batch) (refused bool) {
 	for i := 0; i < len(b.Charges) && !refused; i++ {
 		c := &b.Charges[i]
 		refused = c.CheckID != 0 && c.Intent == bucket.Ask && c.Rule.Limit.Algorithm == bucket.Concurrency
 	}
-	if !refused || !n.control.JustResumed() {
+	if !refused || !f.cfg.Control.JustResumed() {
 		return false
 	}
 	for i := range b.Items {
@@ -94,21 +94,21 @@ func (n *Node) refuseAbandoned(b *charge.Batch) (refused bool) {
 // Release frees permits and returns how many are known to have been held. Those that were given on rights, and that no
 // owner knows yet, are freed at the member that gave them. A release that reaches no owner is no error, since the
 // node repeats it.
-func (n *Node) Release(ctx context.Context, permits []charge.Permit) (int, error) {
-	if len(n.Table().Members) == 0 {
+func (f *Forwarder) Release(ctx context.Context, permits []charge.Permit) (int, error) {
+	if f.members() == 0 {
 		return 0, charge.ErrStarting
 	}
-	released, _ := n.release(ctx, permits)
+	released, _ := f.release(ctx, permits)
 	return released, nil
 }
 
 // release tries once to free permits, and queues the releases that reach no owner. all is false if there are such.
-func (n *Node) release(ctx context.Context, permits []charge.Permit) (released int, all bool) {
+func (f *Forwarder) release(ctx context.Context, permits []charge.Permit) (released int, all bool) {
 	charges, receipts := make([]bucket.Charge, 0, len(permits)), make([]bucket.Receipt, 0, len(permits))
-	now := n.clock.Now()
+	now := f.cfg.Clock.Now()
 	for _, p := range permits {
 		c := bucket.Charge{Hash: p.Hash, Rule: releaseRule(p.Limit)}
-		if here := n.stores.Overlay.Release(now, &c, p.Receipt); here > 0 {
+		if here := f.cfg.Stores.Overlay.Release(now, &c, p.Receipt); here > 0 {
 			released += int(here)
 			continue
 		}
@@ -119,49 +119,49 @@ func (n *Node) release(ctx context.Context, permits []charge.Permit) (released i
 	}
 	r := batches.Get().(*route.Batch)
 	defer batches.Put(r)
-	n.carryOut(ctx, r, r.Each(&n.routing, n.moment(ctx), wire.Release, charges, receipts))
+	f.carryOut(ctx, r, r.Each(&f.routing, f.moment(ctx), wire.Release, charges, receipts))
 	var left []charge.Permit
 	for i := range r.Undecided() {
 		left = append(left, route.PermitOf(&charges[i], receipts[i]))
 	}
-	n.releases.add(left, 0)
+	f.releases.add(left, 0)
 	atOwners, _ := r.Released()
-	if atOwners > 0 && !n.awaitOwn(ctx, n.view.Load().AppendReleased(nil, n.stores.Own, charges, receipts)) {
-		n.repeatAfterLease(permits)
+	if atOwners > 0 && !f.awaitOwn(ctx, f.cfg.View().AppendReleased(nil, f.cfg.Stores.Own, charges, receipts)) {
+		f.repeatAfterLease(permits)
 	}
 	return released + int(atOwners), len(left) == 0
 }
 
 // repeatAfterLease queues releases that this node has applied as the owner, but that its replicas lack. It may be cut off
 // without knowing it yet. If it still has its lease when they are due, it is not.
-func (n *Node) repeatAfterLease(permits []charge.Permit) {
-	n.releases.add(permits, time.Since(n.began)+event.Defaults().Lease)
+func (f *Forwarder) repeatAfterLease(permits []charge.Permit) {
+	f.releases.add(permits, f.since()+event.Defaults().Lease)
 }
 
 // retryReleases delivers the pending releases, until ctx ends.
-func (n *Node) retryReleases(ctx context.Context) {
+func (f *Forwarder) retryReleases(ctx context.Context) {
 	for {
 		select {
-		case <-n.releases.waiting:
+		case <-f.releases.waiting:
 		case <-ctx.Done():
 			return
 		}
 		if err := await.Sleep(ctx, releaseRetryDelay); err != nil {
 			return
 		}
-		n.deliverReleases(ctx)
+		f.deliverReleases(ctx)
 	}
 }
 
 // deliverReleases sends rounds of pending releases, until none is due or one of them reaches no owner.
-func (n *Node) deliverReleases(ctx context.Context) {
+func (f *Forwarder) deliverReleases(ctx context.Context) {
 	for {
-		permits := n.releases.take(time.Since(n.began))
+		permits := f.releases.take(f.since())
 		if len(permits) == 0 {
 			return
 		}
 		round, cancel := context.WithTimeout(ctx, releaseRetryTimeout)
-		_, all := n.release(round, permits)
+		_, all := f.release(round, permits)
 		cancel()
 		if !all {
 			return
@@ -170,13 +170,13 @@ func (n *Node) deliverReleases(ctx context.Context) {
 }
 
 // Renew lets a permit last for another ttl, and returns for how long it is held now, 0 if it is not. It finds the permit
-// as [Node.Release] does.
-func (n *Node) Renew(ctx context.Context, p charge.Permit) (time.Duration, error) {
+// as [Forwarder.Release] does.
+func (f *Forwarder) Renew(ctx context.Context, p charge.Permit) (time.Duration, error) {
 	c := bucket.Charge{Hash: p.Hash, Rule: releaseRule(p.Limit), Intent: bucket.Renew}
-	if here := n.stores.Overlay.Release(n.clock.Now(), &c, p.Receipt); here > 0 {
+	if here := f.cfg.Stores.Overlay.Release(f.cfg.Clock.Now(), &c, p.Receipt); here > 0 {
 		return time.Duration(here) * time.Microsecond, nil
 	}
-	micros, err := n.forEach(ctx, wire.Release, []bucket.Charge{c}, []bucket.Receipt{p.Receipt})
+	micros, err := f.forEach(ctx, wire.Release, []bucket.Charge{c}, []bucket.Receipt{p.Receipt})
 	return time.Duration(micros) * time.Microsecond, err
 }
 
