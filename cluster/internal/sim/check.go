@@ -5,9 +5,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/cluster/internal/route"
+	"github.com/weir-io/weir/cluster/internal/shortcut"
 	"github.com/weir-io/weir/cluster/internal/wire"
 	"github.com/weir-io/weir/internal/limiter/charge"
+	"github.com/weir-io/weir/internal/limiter/denial"
 )
 
 // The defaults of production: how long a check may take, and one hop of it.
@@ -50,7 +53,7 @@ func (n *node) momentOf(c *caller) route.Moment {
 	return m
 }
 
-// decide decides a batch, as cluster.Node does. done gets how many takes may stay counted without a verdict
+// decide decides a batch, as package forward does. done gets how many takes may stay counted without a verdict
 // that rests on them.
 func (n *node) decide(b *charge.Batch, c *caller, done func(unsure int)) {
 	first, done := n.moment(), n.inTime(done)
@@ -67,15 +70,27 @@ func (n *node) decide(b *charge.Batch, c *caller, done func(unsure int)) {
 				n.judgeOwner(&first, b.Charges[it.First:it.End])
 			}
 		}
+		shortcuts := n.shortcuts
+		if n.w.cfg.Broken == refundNotSeen && b.Charges[0].Intent == bucket.Return {
+			shortcuts = shortcut.New(new(denial.Table), n.routing.Overlay)
+		}
+		pass := &shortcut.Pass{Table: first.View.Table, Now: first.Now, Since: n.since(), Leased: first.Leased, Withheld: withheld > 0}
+		if rest = shortcuts.Before(pass, b, rest); pass.Estimated {
+			n.reportSoon()
+		}
+		finish := func(unsure int) {
+			shortcuts.After(pass, n.clock().Now, b, rest)
+			done(withheld + unsure)
+		}
 		if len(rest) == 0 {
-			done(0)
+			finish(0)
 			return
 		}
 		r := new(route.Batch)
 		var carryOut func(route.Todo)
 		carryOut = func(todo route.Todo) {
 			if todo.Done {
-				done(withheld + r.Unsure())
+				finish(r.Unsure())
 				return
 			}
 			n.do(todo, c, func() { carryOut(r.Step(n.momentOf(c))) })

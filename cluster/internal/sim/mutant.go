@@ -53,6 +53,9 @@ const (
 	baseForgotten        mutant = "a newer copy merged without the older one"
 	noResignation        mutant = "a leader that gives no leases keeps the lead"
 	leaseNotTold         mutant = "pings do not say who holds a lease"
+	refundNotSeen        mutant = "a denial repeated after a refund"
+	estimatesNotReported mutant = "estimated hits not reported"
+	denialsForgotten     mutant = "long denials forgotten in a cut"
 )
 
 // mutants lists every mutant.
@@ -61,6 +64,7 @@ var mutants = []mutant{
 	noMemoryOfAnswers, resetOnEviction, rightLentTwice, minMerge, lastWriterMerge, chunkCountedTwice, overlayForgotten, cancelNotRemembered, askedIsOwner,
 	clocksNotCompared, rowTimeNotKept, slowNotReported, planOfAnOldTerm, sideNotReported, tenureNotCompared, stopNotAnnounced,
 	noRecall, roundTripNotMeasured, heardUntilSilent, firstCopyIsCurrent, baseForgotten, noResignation, leaseNotTold,
+	refundNotSeen, estimatesNotReported, denialsForgotten,
 }
 
 // message breaks what a node sends, and reports whether it is sent.

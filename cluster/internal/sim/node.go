@@ -17,6 +17,7 @@ import (
 	"github.com/weir-io/weir/cluster/internal/replication"
 	"github.com/weir-io/weir/cluster/internal/route"
 	"github.com/weir-io/weir/cluster/internal/shares"
+	"github.com/weir-io/weir/cluster/internal/shortcut"
 	"github.com/weir-io/weir/internal/storage/recovery"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 	"github.com/weir-io/weir/ring"
@@ -35,6 +36,7 @@ type node struct {
 	published *core.Published
 	view      *route.View
 	routing   route.Config
+	shortcuts *shortcut.Shortcuts
 	rules     bucket.RuleReader
 	peers     []*peer
 	asked     replication.Move // the first hand-over of its latest request
@@ -78,6 +80,7 @@ func (w *world) start(id string) *node {
 	}
 	n.store.node, n.rules.Intern = n, n.store.Intern
 	n.routing = route.Config{Stores: route.Stores{Own: n.store.Store, Overlay: overlay.New(n.store.Store, cmp.Or(w.cfg.Overlay, 1<<26))}, Hop: hop}
+	n.forgetVerdicts()
 	n.core = core.New(n.self, w.cfg.Timings, n.store, n.routing.Overlay)
 	if w.cfg.Broken != noRecall {
 		n.recall = n.core.Recall(n.store)

@@ -95,9 +95,7 @@ type greedy struct {
 // newGreedy returns a client that asks some nodes in turns, from a virtual time on.
 func (c *cut) newGreedy(a bucket.Algorithm, mode bucket.PartitionMode, nodes []*node, from int64) *greedy {
 	g := &greedy{want: sideLimit}
-	for g.charge = c.charge(a, wholeRun, mode); c.reaches(&g.charge); {
-		g.charge = c.charge(a, wholeRun, mode)
-	}
+	g.charge = c.farCharge(a, mode)
 	if t := c.w.log.table; mode == bucket.PartitionBalanced {
 		g.want = 0
 		for _, n := range c.side {

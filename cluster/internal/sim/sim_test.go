@@ -91,7 +91,7 @@ func trials() []trial {
 			if nodes := map[string]int{"one-node": 1, "two-nodes": 2}[name]; nodes != 0 {
 				cfg.Nodes, cfg.Voters = nodes, 1
 			}
-			if slices.Contains([]string{"side", "recall", "silences", "total-stop", "stale-replica"}, name) { // they judge verdicts alone, and by the second
+			if slices.Contains([]string{"side", "recall", "silences", "total-stop", "stale-replica", "shortcuts"}, name) { // they judge verdicts alone
 				cfg.Nodes, cfg.Drift, cfg.Every = 5, 0, 0
 			}
 			if name == "far" { // it judges the defaults
@@ -121,6 +121,7 @@ func trials() []trial {
 	add("interrupted", runInterrupted)
 	add("windows", runWindows)
 	add("side", runSide)
+	add("shortcuts", runShortcuts)
 	add("recall", runRecall)
 	add("total-stop", runTotalStop)
 	add("stale-replica", runStaleReplica)
@@ -252,7 +253,7 @@ func TestMutantsAreCaught(t *testing.T) {
 		clocksNotCompared: "skew", rowTimeNotKept: "skew", slowNotReported: "gray", resetOnEviction: "full",
 		sideNotReported: "side", tenureNotCompared: "pauses", stopNotAnnounced: "stopped", noRecall: "recall",
 		roundTripNotMeasured: "far", heardUntilSilent: "silences", firstCopyIsCurrent: "total-stop", baseForgotten: "stale-replica",
-		noResignation: "deaf", leaseNotTold: "mute",
+		noResignation: "deaf", leaseNotTold: "mute", refundNotSeen: "shortcuts", estimatesNotReported: "shortcuts", denialsForgotten: "shortcuts",
 	}
 	all := trials()
 	for _, m := range mutants {
