@@ -1,6 +1,6 @@
 package policystore
 
-// This file decides whether all nodes are upgraded. No other place may: see docs/adr/0091.
+// This file decides whether all nodes are upgraded. No other place may: see docs/adr/0086.
 
 import (
 	"context"
