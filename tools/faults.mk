@@ -31,7 +31,7 @@ SWARMS_AT_ONCE ?= $(shell getconf _NPROCESSORS_ONLN)
 
 .PHONY: swarm
 swarm: ## Faults: random events against the books of the clients; SWARM=1-20 for the seeds, EVENTS=crash,unit to choose, OLD=path for the last release's binary, HINTS=1 to ask owners
-	$(GO) test $(FLAGS) -tags slow ./internal/cli -count=1 -v -run=TestSwarm -parallel=$(SWARMS_AT_ONCE) -timeout=0 -args \
+	$(GO) test $(FLAGS) -tags slow ./internal/test/swarm -count=1 -v -run=TestSwarm -parallel=$(SWARMS_AT_ONCE) -timeout=0 -args \
 		-swarm=$(or $(SWARM),1-20) -events='$(EVENTS)' -old='$(abspath $(OLD))' $(if $(HINTS),-hints)
 
 # A clone without the last release's commit gets no binary, and then plays no upgrade. With CI=true, that is an error.
@@ -55,7 +55,7 @@ fleets: ## Faults: machines come and go, and zones fail, in virtual time: fixed 
 
 .PHONY: half-failed
 half-failed: ## Faults: one node fails in part, in each way and for an hour of virtual time; CASES=peer-port/leader/3 for some, LASTS=5m
-	$(GO) test -tags slow ./internal/cli -count=1 -v -run='TestHalfFailedNode/$(CASES)' -timeout=0 -args -half-failed=$(or $(LASTS),1h)
+	$(GO) test -tags slow ./internal/test/swarm -count=1 -v -run='TestHalfFailedNode/$(CASES)' -timeout=0 -args -half-failed=$(or $(LASTS),1h)
 
 LIVES ?= 1000
 

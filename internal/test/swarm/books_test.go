@@ -1,6 +1,6 @@
 //go:build slow
 
-package cli_test
+package swarm
 
 import (
 	"cmp"
@@ -13,7 +13,9 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"testing"
+
+	"github.com/weir-io/weir/internal/test/poll"
+	"github.com/weir-io/weir/internal/test/virtual"
 )
 
 // A damage is the most that an event may do to the calls that are under way.
@@ -135,7 +137,7 @@ func (s *swarm) export() (export, error) {
 	e := export{map[account]row{}, map[string]bool{}}
 	for _, domain := range []string{"llm", "other", "plans"} {
 		for _, by := range []string{"day", "month"} {
-			if err := e.read(s.t, s.configs[s.anyNode()].GRPCAddr, domain, "--by", by); err != nil {
+			if err := e.read(s.Cluster, s.anyNode().GRPCAddr, domain, "--by", by); err != nil {
 				return e, err
 			}
 		}
@@ -143,9 +145,9 @@ func (s *swarm) export() (export, error) {
 	return e, nil
 }
 
-func (e export) read(t *testing.T, addr, domain string, flags ...string) error {
+func (e export) read(c *virtual.Cluster, addr, domain string, flags ...string) error {
 	args := append([]string{"usage", "--addr", addr, "--domain", domain, "--period", "all", "--format", "csv"}, flags...)
-	text, _, err := command(t, args...)
+	text, _, err := c.Command(args...)
 	if err != nil {
 		return err
 	}
@@ -189,7 +191,7 @@ func (s *swarm) verify(event string) {
 	if err != nil {
 		s.t.Fatalf("after %s: %v", event, err)
 	}
-	s.eventually("the invariants after "+event, func() error {
+	s.Within(poll.Patience, "the invariants after "+event, func() error {
 		e, err := s.export()
 		if err != nil {
 			return err
@@ -267,7 +269,7 @@ func (s *swarm) wrongQuotas(e export) (wrong []error) {
 		a := account{"llm", month, customerName(customer), s.unit}
 		in := request(a.domain, a.key, 0)
 		in.Peek = true
-		v, err := s.clients[s.anyNode()].Check(s.t.Context(), in)
+		v, err := s.anyNode().Limiter().Check(s.t.Context(), in)
 		if err != nil {
 			return []error{err}
 		}

@@ -1,6 +1,6 @@
 //go:build slow
 
-package cli_test
+package swarm
 
 import (
 	"fmt"
@@ -52,7 +52,7 @@ func (s *swarm) askPool(place, customer int) *weirv1.CheckResponse {
 
 // openPool applies the day's limits.
 func (s *swarm) openPool() {
-	s.run("policy", "apply", "--yes", "--force", s.file(otherDomain+fmt.Sprintf(borrowPolicies, s.today(), guaranteed, capBurst)))
+	s.run("policy", "apply", "--yes", "--force", s.File(otherDomain+fmt.Sprintf(borrowPolicies, s.today(), guaranteed, capBurst)))
 	s.settle()
 }
 
@@ -76,7 +76,7 @@ func (s *swarm) borrow() {
 	}
 	for customer := range 11 {
 		for i := range guaranteed/poolCost + 1 {
-			v := s.askPool(s.anyNode(), loud-1-customer)
+			v := s.askPool(s.anyNode().Place, loud-1-customer)
 			if want := customer < 10 && i < guaranteed/poolCost; (v != nil) != want || v.GetBorrowed() {
 				s.t.Errorf("request %d of quiet customer %d: got %v, want allowed = %v", i, customer, v, want)
 			}

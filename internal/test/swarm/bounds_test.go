@@ -1,6 +1,6 @@
 //go:build slow
 
-package cli_test
+package swarm
 
 import (
 	"fmt"
@@ -60,7 +60,7 @@ func (s *swarm) beginIncident(d damage) {
 // awaitCopies waits until the replicas and the disks have all changes from before a time.
 func (s *swarm) awaitCopies(before time.Time) {
 	for _, place := range usualNodes {
-		poll.Eventually(s.t, "the copies of "+s.configs[place].NodeID, poll.True(func() bool {
+		poll.Eventually(s.t, "the copies of "+s.machines[place].NodeID, poll.True(func() bool {
 			since := s.date().Sub(before).Seconds()
 			return since > s.metric(place, "weir_replica_lag_seconds") && since > s.metric(place, "weir_local_copy_lag_seconds")
 		}))

@@ -1,6 +1,6 @@
 //go:build slow
 
-package cli_test
+package swarm
 
 import (
 	"context"
@@ -95,7 +95,7 @@ policies:
 
 // apply puts the plan in force, and waits until all members have it.
 func (s *swarm) apply() {
-	s.run("policy", "apply", "--yes", s.file(s.plan.String()))
+	s.run("policy", "apply", "--yes", s.File(s.plan.String()))
 	s.settle()
 }
 
@@ -127,7 +127,7 @@ func (s *swarm) scale() {
 }
 
 func (s *swarm) drain() {
-	id := s.configs[s.shuffled()[0]].NodeID
+	id := s.machines[s.shuffled()[0]].NodeID
 	s.run("cluster", "drain", id)
 	s.run("cluster", "drain", "--undo", id)
 }
@@ -166,7 +166,7 @@ func (s *swarm) replace() {
 	i := s.shuffled()[0]
 	s.kill(i)
 	poll.Eventually(s.t, "the removal", func() error {
-		_, err := weir(s.t, "cluster", "remove", s.configs[i].NodeID, "--addr", s.configs[s.anyNode()].GRPCAddr)
+		_, err := s.Try(s.anyNode(), "cluster", "remove", s.machines[i].NodeID)
 		if err != nil && strings.Contains(err.Error(), "no member has this id") { // an attempt without an answer has worked
 			return nil
 		}
@@ -204,7 +204,7 @@ func (s *swarm) recoverQuorum() {
 		s.check(survivor, "other", key, 7)
 	}
 	s.stop(0, survivor)
-	s.offline("cluster", "recover", "--data-dir", s.configs[survivor].DataDir, "--yes")
+	s.offline("cluster", "recover", "--data-dir", s.machines[survivor].DataDir, "--yes")
 	s.empty(lost...)
 	s.start(survivor)
 	s.start(lost...)
@@ -226,9 +226,9 @@ func (s *swarm) restore() {
 	s.empty(usualNodes...)
 	s.snapshot = "file:" + volume.InMemory(s.t)
 	for _, i := range usualNodes {
-		s.configs[i].Snapshot = ""
+		s.machines[i].Snapshot = ""
 	}
-	s.offline("snapshot", "restore", "--from", backup, "--data-dir", s.configs[0].DataDir, "--node-id", s.configs[0].NodeID)
+	s.offline("snapshot", "restore", "--from", backup, "--data-dir", s.machines[0].DataDir, "--node-id", s.machines[0].NodeID)
 	s.start(0)
 	s.start(1, 2)
 }
@@ -236,7 +236,7 @@ func (s *swarm) restore() {
 func (s *swarm) restartWithSnapshot(place string) {
 	s.stop(0, usualNodes...)
 	for _, i := range usualNodes {
-		s.configs[i].Snapshot = place
+		s.machines[i].Snapshot = place
 	}
 	s.start(usualNodes...)
 	s.settle()
@@ -246,7 +246,7 @@ func (s *swarm) edit() {
 	var before struct {
 		Version int `json:"policy_version"`
 	}
-	must(s.t, json.Unmarshal([]byte(s.run("check", "llm", "--peek", "-o", "json")), &before))
+	s.Must(json.Unmarshal([]byte(s.run("check", "llm", "--peek", "-o", "json")), &before))
 	s.plan.limit += 1000
 	s.apply()
 	s.plan.limit -= 1000
@@ -262,8 +262,8 @@ func (s *swarm) rename() {
 	s.gate.close()
 	defer s.gate.open()
 	all, some := export{rows: map[account]row{}, lossy: map[string]bool{}}, export{rows: map[account]row{}, lossy: map[string]bool{}}
-	must(s.t, all.read(s.t, s.configs[0].GRPCAddr, "llm"))
-	must(s.t, some.read(s.t, s.configs[0].GRPCAddr, "llm", "--policy", s.plan.name))
+	s.Must(all.read(s.Cluster, s.machines[0].GRPCAddr, "llm"))
+	s.Must(some.read(s.Cluster, s.machines[0].GRPCAddr, "llm", "--policy", s.plan.name))
 	for a, r := range all.rows {
 		if a.key != "" && some.rows[a].used != r.used {
 			s.t.Fatalf("--policy %s has %+v for %v, want %+v", s.plan.name, some.rows[a], a, r)
@@ -307,7 +307,7 @@ func (s *swarm) bypass() {
 func (s *swarm) rollout() {
 	s.plan.limit += 1000
 	// A spent quota denies only in the arm that decides, which can pass for a candidate that denies more.
-	s.run("policy", "rollout", "start", s.file(s.plan.String()), "--reason", "more for all", "--abort-if", "deny_ratio=off")
+	s.run("policy", "rollout", "start", s.File(s.plan.String()), "--reason", "more for all", "--abort-if", "deny_ratio=off")
 	s.run("policy", "rollout", "step", "llm")
 	s.last(2)
 	if s.random.IntN(2) == 0 {
@@ -328,7 +328,7 @@ func (s *swarm) changeRecords() {
 	s.putClient(key, limit, "--label=account="+label)
 	s.settle()
 	labelled := export{rows: map[account]row{}, lossy: map[string]bool{}}
-	must(s.t, labelled.read(s.t, s.configs[0].GRPCAddr, "llm", "--customer", label))
+	s.Must(labelled.read(s.Cluster, s.machines[0].GRPCAddr, "llm", "--customer", label))
 	if r := labelled.rows[s.monthly(key)]; r.client != "account="+label {
 		s.t.Fatalf("--customer %s finds %v, want the rows of %s", label, labelled.rows, key)
 	}
@@ -382,7 +382,7 @@ func (s *swarm) cancel() {
 		d := s.newDeal(s.account("llm", key), 5000, 0)
 		var wg sync.WaitGroup
 		wg.Go(func() {
-			if v, err := s.clients[places[0]].Check(ctx, in); err == nil && v.GetAllowed() {
+			if v, err := s.machines[places[0]].Limiter().Check(ctx, in); err == nil && v.GetAllowed() {
 				s.owe((&reservation{token: v.GetReservation(), deal: d}).settlement(0))
 			}
 		})
@@ -408,8 +408,8 @@ func (s *swarm) downgradeAndUpgrade() {
 	}
 	s.last(4)
 	for _, i := range places {
-		must(s.t, s.releases[i].Signal(syscall.SIGTERM))
-		must(s.t, s.releases[i].Wait())
+		s.Must(s.releases[i].Signal(syscall.SIGTERM))
+		s.Must(s.releases[i].Wait())
 		s.releases[i] = nil
 		s.start(i)
 		s.settle()
@@ -445,23 +445,23 @@ func (s *swarm) region() {
 	name, key, backup := "far-"+s.today(), "traveller-"+s.today(), "file:"+volume.InMemory(s.t)
 	var addresses []string
 	for _, i := range usualNodes {
-		addresses = append(addresses, s.configs[i].RegionAddr)
+		addresses = append(addresses, s.machines[i].RegionAddr)
 	}
 	invitation := s.run("regions", "invite", "--name", "home", "--address", strings.Join(addresses, ","))
 	token := slices.MaxFunc(strings.Fields(invitation), func(a, b string) int { return len(a) - len(b) })
-	s.runAt(regionNode, "regions", "join", token, "--name", name, "--address", s.configs[regionNode].RegionAddr)
+	s.Run(s.machines[regionNode], "regions", "join", token, "--name", name, "--address", s.machines[regionNode].RegionAddr)
 	for _, place := range []int{0, regionNode} {
-		s.runAt(place, "policy", "apply", "--yes", s.file(globalDomain))
+		s.Run(s.machines[place], "policy", "apply", "--yes", s.File(globalDomain))
 	}
-	s.runAt(regionNode, "snapshot", "save", "--to", backup)
-	s.runAt(regionNode, "check", "world", "client="+key, "--hits", "700")
+	s.Run(s.machines[regionNode], "snapshot", "save", "--to", backup)
+	s.Run(s.machines[regionNode], "check", "world", "client="+key, "--hits", "700")
 	s.awaitGlobal(key, 300)
-	if out := s.runAt(regionNode, "usage", "--domain", "world", "--customer", key); !strings.Contains(out, "regional") {
+	if out := s.Run(s.machines[regionNode], "usage", "--domain", "world", "--customer", key); !strings.Contains(out, "regional") {
 		s.t.Errorf("one region's usage does not say that it is a part:\n%s", out)
 	}
 	s.kill(regionNode)
 	s.empty(regionNode)
-	s.offline("snapshot", "restore", "--from", backup, "--data-dir", s.configs[regionNode].DataDir, "--node-id", s.configs[regionNode].NodeID)
+	s.offline("snapshot", "restore", "--from", backup, "--data-dir", s.machines[regionNode].DataDir, "--node-id", s.machines[regionNode].NodeID)
 	s.start(regionNode)
 	s.awaitGlobal(key, 300)
 	s.run("regions", "remove", name)
@@ -475,12 +475,12 @@ func (s *swarm) awaitGlobal(key string, left uint64) {
 	in.Peek = true
 	poll.Eventually(s.t, "both regions to agree", func() error {
 		for _, place := range []int{0, regionNode} {
-			v, err := s.clients[place].Check(s.t.Context(), in)
+			v, err := s.machines[place].Limiter().Check(s.t.Context(), in)
 			if err != nil || v.GetDegraded() || len(v.GetOthers()) != 1 {
-				return fmt.Errorf("%s: %v, %w", s.configs[place].NodeID, v, err)
+				return fmt.Errorf("%s: %v, %w", s.machines[place].NodeID, v, err)
 			}
 			if v.GetRemaining() != left || v.GetOthers()[0].GetRemaining() != left {
-				return fmt.Errorf("%s answers %v, want %d left of both limits", s.configs[place].NodeID, v, left)
+				return fmt.Errorf("%s answers %v, want %d left of both limits", s.machines[place].NodeID, v, left)
 			}
 		}
 		return nil

@@ -1,6 +1,6 @@
 //go:build slow
 
-package cli_test
+package swarm
 
 import (
 	"context"
@@ -15,15 +15,15 @@ var swarmHints = flag.Bool("hints", false, "the Go client of TestSwarm asks the 
 func (s *swarm) newFailoverClient() *client.Client {
 	var addrs []string
 	for _, place := range usualNodes {
-		addrs = append(addrs, s.configs[place].GRPCAddr)
+		addrs = append(addrs, s.machines[place].GRPCAddr)
 	}
 	options := []client.Option{client.WithRoundRobin()}
 	if *swarmHints {
 		options = append(options, client.WithAskOwner())
 	}
 	c, err := client.New(addrs, options...)
-	must(s.t, err)
-	s.t.Cleanup(func() { must(s.t, c.Close()) })
+	s.Must(err)
+	s.t.Cleanup(func() { s.Must(c.Close()) })
 	return c
 }
 
@@ -36,7 +36,7 @@ func (s *swarm) checkWithFailover(domain, key string, cost int) {
 	account, sent := s.account(domain, key), s.date()
 	v, err := s.failover.Check(context.Background(), r)
 	// A slow check may have been repeated, even if the verdict that won is exact.
-	slow := s.date().Sub(sent) >= s.configs[0].ForwardTimeout/2
+	slow := s.date().Sub(sent) >= s.machines[0].ForwardTimeout/2
 	d := &deal{estimate: cost, calls: []span{{sent, s.date()}}, troubled: err != nil || v.Degraded, late: slow, unanswered: err != nil}
 	if v.Allowed {
 		d.cost = cost

@@ -1,19 +1,16 @@
 //go:build slow
 
-package cli_test
+package swarm
 
 import (
-	"context"
 	"net/netip"
 	"slices"
-	"sync"
 	"time"
 
-	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/memnet"
 	"github.com/weir-io/weir/internal/test/poll"
-	"github.com/weir-io/weir/node"
+	"github.com/weir-io/weir/internal/test/virtual"
 )
 
 // A partialFault makes some connections of one node fail, while the node runs on.
@@ -49,8 +46,8 @@ var peerFaults = []partialFault{
 	{name: "inbound-lost", damage: lossy, accepted: dropRequests, dialled: dropResponses},
 	{name: "outbound-lost", damage: lossy, accepted: dropResponses, dialled: dropRequests},
 	{name: "cannot-dial", damage: lossy, dialled: dropTCP},
-	{name: "peer-port", damage: lossy, accepted: &memnet.Fault{Drop: true, Port: peerPort}},
-	{name: "gossip-port", damage: unsteady, accepted: &memnet.Fault{Drop: true, Port: gossipPort}},
+	{name: "peer-port", damage: lossy, accepted: &memnet.Fault{Drop: true, Port: virtual.PeerPort}},
+	{name: "gossip-port", damage: unsteady, accepted: &memnet.Fault{Drop: true, Port: virtual.GossipPort}},
 	{name: "one-link", damage: lossy, accepted: dropAll, dialled: dropAll, onePeer: true},
 	{name: "flapping", damage: lossy, accepted: dropAll, dialled: dropAll, on: 6 * time.Second, off: 6 * time.Second},
 	{name: "jitter", damage: unsteady, accepted: jitter, dialled: jitter},
@@ -110,14 +107,11 @@ func (s *swarm) failPeers(f partialFault, atLeader bool) {
 		s.settle()
 	}
 	faulty, healthy := s.chooseFaulty(atLeader)
-	var peers []netip.Addr
-	for _, place := range healthy {
-		peers = append(peers, hostOf(place))
-	}
+	peers := hostsOf(healthy)
 	if f.onePeer {
 		peers = peers[:1]
 	}
-	s.evaluateFault(healthy, adaptTime, f.followTime(), func() func() { return f.begin(hostOf(faulty), peers) })
+	s.evaluateFault(healthy, adaptTime, f.followTime(), func() func() { return f.begin(s, faulty, peers) })
 	for _, place := range spares {
 		s.stop(0, place)
 	}
@@ -128,7 +122,7 @@ func (s *swarm) failCallers(f partialFault) {
 	s.slowTraffic.Store(true)
 	defer s.slowTraffic.Store(false)
 	faulty, healthy := s.chooseFaulty(s.random.IntN(2) == 0)
-	s.evaluateFault(healthy, 0, f.followTime(), func() func() { return f.begin(hostOf(faulty), []netip.Addr{memnet.Loopback}) })
+	s.evaluateFault(healthy, 0, f.followTime(), func() func() { return f.begin(s, faulty, []netip.Addr{memnet.Loopback}) })
 }
 
 // chooseFaulty returns the leader or a random follower, and the other members. A follower is the first of those.
@@ -140,22 +134,22 @@ func (s *swarm) chooseFaulty(atLeader bool) (faulty int, healthy []int) {
 	if !atLeader {
 		faulty, healthy = followers[0], append(followers[1:], leader)
 	}
-	s.t.Logf("%s of %d members is faulty, and %s leads", s.configs[faulty].NodeID, len(members), s.configs[leader].NodeID)
+	s.t.Logf("%s of %d members is faulty, and %s leads", s.machines[faulty].NodeID, len(members), s.machines[leader].NodeID)
 	return faulty, healthy
 }
 
 // leader returns the place of the leader.
 func (s *swarm) leader() (place int) {
 	poll.Eventually(s.t, "a leader", poll.True(func() bool {
-		list, err := s.nodes[s.anyNode()].Members(s.t.Context())
-		place = slices.IndexFunc(s.configs, func(c node.Config) bool { return c.NodeID == list.GetLeader() })
+		list, err := s.anyNode().Node.Members(s.t.Context())
+		place = slices.IndexFunc(s.machines, func(m *virtual.Machine) bool { return m.NodeID == list.GetLeader() })
 		return err == nil && place >= 0
 	}))
 	return place
 }
 
 // begin puts the fault between a node and some other hosts in force until end is called.
-func (f partialFault) begin(host netip.Addr, others []netip.Addr) (end func()) {
+func (f partialFault) begin(s *swarm, faulty int, others []netip.Addr) (end func()) {
 	var faults []memnet.Fault
 	add := func(pattern *memnet.Fault, from, to netip.Addr) {
 		if pattern != nil {
@@ -164,32 +158,21 @@ func (f partialFault) begin(host netip.Addr, others []netip.Addr) (end func()) {
 			faults = append(faults, fault)
 		}
 	}
+	host := virtual.HostOf(faulty)
 	for _, other := range others {
 		add(f.accepted, other, host)
 		add(f.dialled, host, other)
 	}
+	begin := func() func() { return bubble.Network().Add(faults...) }
 	if f.on == 0 {
-		return bubble.Network().Add(faults...)
+		return begin()
 	}
-	return repeatUntilStopped(func(ctx context.Context) {
-		remove := bubble.Network().Add(faults...)
-		_ = await.Sleep(ctx, f.on)
-		remove()
-		_ = await.Sleep(ctx, f.off)
-	})
+	return s.Flap(f.on, f.off, begin)
 }
 
-// repeatUntilStopped calls step again and again in a goroutine. stop ends the context of step, and waits for it.
-func repeatUntilStopped(step func(context.Context)) (stop func()) {
-	ctx, cancel := context.WithCancel(context.Background())
-	var wg sync.WaitGroup
-	wg.Go(func() {
-		for ctx.Err() == nil {
-			step(ctx)
-		}
-	})
-	return func() {
-		cancel()
-		wg.Wait()
+func hostsOf(places []int) (hosts []netip.Addr) {
+	for _, place := range places {
+		hosts = append(hosts, virtual.HostOf(place))
 	}
+	return hosts
 }

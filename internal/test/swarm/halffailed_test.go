@@ -1,18 +1,15 @@
 //go:build slow
 
-package cli_test
+package swarm
 
 import (
-	"context"
 	"flag"
 	"fmt"
-	"net/netip"
 	"slices"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/test/bubble"
 )
 
@@ -74,7 +71,7 @@ func (h halfFailure) play(t *testing.T) {
 	s.settle()
 	faulty, healthy := s.chooseFaulty(h.atLeader)
 	s.spendKeys(healthy)
-	endFault, stopBatches := sync.OnceFunc(h.begin(faulty, healthy)), s.sendBatches(healthy[0])
+	endFault, stopBatches := sync.OnceFunc(h.begin(s, faulty, healthy)), s.sendBatches(healthy[0])
 	defer endFault()
 	defer stopBatches()
 
@@ -115,23 +112,16 @@ func (h halfFailure) play(t *testing.T) {
 }
 
 // begin puts the fault in force until end is called.
-func (h halfFailure) begin(faulty int, healthy []int) (end func()) {
-	var peers []netip.Addr
-	for _, place := range healthy {
-		peers = append(peers, hostOf(place))
-	}
+func (h halfFailure) begin(s *swarm, faulty int, healthy []int) (end func()) {
+	peers := hostsOf(healthy)
 	if h.someLinks {
 		peers = peers[len(peers)/2:] // a faulty follower loses the leader, which is the last
 	}
+	begin := func() func() { return h.fault.begin(s, faulty, peers) }
 	if !h.comesAndGoes {
-		return h.fault.begin(hostOf(faulty), peers)
+		return begin()
 	}
-	return repeatUntilStopped(func(ctx context.Context) {
-		end := h.fault.begin(hostOf(faulty), peers)
-		_ = await.Sleep(ctx, 20*time.Second)
-		end()
-		_ = await.Sleep(ctx, 40*time.Second)
-	})
+	return s.Flap(20*time.Second, 40*time.Second, begin)
 }
 
 // An observation is what the healthy members showed during a fault. Checks count from adaptTime on.
@@ -146,7 +136,7 @@ type observation struct {
 func (s *swarm) observe(faulty int, healthy []int, lasts time.Duration) (seen observation) {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
-	began, leader, owns := time.Now(), s.configs[s.leader()].NodeID, true
+	began, leader, owns := time.Now(), s.machines[s.leader()].NodeID, true
 	for i := 0; time.Since(began) < lasts; i++ {
 		place, spent, sent := healthy[s.random.IntN(len(healthy))], i%5 == 0, time.Since(began)
 		key := unusedKey()
@@ -163,9 +153,7 @@ func (s *swarm) observe(faulty int, healthy []int, lasts time.Duration) (seen ob
 		if i%25 != 0 {
 			continue
 		}
-		list, err := s.nodes[healthy[0]].Members(s.t.Context())
-		must(s.t, err)
-		if now := list.GetLeader(); now != "" && now != leader {
+		if now := s.Members(s.machines[healthy[0]]).GetLeader(); now != "" && now != leader {
 			leader = now
 			seen.leaderChanges++
 		}
@@ -201,10 +189,8 @@ func (o *observation) add(sent time.Duration, spent, exact, allowed, denied bool
 
 // owned returns how many partitions the node at a place owns, as the asked member knows it.
 func (s *swarm) owned(asked, place int) uint32 {
-	list, err := s.nodes[asked].Members(s.t.Context())
-	must(s.t, err)
-	for _, m := range list.GetMembers() {
-		if m.GetNodeId() == s.configs[place].NodeID {
+	for _, m := range s.Members(s.machines[asked]).GetMembers() {
+		if m.GetNodeId() == s.machines[place].NodeID {
 			return m.GetOwned()
 		}
 	}

@@ -1,18 +1,13 @@
 //go:build slow
 
-package cli_test
+package swarm
 
 import (
 	"fmt"
-	"log/slog"
 	"math/rand/v2"
-	"net/netip"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -21,23 +16,21 @@ import (
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 	"github.com/weir-io/weir/internal/test/process"
+	"github.com/weir-io/weir/internal/test/virtual"
 	"github.com/weir-io/weir/internal/test/volume"
-	weirnode "github.com/weir-io/weir/node"
-	"github.com/weir-io/weir/node/nodetest"
-	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
 // A swarm is a cluster in this process whose clock skips from day to day, with its clients and their books. Places 0 to 2
 // are the usual members, places 3 and 4 join at times, and place 5 is the node of another region.
 type swarm struct {
-	t       *testing.T
-	random  *rand.Rand // only events use it
-	shift   atomic.Int64
-	configs []weirnode.Config
-	nodes   []*weirnode.Node
+	*virtual.Cluster
+	t      *testing.T
+	random *rand.Rand // only events use it
+	shift  atomic.Int64
+	// machines has one machine for each place.
+	machines []*virtual.Machine
 	// releases has the usual members that run the binary of the last release.
 	releases [3]*process.Process
-	clients  []weirv1.LimiterClient
 	failover *client.Client
 	// snapshot is where the cluster keeps its cold copy.
 	snapshot string
@@ -60,29 +53,10 @@ type swarm struct {
 
 const regionNode = 5
 
-// The ports of a node in virtual time.
-const (
-	grpcPort   = 7070
-	peerPort   = 7071
-	regionPort = 7073
-	gossipPort = 7946
-)
-
 var (
 	usualNodes = []int{0, 1, 2}
 	spareNodes = []int{3, 4}
 )
-
-// hostOf returns the IP address of a node in virtual time.
-func hostOf(place int) netip.Addr { return netip.AddrFrom4([4]byte{127, 0, 1, byte(place + 1)}) }
-
-// address returns where a node listens. On real sockets, that is any free port.
-func (s *swarm) address(place int, port uint16) string {
-	if bubble.Network() == nil {
-		return process.Addr(s.t)
-	}
-	return netip.AddrPortFrom(hostOf(place), port).String()
-}
 
 func (s *swarm) Now() int64 { return time.Now().UnixNano() + s.shift.Load() }
 
@@ -97,7 +71,7 @@ func newSwarm(t *testing.T, seed uint64, names []string) *swarm {
 	s.start(usualNodes...)
 	s.settle()
 	s.apply()
-	s.run("policy", "apply", "--yes", s.file(otherDomain))
+	s.run("policy", "apply", "--yes", s.File(otherDomain))
 	s.tighten()
 	s.startTraffic(seed)
 	return s
@@ -106,13 +80,12 @@ func newSwarm(t *testing.T, seed uint64, names []string) *swarm {
 // stoppedSwarm returns a swarm whose nodes are configured, and not started.
 func stoppedSwarm(t *testing.T, seed uint64) *swarm {
 	s := &swarm{
-		t: t, random: rand.New(rand.NewPCG(seed, 1)), nodes: make([]*weirnode.Node, regionNode+1), books: newBooks(),
+		Cluster: virtual.New(t, seed), t: t, random: rand.New(rand.NewPCG(seed, 1)), books: newBooks(),
 		bills: map[string][]billRow{}, gate: make(gate, workers),
 		snapshot: "file:" + volume.InMemory(t), plan: plan{name: "quota", unit: "tokens", limit: 10_000_000},
 	}
-	if network := bubble.Network(); network != nil {
-		network.Seed(seed)
-	}
+	s.Retry = true           // there may be no leader for a moment
+	s.Interval = time.Second // the checks of the invariants take much processor time
 	s.configure()
 	return s
 }
@@ -120,61 +93,37 @@ func stoppedSwarm(t *testing.T, seed uint64) *swarm {
 func (s *swarm) configure() {
 	receiver := bubble.NewServer(&s.books)
 	s.t.Cleanup(receiver.Close)
-	receivers := s.file("receivers: [{type: webhook, secret: a-secret-of-enough-bytes-for-it, url: '" + receiver.URL + "'}]")
-	log := createNodesLog(s.t)
+	receivers := s.File("receivers: [{type: webhook, secret: a-secret-of-enough-bytes-for-it, url: '" + receiver.URL + "'}]")
 	var seeds []string
-	for i := range s.nodes {
-		cfg := nodetest.Config(s.t, fmt.Sprint("n", i+1))
-		cfg.GRPCAddr, cfg.PeerAddr = s.address(i, grpcPort), s.address(i, peerPort)
-		cfg.GossipAddr, cfg.RegionAddr = s.address(i, gossipPort), s.address(i, regionPort)
-		cfg.Clock, cfg.BucketMemory = s, 8<<20
-		cfg.Logger = slog.New(slog.NewTextHandler(log, nil))
-		s.configs, seeds = append(s.configs, cfg), append(seeds, cfg.GossipAddr)
-		s.clients = append(s.clients, weirv1.NewLimiterClient(nodetest.Dial(s.t, cfg.GRPCAddr)))
+	for i := range regionNode + 1 {
+		m := s.NewMachine(fmt.Sprint("n", i+1), i)
+		m.RegionAddr, m.Clock, m.BucketMemory = s.Address(i, virtual.RegionPort), s, 8<<20
+		s.Connect(m)
+		s.machines, seeds = append(s.machines, m), append(seeds, m.GossipAddr)
 	}
-	for i := range regionNode {
-		cfg := &s.configs[i]
-		cfg.Join, cfg.Notify, cfg.BootstrapExpect = seeds[:len(usualNodes)], receivers, len(usualNodes)
+	for _, m := range s.machines[:regionNode] {
+		m.Join, m.Notify, m.BootstrapExpect = seeds[:len(usualNodes)], receivers, len(usualNodes)
 	}
-	s.t.Cleanup(s.killAll)
 }
 
-// createNodesLog creates the file for the logs of all nodes, which are too long for the test's output. It is removed only
-// if the test passes. Its path is logged at once, because a panic or a timeout runs no cleanup.
-func createNodesLog(t *testing.T) *os.File {
-	log, err := os.CreateTemp("", "weir-swarm-*.log") //nolint:usetesting // it must outlast a failed test
-	must(t, err)
-	t.Logf("if this run fails, the nodes' logs stay in %s", log.Name())
-	t.Cleanup(func() {
-		must(t, log.Close())
-		if !t.Failed() {
-			must(t, os.Remove(log.Name()))
-		}
-	})
-	return log
-}
-
-// file returns the path of a new file with a text.
-func (s *swarm) file(text string) string {
-	path := filepath.Join(s.t.TempDir(), "file.yaml")
-	must(s.t, os.WriteFile(path, []byte(text), 0o600))
-	return path
+// at returns the machines of some places.
+func (s *swarm) at(places ...int) (machines []*virtual.Machine) {
+	for _, i := range places {
+		machines = append(machines, s.machines[i])
+	}
+	return machines
 }
 
 func (s *swarm) start(places ...int) {
-	for _, i := range places {
-		var err error
-		s.nodes[i], err = weirnode.Start(s.t.Context(), s.configs[i])
-		must(s.t, err)
-	}
-	for _, i := range places {
-		poll.Eventually(s.t, s.configs[i].NodeID+" to be ready", s.nodes[i].Ready)
+	s.Start(s.at(places...)...)
+	for _, m := range s.at(places...) {
+		poll.Eventually(s.t, m.NodeID+" to be ready", m.Node.Ready)
 	}
 }
 
 // startRelease starts a usual member with the binary of the last release.
 func (s *swarm) startRelease(place int) {
-	c := &s.configs[place]
+	c := s.machines[place]
 	s.releases[place] = process.Launch(s.t, exec.Command(*swarmRelease, "serve", "--node-id", c.NodeID, "--data-dir", c.DataDir,
 		"--grpc-addr", c.GRPCAddr, "--http-addr", c.HTTPAddr, "--peer-addr", c.PeerAddr, "--gossip-addr", c.GossipAddr,
 		"--region-addr", c.RegionAddr, "--join", strings.Join(c.Join, ","), "--notify", c.Notify,
@@ -184,52 +133,26 @@ func (s *swarm) startRelease(place int) {
 
 // runs reports whether a place has a node of either release.
 func (s *swarm) runs(place int) bool {
-	return s.nodes[place] != nil || place < len(s.releases) && s.releases[place] != nil
+	return s.machines[place].Node != nil || place < len(s.releases) && s.releases[place] != nil
 }
 
 // stop stops nodes in order, each some time after the one before, and waits for all.
-func (s *swarm) stop(apart time.Duration, places ...int) {
-	var wg sync.WaitGroup
-	for _, i := range places {
-		n := s.nodes[i]
-		s.nodes[i] = nil
-		wg.Go(func() {
-			if err := n.Close(s.t.Context()); err != nil {
-				s.t.Errorf("stop %s: %v", s.configs[i].NodeID, err)
-			}
-		})
-		time.Sleep(apart)
-	}
-	wg.Wait()
-}
+func (s *swarm) stop(apart time.Duration, places ...int) { s.Stop(apart, s.at(places...)...) }
 
 func (s *swarm) kill(places ...int) {
-	for _, i := range places {
-		if s.nodes[i] != nil {
-			s.nodes[i].Kill()
-			s.nodes[i] = nil
-			s.extendFault()
-		}
-	}
-}
-
-func (s *swarm) killAll() {
-	for place := range s.nodes {
-		s.kill(place)
-	}
+	s.Kill(s.at(places...)...)
+	s.extendFault()
 }
 
 // empty gives stopped nodes new data directories.
 func (s *swarm) empty(places ...int) {
 	for _, i := range places {
-		s.configs[i].DataDir = volume.InMemory(s.t)
+		s.machines[i].DataDir = volume.InMemory(s.t)
 	}
 }
 
 // isolate cuts a usual member off from the others until mend is called.
-func (s *swarm) isolate(place int) (mend func()) {
-	return bubble.Network().Cut(hostOf(place), hostOf((place+1)%len(usualNodes)), hostOf((place+2)%len(usualNodes)))
-}
+func (s *swarm) isolate(place int) (mend func()) { return s.Cut(s.at(place), s.at(usualNodes...)) }
 
 // shuffled returns the usual members in random order.
 func (s *swarm) shuffled() []int { return s.random.Perm(len(usualNodes)) }
@@ -244,8 +167,8 @@ func (s *swarm) members() (places []int) {
 	return places
 }
 
-// anyNode returns the place of a member that runs.
-func (s *swarm) anyNode() int { return s.members()[0] }
+// anyNode returns a member that runs.
+func (s *swarm) anyNode() *virtual.Machine { return s.machines[s.members()[0]] }
 
 // settle waits until the members that run have all partitions in place.
 func (s *swarm) settle() {
@@ -255,7 +178,7 @@ func (s *swarm) settle() {
 
 func (s *swarm) settleWithin(d time.Duration) {
 	s.t.Helper()
-	s.run("cluster", "wait", "--members", fmt.Sprint(len(s.members())), "--timeout", d.String())
+	s.Settle(s.anyNode(), len(s.members()), d)
 }
 
 // play gives an event a day of traffic, checks that the cluster has recovered and that the invariants hold,

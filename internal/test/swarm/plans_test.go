@@ -1,6 +1,6 @@
 //go:build slow
 
-package cli_test
+package swarm
 
 import (
 	"encoding/csv"
@@ -64,7 +64,7 @@ func (s *swarm) patch(id, fields string, args ...any) {
 	s.t.Helper()
 	text := fmt.Sprintf(`{"domain":"plans","id":%q,%s}`, id, fmt.Sprintf(fields, args...))
 	in := &weirv1.ChangeRecordsRequest{Changes: []*weirv1.RecordChange{{What: &weirv1.RecordChange_ClientFields{ClientFields: []byte(text)}}}}
-	admin := weirv1.NewAdminClient(nodetest.Dial(s.t, s.configs[s.shuffled()[0]].GRPCAddr))
+	admin := weirv1.NewAdminClient(nodetest.Dial(s.t, s.machines[s.shuffled()[0]].GRPCAddr))
 	poll.Eventually(s.t, "a change of a record", func() error {
 		_, err := admin.ChangeRecords(s.t.Context(), in)
 		return err
@@ -74,7 +74,7 @@ func (s *swarm) patch(id, fields string, args ...any) {
 // signUp gives each customer a month that begins on one of the next days. Half of them are in a zone that has the date of
 // UTC at noon, which is when most swarms run.
 func (s *swarm) signUp() {
-	s.run("policy", "apply", "--yes", s.file(plansDomain))
+	s.run("policy", "apply", "--yes", s.File(plansDomain))
 	for i := range s.subscriptions {
 		ends := s.date().AddDate(0, 0, 1+i)
 		s.subscriptions[i] = subscription{
@@ -183,7 +183,7 @@ func (a account) isDayOf(key, from, until string) bool {
 func (s *swarm) wrongLeft(e export, key, since string, limit int) error {
 	in := request("plans", key, 0)
 	in.Peek = true
-	v, err := s.clients[s.anyNode()].Check(s.t.Context(), in)
+	v, err := s.anyNode().Limiter().Check(s.t.Context(), in)
 	if err != nil {
 		return err
 	}
@@ -215,7 +215,7 @@ type billRow map[string]string
 
 // bill returns the rows of an export for billing by their accounts.
 func (s *swarm) bill(period string) (map[string]billRow, error) {
-	text, err := weir(s.t, "billing", "--addr", s.configs[s.anyNode()].GRPCAddr, "--domain", "plans", "--period", period, "--account", "account")
+	text, err := s.Try(s.anyNode(), "billing", "--domain", "plans", "--period", period, "--account", "account")
 	_, text, _ = strings.Cut(text, "account,") // warnings may precede it
 	if err != nil {
 		return nil, err

@@ -1,6 +1,6 @@
 //go:build slow
 
-package cli_test
+package swarm
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 
 	"github.com/weir-io/weir/internal/api/apitest"
 	"github.com/weir-io/weir/internal/base/await"
+	"github.com/weir-io/weir/internal/test/poll"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -32,7 +33,7 @@ const (
 // probeDomain returns the document of the probes. Its limit is named by the day, since one that is older than a loss of
 // counts stays cold.
 func (s *swarm) probeDomain(limit int) string {
-	return s.file(fmt.Sprintf(`domain: probe
+	return s.File(fmt.Sprintf(`domain: probe
 policies:
   - {name: probe, key: [client], limits: [{name: d%s, algorithm: fixed_window, rate: %d/d}]}
   - {name: load, group: load, key: [load], limits: [{algorithm: fixed_window, rate: 100000/d}]}
@@ -44,11 +45,9 @@ func unusedKey() string { return fmt.Sprint("unused-", rand.Uint64()) }
 func spentKey(number int) string { return fmt.Sprint("spent-", number) }
 
 func (s *swarm) probe(place int, key string, hits uint32) (*weirv1.CheckResponse, error) {
-	ctx, cancel := context.WithTimeout(s.t.Context(), callTime)
-	defer cancel()
 	in := apitest.Request("probe", "client", key)
 	in.Hits = hits
-	return s.clients[place].Check(ctx, in)
+	return s.machines[place].Check(s.t.Context(), callTime, in)
 }
 
 // applyProbeLimit changes the policy of the probes, and waits until all members decide unused keys exactly by it.
@@ -61,7 +60,7 @@ func (s *swarm) applyProbeLimit(limit int) {
 // awaitExact waits until all members give the wanted verdict by a limit for probeKeys keys, and none is degraded.
 func (s *swarm) awaitExact(what string, key func(number int) string, limit int, allowed bool) {
 	s.t.Helper()
-	s.eventually("exact verdicts for "+what, func() error {
+	s.Within(poll.Patience, "exact verdicts for "+what, func() error {
 		for _, place := range s.members() {
 			for i := range probeKeys {
 				v, err := s.probe(place, key(i), 1)
@@ -69,7 +68,7 @@ func (s *swarm) awaitExact(what string, key func(number int) string, limit int, 
 					return err
 				}
 				if v.GetDegraded() || v.GetAllowed() != allowed || int(v.GetLimit()) != limit {
-					return fmt.Errorf("%s answers %v, want allowed = %t by a limit of %d", s.configs[place].NodeID, v, allowed, limit)
+					return fmt.Errorf("%s answers %v, want allowed = %t by a limit of %d", s.machines[place].NodeID, v, allowed, limit)
 				}
 			}
 		}
@@ -116,8 +115,8 @@ func (s *swarm) sendBatches(place int) (stop func()) {
 	for i := range 200 {
 		in.Requests = append(in.Requests, apitest.Request("probe", "load", fmt.Sprint(i)))
 	}
-	return repeatUntilStopped(func(ctx context.Context) {
-		_, _ = s.clients[place].CheckBatch(ctx, in) // it is only load
+	return s.Repeat(func(ctx context.Context) {
+		_, _ = s.machines[place].Limiter().CheckBatch(ctx, in) // it is only load
 		_ = await.Sleep(ctx, 2*time.Second)
 	})
 }
@@ -189,7 +188,7 @@ func (s *swarm) requireSpentKeysDenied(places []int) {
 			v, _ := s.probe(place, spentKey(i), 1) // a failed check allows nothing
 			if v.GetAllowed() {
 				allowed[i] = true
-				s.t.Logf("%s answers for %s: %v", s.configs[place].NodeID, spentKey(i), v)
+				s.t.Logf("%s answers for %s: %v", s.machines[place].NodeID, spentKey(i), v)
 			}
 		}
 	}
@@ -200,7 +199,7 @@ func (s *swarm) requireSpentKeysDenied(places []int) {
 
 // requirePolicyChange requires that one command changes the limit of the probes at all of some members, within some time.
 func (s *swarm) requirePolicyChange(places []int, limit int, follow time.Duration) {
-	_, err := weir(s.t, "policy", "apply", "--yes", "--force", s.probeDomain(limit), "--addr", s.configs[places[0]].GRPCAddr)
+	_, err := s.Try(s.machines[places[0]], "policy", "apply", "--yes", "--force", s.probeDomain(limit))
 	if err != nil {
 		s.t.Errorf("during the fault, a policy change failed: %v", err)
 		return
@@ -213,7 +212,7 @@ func (s *swarm) requirePolicyChange(places []int, limit int, follow time.Duratio
 			v, err = s.probe(place, unusedKey(), 1)
 		}
 		if err != nil || int(v.GetLimit()) != limit {
-			s.t.Errorf("during the fault, %s answers %v, %v by a new limit of %d", s.configs[place].NodeID, v, err, limit)
+			s.t.Errorf("during the fault, %s answers %v, %v by a new limit of %d", s.machines[place].NodeID, v, err, limit)
 		}
 	}
 }

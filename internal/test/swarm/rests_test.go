@@ -1,6 +1,6 @@
 //go:build slow
 
-package cli_test
+package swarm
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/memnet"
+	"github.com/weir-io/weir/internal/test/virtual"
 )
 
 // restsReset is how long a node must work for its next rest to be the shortest again.
@@ -62,8 +63,8 @@ func TestSwarmRests(t *testing.T) {
 		cutOff()
 		time.Sleep(4 * time.Second)
 		// The node misses the leader's pings during its rest, but too briefly to lose its lease again.
-		noPings := partialFault{accepted: &memnet.Fault{Drop: true, Port: peerPort}}
-		mend := noPings.begin(hostOf(faulty), []netip.Addr{hostOf(leader)})
+		noPings := partialFault{accepted: &memnet.Fault{Drop: true, Port: virtual.PeerPort}}
+		mend := noPings.begin(s, faulty, []netip.Addr{virtual.HostOf(leader)})
 		time.Sleep(3 * time.Second)
 		mend()
 		requireRest(10 * time.Second)
@@ -78,7 +79,7 @@ func TestSwarmDrainsNobodyAfterASplit(t *testing.T) {
 		s.settle()
 		s.applyProbeLimit(probeLimit)
 		for _, place := range usualNodes {
-			defer repeatUntilStopped(func(ctx context.Context) {
+			defer s.Repeat(func(ctx context.Context) {
 				_, _ = s.probe(place, unusedKey(), 1) // it is only load
 				_ = await.Sleep(ctx, probePause)
 			})()
@@ -90,7 +91,7 @@ func TestSwarmDrainsNobodyAfterASplit(t *testing.T) {
 		time.Sleep(lastDrain)
 		for _, place := range usualNodes {
 			if s.owned(0, place) == 0 {
-				t.Errorf("%s was drained", s.configs[place].NodeID)
+				t.Errorf("%s was drained", s.machines[place].NodeID)
 			}
 		}
 	})

@@ -1,6 +1,6 @@
 //go:build slow
 
-package cli_test
+package swarm
 
 import (
 	"flag"
@@ -15,6 +15,7 @@ import (
 	"github.com/weir-io/weir/internal/security/access"
 	"github.com/weir-io/weir/internal/security/auth"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/virtual"
 )
 
 var (
@@ -68,13 +69,13 @@ func TestSwarm(t *testing.T) {
 	if *swarmSeeds == "" {
 		t.Skip("run `make swarm`")
 	}
-	var first, last uint64
+	seeds := virtual.Seeds(*swarmSeeds)
 	if *swarmSeeds == allTours {
-		first, last = 1, uint64(len(tours))
-	} else if n, _ := fmt.Sscanf(*swarmSeeds, "%d-%d", &first, &last); n == 0 {
+		seeds = virtual.Seeds(fmt.Sprint("1-", len(tours)))
+	} else if seeds == nil {
 		t.Fatalf("-swarm=%s: give a seed, a range such as 1-20, or %s", *swarmSeeds, allTours)
 	}
-	for seed := first; seed <= max(first, last); seed++ {
+	for _, seed := range seeds {
 		if *swarmSeeds == allTours && testing.Short() && !slices.Contains(shortTours, seed) {
 			continue
 		}
@@ -88,7 +89,7 @@ func TestSwarm(t *testing.T) {
 			}
 			t.Logf("the same events: make swarm SWARM=%d EVENTS=%s OLD=%s", seed, strings.Join(names, ","), *swarmRelease)
 			switch {
-			case last > first:
+			case len(seeds) > 1:
 				playInChild(t, seed, names)
 			case names[0] == releaseEvent:
 				playSeed(t, seed, names, nodeEvents)
@@ -106,14 +107,16 @@ func playInChild(t *testing.T, seed uint64, names []string) {
 	child := exec.CommandContext(t.Context(), os.Args[0], slices.Concat(os.Args[1:], only)...)
 	out, err := child.CombinedOutput()
 	t.Logf("%s", out)
-	must(t, err)
+	if err != nil {
+		t.Fatal(err)
+	}
 	t.Logf("processor time: %v", child.ProcessState.UserTime()+child.ProcessState.SystemTime())
 }
 
 // playSeed plays the events with some names, which must be among the possible ones.
 func playSeed(t *testing.T, seed uint64, names []string, possible []event) {
 	s := newSwarm(t, seed, names)
-	defer s.killAll() // before the data directories that events have made are removed
+	defer s.Kill(s.machines...) // before the data directories that events have made are removed
 	for _, name := range names {
 		i := slices.IndexFunc(possible, func(e event) bool { return e.name == name })
 		if i < 0 {

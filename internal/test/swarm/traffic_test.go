@@ -1,6 +1,6 @@
 //go:build slow
 
-package cli_test
+package swarm
 
 import (
 	"context"
@@ -8,7 +8,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"google.golang.org/grpc"
@@ -63,31 +62,26 @@ func (g gate) open() {
 // startTraffic has workers ask the usual members until the test ends, whether or not those run.
 func (s *swarm) startTraffic(seed uint64) {
 	s.failover = s.newFailoverClient()
-	ctx, stop := context.WithCancel(context.Background())
-	var wg sync.WaitGroup
-	s.t.Cleanup(func() { stop(); wg.Wait() })
 	for w := range uint64(workers) {
 		random := rand.New(rand.NewPCG(seed, 2+w))
-		wg.Go(func() {
-			for ctx.Err() == nil {
-				s.gate.enter()
-				if s.subscribed.Load() && random.IntN(5) == 0 {
-					s.spend(random)
-				}
-				if s.subscribed.Load() && random.IntN(5) == 0 {
-					s.spendCredit(random)
-				}
-				if s.subscribed.Load() && !s.mixed && random.IntN(5) == 0 {
-					s.bookTurn(random)
-				}
-				s.buy(random)
-				s.gate.leave()
-				time.Sleep(50 * time.Millisecond)
-				if s.slowTraffic.Load() {
-					time.Sleep(time.Second / 2)
-				}
+		s.t.Cleanup(s.Repeat(func(context.Context) {
+			s.gate.enter()
+			if s.subscribed.Load() && random.IntN(5) == 0 {
+				s.spend(random)
 			}
-		})
+			if s.subscribed.Load() && random.IntN(5) == 0 {
+				s.spendCredit(random)
+			}
+			if s.subscribed.Load() && !s.mixed && random.IntN(5) == 0 {
+				s.bookTurn(random)
+			}
+			s.buy(random)
+			s.gate.leave()
+			time.Sleep(50 * time.Millisecond)
+			if s.slowTraffic.Load() {
+				time.Sleep(time.Second / 2)
+			}
+		}))
 	}
 }
 
@@ -133,15 +127,13 @@ func request(domain, key string, cost int) *weirv1.CheckRequest {
 // ask books a request by its verdict, and returns its deal and the verdict if that allows. A named reservation that gets
 // no answer is cancelled, so it may leave no hits.
 func (s *swarm) ask(place int, in *weirv1.CheckRequest, a account, cost int) (*deal, *weirv1.CheckResponse) {
-	ctx, cancel := context.WithTimeout(context.Background(), callTime)
-	defer cancel()
 	sent := s.date()
-	v, err := s.clients[place].Check(ctx, in)
+	v, err := s.machines[place].Check(context.Background(), callTime, in)
 	if refused(err) {
 		return nil, nil
 	}
 	d := &deal{estimate: cost, calls: []span{{sent, s.date()}}, troubled: err != nil || v.GetDegraded()}
-	d.late = d.troubled && s.date().Sub(sent) >= s.configs[place].ForwardTimeout/2
+	d.late = d.troubled && s.date().Sub(sent) >= s.machines[place].ForwardTimeout/2
 	cancelled := err != nil && in.GetReservationId() != ""
 	d.unanswered = err != nil && !cancelled
 	if v.GetAllowed() {
@@ -329,7 +321,7 @@ func (s *swarm) attempt(c *call, place int, loseAnswer bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), callTime)
 	defer cancel()
 	sent := s.date()
-	answer, err := c.send(ctx, s.clients[place])
+	answer, err := c.send(ctx, s.machines[place].Limiter())
 	s.mu.Lock()
 	c.deal.calls, c.deal.troubled = append(c.deal.calls, span{sent, s.date()}), c.deal.troubled || answer.degraded || err != nil
 	c.deal.cold = c.deal.cold || answer.cold
@@ -345,10 +337,10 @@ func (s *swarm) attempt(c *call, place int, loseAnswer bool) {
 func (s *swarm) finishCalls() {
 	deadline := time.Now().Add(poll.Patience)
 	for c := s.nextCall(); c != nil; c = s.nextCall() {
-		s.attempt(c, s.anyNode(), false)
+		s.attempt(c, s.anyNode().Place, false)
 		time.Sleep(time.Millisecond) // a call that fails at once takes no virtual time
 		if time.Now().After(deadline) {
-			_, err := c.send(s.t.Context(), s.clients[s.anyNode()])
+			_, err := c.send(s.t.Context(), s.anyNode().Limiter())
 			s.t.Fatalf("a call still fails: %v", err)
 		}
 	}
@@ -363,8 +355,8 @@ func (s *swarm) flood(keys, cost int, address string) (allowed int) {
 			r.Attributes = append(r.Attributes, &weirv1.Attribute{Key: "address", Value: address})
 			in.Requests = append(in.Requests, r)
 		}
-		out, err := s.clients[s.random.IntN(len(usualNodes))].CheckBatch(s.t.Context(), in, grpc.WaitForReady(true)) // its node may have restarted
-		must(s.t, err)
+		out, err := s.machines[s.random.IntN(len(usualNodes))].Limiter().CheckBatch(s.t.Context(), in, grpc.WaitForReady(true)) // its node may have restarted
+		s.Must(err)
 		for _, v := range out.GetResponses() {
 			if v.GetAllowed() {
 				allowed++

@@ -1,6 +1,6 @@
 //go:build slow
 
-package cli_test
+package swarm
 
 import (
 	"context"
@@ -25,7 +25,7 @@ const lanePolicy = `  - name: lane
 func (s *swarm) bookTurn(random *rand.Rand) {
 	ctx, cancel := context.WithTimeout(context.Background(), callTime)
 	defer cancel()
-	anyClient := func() weirv1.LimiterClient { return s.clients[random.IntN(len(usualNodes))] }
+	anyClient := func() weirv1.LimiterClient { return s.machines[random.IntN(len(usualNodes))].Limiter() }
 	key, lane := walletKey(random.IntN(wallets)), &weirv1.Attribute{Key: "lane", Value: fmt.Sprint(random.IntN(20))}
 	_, err := anyClient().Pause(ctx, &weirv1.PauseRequest{Domain: "plans", Attributes: []*weirv1.Attribute{lane}, Policy: "lane", Seconds: 30})
 	if status.Code(err) == codes.InvalidArgument {

@@ -1,6 +1,6 @@
 //go:build slow
 
-package cli_test
+package swarm
 
 import (
 	"fmt"
@@ -38,7 +38,7 @@ func (s *swarm) spendCredit(random *rand.Rand) {
 // drainWallet spends what the first wallet has left, until a request for one token is denied.
 func (s *swarm) drainWallet() {
 	for cost := s.credit[0]; cost > 0; {
-		if allowed := s.check(s.anyNode(), "plans", walletKey(0), cost); !allowed {
+		if allowed := s.check(s.anyNode().Place, "plans", walletKey(0), cost); !allowed {
 			cost /= 2
 		}
 	}
