@@ -86,7 +86,7 @@ endif
 # A command that lists the packages whose tests do more with the tag slow, and the tests in them that are run apart.
 SLOW_PACKAGES = $(GO) list -tags slow -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' $(PKG) | \
 	awk '/ .*internal\/test\/slow[] ]/ { print $$1 }' | grep . || { echo 'no test of $(PKG) imports internal/test/slow' >&2; false; }
-RUN_APART    := ^Test(Fleet|Swarm|FiguresOf)
+RUN_APART    := ^TestFiguresOf
 
 .PHONY: slow-test
 slow-test: ## Tests: the long repetitions that go test ./... skips or shortens
@@ -96,8 +96,8 @@ slow-test: ## Tests: the long repetitions that go test ./... skips or shortens
 RACE_PROCESSES := ./internal/test/chaos ./internal/test/chaos/network ./deploy/examples ./examples/... ./internal/test/compat ./internal/test/examples
 
 # Packages and tests that only read files and help texts, or run other programs, which the race detector does
-# not see into. Plain go test or their own targets run them.
-RACE_NONE := /internal/test/(repo|monitoring|browser|drill|envoy|release)$$
+# not see into. Plain go test or their own targets run them. The swarm and the fleets also have their own targets.
+RACE_NONE := /internal/test/(repo|monitoring|browser|drill|envoy|release|swarm|fleet|virtual)$$
 RACE_SKIP := TestSurface|TestHelp
 
 # Of the packages that take minutes with the race detector, race-short runs the tests in which most goroutines meet.

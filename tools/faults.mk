@@ -51,7 +51,7 @@ crashes: build ## Faults: metered calls through 100 crashes in virtual time and 
 
 .PHONY: fleets
 fleets: ## Faults: machines come and go, and zones fail, in virtual time: fixed cases, and random fleets with the seeds FLEETS=1-20
-	$(GO) test $(FLAGS) -tags slow ./internal/cli -count=1 -v -run=TestFleet -timeout=0 -args -fleets=$(or $(FLEETS),1-20)
+	$(GO) test $(FLAGS) -tags slow ./internal/test/fleet -count=1 -v -run=TestFleet -timeout=0 -args -fleets=$(or $(FLEETS),1-20)
 
 .PHONY: half-failed
 half-failed: ## Faults: one node fails in part, in each way and for an hour of virtual time; CASES=peer-port/leader/3 for some, LASTS=5m

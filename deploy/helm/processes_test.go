@@ -163,7 +163,7 @@ func (c *cluster) startBeside(p *pod, args ...string) {
 	c.t.Cleanup(func() { _ = cmd.Wait() }) // the test's context has killed it
 }
 
-// Whole updates and scaling take minutes on the real clock. The tests TestFleetOfPods… of internal/cli run them in virtual time.
+// Whole updates and scaling take minutes on the real clock. The tests TestFleetOfPods… of internal/test/fleet run them in virtual time.
 func TestProcessesDefaults(t *testing.T) {
 	c := newProcessCluster(t, "plain")
 	c.upgrade(counted)

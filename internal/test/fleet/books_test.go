@@ -1,6 +1,6 @@
 //go:build slow
 
-package cli_test
+package fleet
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/weir-io/weir/internal/api/apitest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -32,27 +33,25 @@ policies:
 func (f *fleet) change() {
 	f.t.Helper()
 	f.changes++
-	f.run("policy", "apply", "--yes", f.file(fmt.Sprintf(fleetDocument, 100+f.changes)))
+	f.run("policy", "apply", "--yes", f.File(fmt.Sprintf(fleetDocument, 100+f.changes)))
 	time.Sleep(time.Second) // for all nodes to apply it
 }
 
 // check asks for one key of a policy. Every second counted key has eventual consistency.
-func (m *machine) check(ctx context.Context, policy string, key int, peek bool) (*weirv1.CheckResponse, error) {
+func (f *fleet) check(m *machine, policy string, key int, peek bool) (*weirv1.CheckResponse, error) {
 	if policy == "counted" && key%2 == 1 {
 		policy = "eventual"
 	}
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	return weirv1.NewLimiterClient(m.conn).Check(ctx, &weirv1.CheckRequest{
-		Domain: "fleet", Attributes: []*weirv1.Attribute{{Key: policy, Value: fmt.Sprint(key)}}, Peek: peek,
-	})
+	in := apitest.Request("fleet", policy, fmt.Sprint(key))
+	in.Peek = peek
+	return m.Check(f.t.Context(), time.Second, in)
 }
 
 // charge takes one hit of each counted key through a machine, and gives the replicas time to copy it.
 func (f *fleet) charge(via *machine) {
 	f.t.Helper()
 	for key := range countedKeys {
-		if got, err := via.check(f.t.Context(), "counted", f.firstKey+key, false); !got.GetAllowed() {
+		if got, err := f.check(via, "counted", f.firstKey+key, false); !got.GetAllowed() {
 			f.t.Fatalf("key %d at %s: %v, %v", key, via.NodeID, got, err)
 		}
 	}
@@ -64,7 +63,7 @@ func (f *fleet) charge(via *machine) {
 func (f *fleet) exact() error {
 	for key := range countedKeys {
 		m := f.running[key%len(f.running)]
-		got, err := m.check(f.t.Context(), "counted", f.firstKey+key, true)
+		got, err := f.check(m, "counted", f.firstKey+key, true)
 		if err != nil {
 			return err
 		}
@@ -98,7 +97,26 @@ func (f *fleet) verify() {
 	if problems := f.problems(); strings.Contains(problems, "WeirZoneHoldsQuorum") != atRisk {
 		f.t.Fatalf("in the zones %q the doctor finds %s", zones, problems)
 	}
-	f.within(10*time.Second, "exact counts", f.exact)
+	f.Within(10*time.Second, "exact counts", f.exact)
+}
+
+// awaitRows waits until today's ledger of a domain has so many rows, all of which are accepted. It asks the machine that has
+// started last.
+func (f *fleet) awaitRows(limit time.Duration, what, domain string, rows int, accepts func(used int64, marks []string) bool) {
+	f.t.Helper()
+	f.Within(limit, what, func() error {
+		page, err := weirv1.NewWatchClient(f.running[len(f.running)-1].Conn).GetLedger(f.t.Context(),
+			&weirv1.GetLedgerRequest{Domain: domain, Period: time.Now().UTC().Format(time.DateOnly)})
+		if len(page.GetRows()) != rows {
+			return wantText(fmt.Sprint(page, err), "a row for each key")
+		}
+		for _, row := range page.GetRows() {
+			if !accepts(row.GetUsed(), row.GetMarks()) {
+				return fmt.Errorf("got %v", row)
+			}
+		}
+		return nil
+	})
 }
 
 // A tally counts checks that should all be allowed.
@@ -112,31 +130,37 @@ func (f *fleet) sendTraffic() (usual, tight *tally, stop func()) {
 	usual, tight = new(tally), new(tally)
 	ask := func(counts *tally, policy string, key int) {
 		turn, all := int(counts.sent.Add(1)), f.machines()
-		got, err := all[turn%len(all)].check(f.t.Context(), policy, key, false)
+		got, err := f.check(all[turn%len(all)], policy, key, false)
 		if err != nil {
-			got, err = all[(turn+1)%len(all)].check(f.t.Context(), policy, key, false)
+			got, err = f.check(all[(turn+1)%len(all)], policy, key, false)
 		}
 		if err != nil {
 			counts.unanswered.Add(1)
 		} else if !got.GetAllowed() {
 			counts.denied.Add(1)
-			f.log.Info("false denial", "key", key, "verdict", got)
+			f.Log.Info("false denial", "key", key, "verdict", got)
 		}
 	}
-	ctx, cancel := context.WithCancel(f.t.Context())
-	var wg sync.WaitGroup
-	wg.Go(func() {
-		for round := 0; ctx.Err() == nil; round++ {
-			for key := range 2 {
-				wg.Go(func() { ask(usual, "steady", key) })
-				wg.Go(func() { ask(tight, "tight", key) })
-			}
-			wg.Go(func() { ask(usual, "unused", round) })
-			time.Sleep(time.Second / 6)
+	return usual, tight, f.every(time.Second/6, func(round int, calls *sync.WaitGroup) {
+		for key := range 2 {
+			calls.Go(func() { ask(usual, "steady", key) })
+			calls.Go(func() { ask(tight, "tight", key) })
 		}
+		calls.Go(func() { ask(usual, "unused", round) })
 	})
-	return usual, tight, func() {
-		cancel()
-		wg.Wait()
+}
+
+// every begins a round of calls once per period, whether or not earlier calls have returned. stop waits for all calls.
+func (f *fleet) every(period time.Duration, begin func(round int, calls *sync.WaitGroup)) (stop func()) {
+	var calls sync.WaitGroup
+	round := 0
+	stopRounds := f.Repeat(func(context.Context) {
+		begin(round, &calls)
+		round++
+		time.Sleep(period)
+	})
+	return func() {
+		stopRounds()
+		calls.Wait()
 	}
 }

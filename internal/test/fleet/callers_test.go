@@ -1,6 +1,6 @@
 //go:build slow
 
-package cli_test
+package fleet
 
 // This file has the callers of TestFleetDeniesNoCallerWithinItsLimit.
 
@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/weir-io/weir/internal/api/apitest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -164,7 +165,7 @@ func (c *plannedCaller) check(ctx context.Context, node weirv1.LimiterClient, at
 	}
 	ctx, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
 	defer cancel()
-	got, err := node.Check(ctx, &weirv1.CheckRequest{Domain: "callers", Attributes: []*weirv1.Attribute{{Key: c.policy, Value: c.key}}})
+	got, err := node.Check(ctx, apitest.Request("callers", c.policy, c.key))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if got.GetAllowed() {

@@ -1,9 +1,8 @@
 //go:build slow
 
-package cli_test
+package fleet
 
 import (
-	"context"
 	"fmt"
 	"math"
 	"slices"
@@ -12,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/base/clock"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/memnet"
@@ -102,7 +100,7 @@ func (f *faultyFleet) pick(home, n int) weirv1.LimiterClient {
 	}
 	for i := range f.all {
 		if m := f.all[(home+i)%len(f.all)]; slices.Contains(f.running, m) && m != f.frozen {
-			return weirv1.NewLimiterClient(m.conn)
+			return m.Limiter()
 		}
 	}
 	return nil
@@ -114,7 +112,7 @@ func (f *faultyFleet) between(fault memnet.Fault, sides ...int) (end func()) {
 	for i, a := range f.all {
 		for j, b := range f.all {
 			if sides[i] != sides[j] {
-				fault.From, fault.To = hostOf(a.place), hostOf(b.place)
+				fault.From, fault.To = a.Host(), b.Host()
 				faults = append(faults, fault)
 			}
 		}
@@ -166,27 +164,14 @@ func (f *faultyFleet) restart(machines ...*machine) {
 		f.unlist(f.start(m))
 	}
 	for _, m := range machines {
-		f.within(time.Minute, "a node to be ready", m.node.Ready)
+		f.awaitReady(time.Minute, m)
 		f.list(append(f.machines(), m))
 	}
 }
 
 // flap cuts the first machine off for down, and connects it for up, again and again.
 func (f *faultyFleet) flap(down, up time.Duration) (end func()) {
-	ctx, cancel := context.WithCancel(f.t.Context())
-	var wg sync.WaitGroup
-	wg.Go(func() {
-		for ctx.Err() == nil {
-			connect := f.cut(1, 0, 0)
-			_ = await.Sleep(ctx, down)
-			connect()
-			_ = await.Sleep(ctx, up)
-		}
-	})
-	return func() {
-		cancel()
-		wg.Wait()
-	}
+	return f.Flap(down, up, func() func() { return f.cut(1, 0, 0) })
 }
 
 // aheadBy gives a machine a time that is ahead of its wall clock, as after that was set back.
@@ -217,7 +202,7 @@ func TestFleetDeniesNoCallerWithinItsLimit(t *testing.T) {
 }
 
 func (f *faultyFleet) playThrough(fault fleetFault, callers []*plannedCaller) {
-	f.run("policy", "apply", "--yes", f.file(callersDocument))
+	f.run("policy", "apply", "--yes", f.File(callersDocument))
 	for _, c := range callers {
 		if c.policy == "client" {
 			f.run("clients", "set", "callers", c.key, "--tier", "prepaid")
@@ -317,9 +302,9 @@ func wantGreedyCallersBounded(t *testing.T, fault fleetFault, callers []*planned
 // wantUnmarkedRowsRight fails if a row of the ledger has no mark, and differs from what its caller was admitted.
 func (f *faultyFleet) wantUnmarkedRowsRight(callers []*plannedCaller) {
 	f.t.Helper()
-	page, err := weirv1.NewWatchClient(f.running[0].conn).GetLedger(f.t.Context(),
+	page, err := weirv1.NewWatchClient(f.running[0].Conn).GetLedger(f.t.Context(),
 		&weirv1.GetLedgerRequest{Domain: "callers", Period: time.Now().UTC().Format(time.DateOnly), Limit: 1000})
-	must(f.t, err)
+	f.Must(err)
 	admitted := map[string]int{}
 	for _, c := range callers {
 		if len(c.admitted) > 0 && (c.policy == "quota" || c.policy == "client") {

@@ -1,17 +1,16 @@
 //go:build slow
 
-package cli_test
+package fleet
 
 import (
 	"context"
 	"fmt"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
+	"github.com/weir-io/weir/internal/api/apitest"
 	"github.com/weir-io/weir/internal/test/bubble"
-	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
 // rollbackTime is how soon the policies of the running nodes must be active after a rollback.
@@ -59,40 +58,29 @@ func newDeployment(c *cloud) *deployment {
 }
 
 // limitOf returns the limit of a domain at a machine, or 0 if no policy applies.
-func (m *machine) limitOf(ctx context.Context, domain string) (uint64, error) {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	got, err := weirv1.NewLimiterClient(m.conn).Check(ctx, &weirv1.CheckRequest{
-		Domain: domain, Attributes: []*weirv1.Attribute{{Key: "user", Value: "ann"}}, Peek: true,
-	})
+func limitOf(ctx context.Context, m *machine, domain string) (uint64, error) {
+	in := apitest.Request(domain, "user", "ann")
+	in.Peek = true
+	got, err := m.Check(ctx, time.Second, in)
 	return got.GetLimit(), err
 }
 
 // add starts machines with a release, and waits until they are ready.
 func (d *deployment) add(r serviceRelease, n int) (added []*machine) {
-	d.policies = d.file(fmt.Sprintf(fleetDocument, 100) + "---\n" + r.document())
+	d.policies = d.File(fmt.Sprintf(fleetDocument, 100) + "---\n" + r.document())
 	for range n {
 		m := d.launch(d.newPlace())
-		ctx, cancel := context.WithCancel(d.t.Context())
-		var caller sync.WaitGroup
-		caller.Go(func() {
-			for ; ctx.Err() == nil; time.Sleep(time.Second / 10) {
-				if limit, err := m.limitOf(ctx, r.domain); err == nil && limit == 0 {
-					d.t.Errorf("after %v, %s does not limit its domain %s", time.Since(bubble.Start), m.NodeID, r.domain)
-					return
-				}
+		d.stopCaller[m] = d.Repeat(func(ctx context.Context) {
+			if limit, err := limitOf(ctx, m, r.domain); err == nil && limit == 0 {
+				d.t.Errorf("after %v, %s does not limit its domain %s", time.Since(bubble.Start), m.NodeID, r.domain)
+				<-ctx.Done() // one report is enough
 			}
+			time.Sleep(time.Second / 10)
 		})
-		d.stopCaller[m] = func() {
-			cancel()
-			caller.Wait()
-		}
 		d.t.Cleanup(d.stopCaller[m])
 		added = append(added, m)
 	}
-	for _, m := range added {
-		d.within(newGap, m.NodeID+" to be ready", m.node.Ready)
-	}
+	d.awaitReady(newGap, added...)
 	return added
 }
 
@@ -123,14 +111,14 @@ func (d *deployment) roll(r serviceRelease) {
 func (d *deployment) awaitLimits(want ...serviceRelease) {
 	d.t.Helper()
 	began := time.Now()
-	d.within(rollbackTime, fmt.Sprint("the limits ", want), func() error { return d.hasLimits(want...) })
+	d.Within(rollbackTime, fmt.Sprint("the limits ", want), func() error { return d.hasLimits(want...) })
 	d.t.Logf("the limits are %v after %v", want, time.Since(began).Round(time.Second))
 }
 
 func (d *deployment) hasLimits(want ...serviceRelease) error {
 	for _, m := range d.running {
 		for _, r := range want {
-			if got, err := m.limitOf(d.t.Context(), r.domain); err != nil || got != r.limit {
+			if got, err := limitOf(d.t.Context(), m, r.domain); err != nil || got != r.limit {
 				return fmt.Errorf("%s has the limit %d for %s, want %d: %w", m.NodeID, got, r.domain, r.limit, err)
 			}
 		}
@@ -168,7 +156,7 @@ func TestFleetDeploymentIsAborted(t *testing.T) {
 func TestFleetDeploymentRenamesADomain(t *testing.T) {
 	inDeployment(t, 3, func(d *deployment) {
 		manual := serviceRelease{"manual", 5}
-		d.run("policy", "apply", "--yes", d.file(manual.document()))
+		d.run("policy", "apply", "--yes", d.File(manual.document()))
 		d.roll(renamedRelease)
 		d.awaitLimits(renamedRelease, serviceRelease{"shop", 0}, manual)
 		d.keepsCounts(10 * time.Second)
@@ -183,7 +171,7 @@ func TestFleetDeploymentHasACrashLoop(t *testing.T) {
 			time.Sleep(pause)
 			canary := d.add(badRelease, 1)
 			time.Sleep(3 * time.Second)
-			must(d.t, d.hasLimits(firstRelease))
+			d.Must(d.hasLimits(firstRelease))
 			d.crash(canary...)
 			time.Sleep(pause)
 		}
@@ -198,11 +186,11 @@ func TestFleetDeploymentCountsSlowMembers(t *testing.T) {
 		d.add(badRelease, 4)
 		d.settle()
 		for _, m := range slow {
-			defer overload(hostOf(m.place))()
+			defer overload(m.Host())()
 		}
 		for range 50 { // after a minute, the new members replace them
 			time.Sleep(time.Second)
-			if got, err := d.running[0].limitOf(d.t.Context(), "shop"); err == nil && got != firstRelease.limit {
+			if got, err := limitOf(d.t.Context(), d.running[0], "shop"); err == nil && got != firstRelease.limit {
 				d.t.Fatalf("after %v the limit is %d", time.Since(bubble.Start), got)
 			}
 		}
@@ -217,11 +205,11 @@ func TestFleetDeploymentMeetsAnotherService(t *testing.T) {
 		blog.add(blogRelease, 3)
 		time.Sleep(15 * time.Second)
 		repair := shop.breakDNS(append(shop.machines(), blog.running[0])...)
-		shop.within(time.Minute, "one cluster", func() error { return shop.hasLimits(firstRelease, blogRelease) })
+		shop.Within(time.Minute, "one cluster", func() error { return shop.hasLimits(firstRelease, blogRelease) })
 		repair()
 		shop.roll(firstRelease)
 		time.Sleep(time.Minute)
-		must(t, blog.hasLimits(blogRelease))
+		blog.Must(blog.hasLimits(blogRelease))
 		if problems := shop.problems(); strings.Contains(problems, "PolicyFiles") {
 			t.Errorf("the doctor finds %s", problems)
 		}

@@ -1,17 +1,20 @@
 //go:build slow
 
-package cli_test
+package fleet
 
 import (
 	"fmt"
 	"net/netip"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/weir-io/weir/internal/api/apitest"
 	"github.com/weir-io/weir/internal/test/bubble"
-	weirv1 "github.com/weir-io/weir/proto/weir/v1"
+	"github.com/weir-io/weir/internal/test/virtual"
 )
 
 // inFleet runs a test with a fleet in some zones, whose counted keys have a hit. The zone "-" is none.
@@ -27,7 +30,7 @@ func inFleet(t *testing.T, zones string, test func(*fleet), changes ...func(*mac
 // says waits until a node gives a reason for not being ready.
 func (f *fleet) says(m *machine, reason string) {
 	f.t.Helper()
-	f.within(20*time.Second, m.NodeID+" to say "+reason, func() error { return wantText(fmt.Sprint(m.node.Ready()), reason) })
+	f.Within(20*time.Second, m.NodeID+" to say "+reason, func() error { return wantText(fmt.Sprint(m.Node.Ready()), reason) })
 }
 
 func wantText(got, want string) error {
@@ -66,7 +69,7 @@ func TestFleetLosesTwoVoters(t *testing.T) {
 		f.vanish(voters[0])
 		time.Sleep(20 * time.Second)
 		f.vanish(voters[1])
-		f.within(30*time.Second, "exact counts", f.exact)
+		f.Within(30*time.Second, "exact counts", f.exact)
 		f.change()
 		f.verify()
 	})
@@ -78,9 +81,9 @@ func TestFleetAndItsNeighbourStayApart(t *testing.T) {
 			inFleet(t, "-----", func(f *fleet) {
 				stopped, vanished := f.running[3], f.running[4]
 				f.stop(stopped)
-				f.foundNeighbour(stopped.place, seeds)
+				f.foundNeighbour(stopped.Place, seeds)
 				f.vanish(vanished)
-				f.foundNeighbour(vanished.place, seeds)
+				f.foundNeighbour(vanished.Place, seeds)
 			})
 		})
 	}
@@ -92,15 +95,15 @@ func TestFleetDialsAFreshNodeWhoseSeedIsDown(t *testing.T) {
 		f.vanish(others...)
 		time.Sleep(time.Minute) // gossip forgets them
 		for _, expect := range []int{0, 1, 3} {
-			stranger := f.newMachine(others[0].place, "")
-			stranger.Join, stranger.BootstrapExpect = []string{stranger.GossipAddr, addressAt(f.newPlace(), gossipPort)}, expect
+			stranger := f.newMachine(others[0].Place, "")
+			stranger.Join, stranger.BootstrapExpect = []string{stranger.GossipAddr, f.Address(f.newPlace(), virtual.GossipPort)}, expect
 			f.start(stranger)
 			time.Sleep(20 * time.Second)
 			f.says(stranger, "dials this node, but no address of --join leads to it")
 			f.vanish(stranger)
 			time.Sleep(10 * time.Second)
 		}
-		emptied := f.newMachine(others[0].place, "")
+		emptied := f.newMachine(others[0].Place, "")
 		emptied.Join = []string{others[1].GossipAddr}
 		f.start(emptied)
 		f.settle()
@@ -168,7 +171,7 @@ func TestFleetIsReplacedAgainAndAgain(t *testing.T) {
 		time.Sleep(failover + 2*time.Minute - 35*time.Second)
 		f.wantMembers(4)
 		f.verify()
-		must(f.t, wantText(f.run("doctor"), "all is well"))
+		f.Must(wantText(f.run("doctor"), "all is well"))
 	})
 }
 
@@ -182,7 +185,7 @@ func TestFleetKeepsTheMinuteUnderNewLeaders(t *testing.T) {
 		f.settle()
 		for _, m := range f.machines() { // no process has seen the minute begin, and a restart replaces nobody
 			f.stop(m)
-			f.within(time.Minute, m.NodeID+" to be ready", f.startAgain(m).node.Ready)
+			f.awaitReady(time.Minute, f.startAgain(m))
 		}
 		time.Sleep(59*time.Second - time.Since(began))
 		f.wantMembers(6)
@@ -196,7 +199,10 @@ func TestFleetKeepsTheMinuteUnderNewLeaders(t *testing.T) {
 }
 
 func TestFleetKeepsAnExpectedMember(t *testing.T) {
-	file := (&cloud{t: t}).file("ip-1 ip-2 ip-3 ip-4")
+	file := filepath.Join(t.TempDir(), "members")
+	if err := os.WriteFile(file, []byte("ip-1 ip-2 ip-3 ip-4"), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	expect := func(m *machine) { m.ExpectedMembers = file }
 	inFleet(t, "---", func(f *fleet) {
 		f.vanish(f.running[0])
@@ -213,11 +219,11 @@ func (f *fleet) replaceBehindACut(cut ...*machine) (mend func()) {
 	f.unlist(cut...)
 	var hosts []netip.Addr
 	for place := range 2 * (f.places + len(cut)) { // the others may also restart at new addresses
-		hosts = append(hosts, hostOf(place))
+		hosts = append(hosts, virtual.HostOf(place))
 	}
 	var mends []func()
 	for _, m := range cut {
-		mends = append(mends, bubble.Network().Cut(hostOf(m.place), hosts...))
+		mends = append(mends, bubble.Network().Cut(m.Host(), hosts...))
 	}
 	for range cut {
 		f.add("")
@@ -259,8 +265,13 @@ func TestFleetMarksRowsWhileAReplacedNodeMayReturn(t *testing.T) {
 	}
 }
 
+const otherDomain = `domain: other
+policies:
+  - {name: calls, key: [client], meter: true, limits: [{name: monthly, algorithm: fixed_window, rate: 10000000/month, cost: {attribute: tokens}}]}
+`
+
 func markRowsOfReplacedNode(f *fleet, end string) {
-	f.run("policy", "apply", "--yes", f.file(otherDomain))
+	f.run("policy", "apply", "--yes", f.File(otherDomain))
 	time.Sleep(5 * time.Second)
 	// Some partitions of a leader that is cut off wait for its copies. There are enough keys to meet those.
 	const keys = 60
@@ -268,23 +279,13 @@ func markRowsOfReplacedNode(f *fleet, end string) {
 	cut, began := voters[0], time.Now()
 	mend := f.replaceBehindACut(cut)
 	for i := range 2 * keys {
-		_, err := weirv1.NewLimiterClient(voters[i%2].conn).Check(f.t.Context(), request("other", fmt.Sprint("c", i/2), 10))
-		must(f.t, err)
+		_, err := voters[i%2].Limiter().Check(f.t.Context(), apitest.Request("other", "client", fmt.Sprint("c", i/2), "tokens", "10"))
+		f.Must(err)
 	}
 	wantRow := func(want string) {
 		f.t.Helper()
-		f.within(15*time.Second, "the row "+want, func() error {
-			page, err := weirv1.NewWatchClient(f.running[len(f.running)-1].conn).GetLedger(f.t.Context(),
-				&weirv1.GetLedgerRequest{Domain: "other", Period: time.Now().UTC().Format(time.DateOnly)})
-			if len(page.GetRows()) != keys {
-				return wantText(fmt.Sprint(page, err), "a row for each key")
-			}
-			for _, row := range page.GetRows() {
-				if fmt.Sprint(row.GetUsed(), row.GetMarks()) != want {
-					return fmt.Errorf("got %v", row)
-				}
-			}
-			return nil
+		f.awaitRows(15*time.Second, "the row "+want, "other", keys, func(used int64, marks []string) bool {
+			return fmt.Sprint(used, marks) == want
 		})
 	}
 	wantRow("10 [pending]")
@@ -321,18 +322,18 @@ func TestFleetNotesAReplacement(t *testing.T) {
 		f.add("")
 		time.Sleep(45 * time.Second)
 		said := f.run("doctor") // which must exit with 0
-		must(f.t, wantText(said, gone.NodeID+" does not respond, and a new member takes its place"))
+		f.Must(wantText(said, gone.NodeID+" does not respond, and a new member takes its place"))
 	})
 }
 
 func TestFleetNamesAWrongAdvertise(t *testing.T) {
 	inFleet(t, "---", func(f *fleet) {
 		m, nowhere := f.newMachine(f.newPlace(), ""), f.newPlace()
-		m.Advertise = hostOf(nowhere).String()
+		m.Advertise = virtual.HostOf(nowhere).String()
 		f.start(m)
-		f.says(m, addressAt(nowhere, peerPort)+", which --advertise sets")
-		for _, want := range []string{"hears a peer but cannot dial it", addressAt(nowhere, peerPort), "connection refused"} {
-			f.within(15*time.Second, "the doctor", func() error { return wantText(f.problems(), want) })
+		f.says(m, f.Address(nowhere, virtual.PeerPort)+", which --advertise sets")
+		for _, want := range []string{"hears a peer but cannot dial it", f.Address(nowhere, virtual.PeerPort), "connection refused"} {
+			f.Within(15*time.Second, "the doctor", func() error { return wantText(f.problems(), want) })
 		}
 		f.stop(m)
 		m.Advertise = ""

@@ -1,16 +1,13 @@
 //go:build slow
 
-package cli_test
+package fleet
 
 import (
-	"context"
 	"fmt"
 	"io"
-	"log/slog"
 	"math/rand/v2"
 	"net"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -18,33 +15,23 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/grpc"
-
-	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/base/netstack"
 	"github.com/weir-io/weir/internal/file/atomicfile"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/memnet"
-	weirnode "github.com/weir-io/weir/node"
-	"github.com/weir-io/weir/node/nodetest"
+	"github.com/weir-io/weir/internal/test/virtual"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-// A machine has an address, a disk, and at times a running node.
-type machine struct {
-	weirnode.Config
-	place int // see hostOf
-	node  *weirnode.Node
-	conn  *grpc.ClientConn
-}
+type machine = virtual.Machine
 
 // A cloud hands out the addresses of fleets in virtual time.
 type cloud struct {
+	*virtual.Cluster
 	t      *testing.T
 	random *rand.Rand
 	// moves draws which restarts get a new address. It is apart from random, so that it changes no seed's events.
 	moves  *rand.Rand
-	log    *slog.Logger
 	places int
 	// unplugged has, for each address that drops all packets, the function that ends this.
 	unplugged map[int]func()
@@ -67,10 +54,9 @@ type fleet struct {
 }
 
 func newCloud(t *testing.T, seed uint64) *cloud {
-	bubble.Network().Seed(seed)
-	log := slog.New(slog.NewTextHandler(createNodesLog(t), nil))
 	return &cloud{
-		t: t, random: rand.New(rand.NewPCG(seed, 2)), moves: rand.New(rand.NewPCG(seed, 3)), log: log, unplugged: map[int]func(){},
+		Cluster: virtual.New(t, seed), t: t,
+		random: rand.New(rand.NewPCG(seed, 2)), moves: rand.New(rand.NewPCG(seed, 3)), unplugged: map[int]func(){},
 	}
 }
 
@@ -79,8 +65,9 @@ func (c *cloud) newPlace() int {
 	return c.places - 1
 }
 
-func addressAt(place int, port uint16) string {
-	return netip.AddrPortFrom(hostOf(place), port).String()
+// pause sleeps for a random time of less than most seconds.
+func (c *cloud) pause(most int) {
+	time.Sleep(time.Duration(c.random.IntN(most*1000)) * time.Millisecond)
 }
 
 func (c *cloud) emptyFleet() *fleet {
@@ -109,21 +96,9 @@ func (c *cloud) newFleet(zones string, changes ...func(*machine)) *fleet {
 
 // newMachine returns a machine with an empty disk, whose id is derived from its address.
 func (f *fleet) newMachine(place int, zone string) *machine {
-	m := &machine{Config: nodetest.Config(f.t, fmt.Sprint("ip-", place+1))}
-	m.moveTo(place)
-	m.Zone, m.Join, m.BucketMemory, m.Logger = zone, f.seeds, 16<<20, f.log
-	f.t.Cleanup(func() {
-		if m.node != nil {
-			m.node.Kill()
-		}
-	})
+	m := f.NewMachine(fmt.Sprint("ip-", place+1), place)
+	m.Zone, m.Join, m.BucketMemory = zone, f.seeds, 16<<20
 	return m
-}
-
-// moveTo gives a stopped machine the address of a place. It keeps its id and its disk.
-func (m *machine) moveTo(place int) {
-	m.place = place
-	m.GRPCAddr, m.PeerAddr, m.GossipAddr = addressAt(place, grpcPort), addressAt(place, peerPort), addressAt(place, gossipPort)
 }
 
 // add starts a new machine at a new address.
@@ -131,7 +106,7 @@ func (f *fleet) add(zone string) *machine { return f.start(f.newMachine(f.newPla
 
 // startElsewhere starts a stopped machine at a new address, as Kubernetes starts the pod of a StatefulSet.
 func (f *fleet) startElsewhere(m *machine) *machine {
-	m.moveTo(f.newPlace())
+	f.Move(m, f.newPlace())
 	return f.start(m)
 }
 
@@ -144,13 +119,12 @@ func (f *fleet) startAgain(m *machine) *machine {
 }
 
 func (f *fleet) start(m *machine) *machine {
-	if plugIn := f.unplugged[m.place]; plugIn != nil {
+	if plugIn := f.unplugged[m.Place]; plugIn != nil {
 		plugIn()
-		delete(f.unplugged, m.place)
+		delete(f.unplugged, m.Place)
 	}
-	n, err := weirnode.Start(f.t.Context(), m.Config)
-	must(f.t, err)
-	m.node, m.conn = n, nodetest.Dial(f.t, m.GRPCAddr)
+	f.Start(m)
+	f.Connect(m)
 	f.list(append(f.machines(), m))
 	return m
 }
@@ -161,47 +135,45 @@ func (f *fleet) machines() []*machine {
 	return slices.Clone(f.running)
 }
 
-// list makes some machines those that seeds and clients find.
-func (f *fleet) list(running []*machine) {
-	var seeds []byte
-	for _, m := range running {
+// seedsOf returns the content of a seed file that lists some machines.
+func seedsOf(machines []*machine) (seeds []byte) {
+	for _, m := range machines {
 		seeds = fmt.Appendln(seeds, m.GossipAddr)
 	}
-	must(f.t, atomicfile.Write(f.seedFile, seeds))
+	return seeds
+}
+
+// list makes some machines those that seeds and clients find.
+func (f *fleet) list(running []*machine) {
+	f.Must(atomicfile.Write(f.seedFile, seedsOf(running)))
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.running = running
 }
 
-func (f *fleet) unlist(gone ...*machine) {
-	f.list(slices.DeleteFunc(f.machines(), func(m *machine) bool { return slices.Contains(gone, m) }))
-}
+func (f *fleet) unlist(gone ...*machine) { f.list(virtual.Without(f.machines(), gone...)) }
 
-// stop stops a node in order.
-func (f *fleet) stop(m *machine) {
-	f.unlist(m)
-	must(f.t, m.node.Close(f.t.Context()))
-	m.node = nil
+// stop stops nodes gracefully, all at the same time.
+func (f *fleet) stop(gone ...*machine) {
+	f.unlist(gone...)
+	f.Stop(0, gone...)
 }
 
 // vanish ends machines at once. Their addresses do not even refuse connections.
 func (f *fleet) vanish(gone ...*machine) {
 	f.unlist(gone...)
 	for _, m := range gone {
-		host := hostOf(m.place)
-		f.unplugged[m.place] = bubble.Network().Add(memnet.Fault{To: host, Drop: true}, memnet.Fault{From: host, Drop: true})
+		host := m.Host()
+		f.unplugged[m.Place] = bubble.Network().Add(memnet.Fault{To: host, Drop: true}, memnet.Fault{From: host, Drop: true})
 	}
-	for _, m := range gone {
-		m.node.Kill()
-		m.node = nil
-	}
+	f.Kill(gone...)
 }
 
 // useVirtualAddress gives new machines one seed, which passes the connections of each host to the running machines in turn.
 func (f *fleet) useVirtualAddress() {
-	f.seeds = []string{addressAt(f.newPlace(), gossipPort)}
+	f.seeds = []string{f.Address(f.newPlace(), virtual.GossipPort)}
 	listener, err := netstack.Listen("tcp", f.seeds[0])
-	must(f.t, err)
+	f.Must(err)
 	var wg sync.WaitGroup
 	pass := func(to, from net.Conn) {
 		_ = from.SetDeadline(time.Now().Add(5 * time.Second))
@@ -237,38 +209,31 @@ func (f *fleet) useVirtualAddress() {
 	})
 }
 
-func (c *cloud) within(limit time.Duration, what string, check func() error) {
+// awaitReady waits until some machines are ready. The limit applies to each of them in turn.
+func (c *cloud) awaitReady(limit time.Duration, machines ...*machine) {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), limit)
-	defer cancel()
-	must(c.t, await.Every(ctx, time.Second/2, what, check))
-}
-
-func (c *cloud) file(text string) string {
-	path := filepath.Join(c.t.TempDir(), "file.yaml")
-	must(c.t, os.WriteFile(path, []byte(text), 0o600))
-	return path
+	for _, m := range machines {
+		c.Within(limit, m.NodeID+" to be ready", m.Node.Ready)
+	}
 }
 
 // run runs a command against the machine that has run longest.
 func (f *fleet) run(args ...string) string {
 	f.t.Helper()
-	out, err := weir(f.t, append(args, "--addr", f.running[0].GRPCAddr)...)
-	must(f.t, err)
-	return out
+	return f.Run(f.running[0], args...)
 }
 
 func (f *fleet) settle() {
 	f.t.Helper()
-	for _, m := range f.running {
-		f.within(time.Minute, m.NodeID+" to be ready", m.node.Ready)
-	}
-	f.run("cluster", "wait", "--members", fmt.Sprint(len(f.running)), "--timeout", "3m")
+	f.awaitReady(time.Minute, f.running...)
+	f.Settle(f.running[0], len(f.running), 3*time.Minute)
 }
 
-func (f *fleet) members() *weirv1.ListMembersResponse {
-	list, err := weirv1.NewAdminClient(f.running[0].conn).ListMembers(f.t.Context(), &weirv1.ListMembersRequest{})
-	must(f.t, err)
+func (f *fleet) members() *weirv1.ListMembersResponse { return f.membersAt(f.running[0]) }
+
+func (f *fleet) membersAt(m *machine) *weirv1.ListMembersResponse {
+	list, err := weirv1.NewAdminClient(m.Conn).ListMembers(f.t.Context(), &weirv1.ListMembersRequest{})
+	f.Must(err)
 	return list
 }
 
@@ -293,7 +258,7 @@ func (f *fleet) voters() (voters, others []*machine) {
 
 // problems returns what the doctor finds, as one string.
 func (f *fleet) problems() string {
-	found, err := weirv1.NewDoctorClient(f.running[0].conn).Diagnose(f.t.Context(), &weirv1.DiagnoseRequest{})
-	must(f.t, err)
+	found, err := weirv1.NewDoctorClient(f.running[0].Conn).Diagnose(f.t.Context(), &weirv1.DiagnoseRequest{})
+	f.Must(err)
 	return fmt.Sprint(found.GetProblems(), found.GetNotes())
 }

@@ -1,9 +1,8 @@
 //go:build slow
 
-package cli_test
+package fleet
 
 import (
-	"context"
 	"fmt"
 	"log/slog"
 	"os"
@@ -13,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/weir-io/weir/internal/api/apitest"
 	"github.com/weir-io/weir/internal/test/bubble"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -28,46 +28,33 @@ policies:
 // 80 % of their rate. The checks go to the running machines in turn, and are not repeated.
 func (f *statelessFleet) callers(policy string) (counts *tally, stop func()) {
 	counts = new(tally)
-	ctx, cancel := context.WithCancel(f.t.Context())
-	var wg sync.WaitGroup
 	ask := func(m *machine, user string) {
-		request := &weirv1.CheckRequest{Domain: "logins", Attributes: []*weirv1.Attribute{{Key: policy, Value: user}}}
+		request := apitest.Request("logins", policy, user)
 		if policy == "inline" {
 			request = &weirv1.CheckRequest{Domain: "code", Limit: &weirv1.InlineLimit{
 				Name: "login", Key: []byte(user), Algorithm: weirv1.Algorithm_ALGORITHM_TOKEN_BUCKET, Count: 75, Period: 60, Burst: 5,
 			}}
 		}
-		ctx, cancel := context.WithTimeout(f.t.Context(), time.Second)
-		defer cancel()
 		counts.sent.Add(1)
-		if got, err := weirv1.NewLimiterClient(m.conn).Check(ctx, request); err != nil {
+		if got, err := m.Check(f.t.Context(), time.Second, request); err != nil {
 			counts.unanswered.Add(1)
 		} else if !got.GetAllowed() {
 			counts.denied.Add(1)
 		}
 	}
-	wg.Go(func() {
-		const users = 20
-		for i := 0; ctx.Err() == nil; i++ {
-			all := f.machines()
-			wg.Go(func() { ask(all[(i+i/users)%len(all)], fmt.Sprint(i%users)) })
-			time.Sleep(time.Second / users)
-		}
+	const users = 20
+	return counts, f.every(time.Second/users, func(i int, calls *sync.WaitGroup) {
+		all := f.machines()
+		calls.Go(func() { ask(all[(i+i/users)%len(all)], fmt.Sprint(i%users)) })
 	})
-	return counts, func() {
-		cancel()
-		wg.Wait()
-	}
 }
 
 func TestFleetStatelessDeniesNoCallerWithinTheLimit(t *testing.T) {
 	for _, c := range []struct{ size, lost int }{{2, 1}, {3, 2}, {6, 2}} {
 		bubble.Subtest(t, fmt.Sprintf("%d of %d", c.lost, c.size), func(t *testing.T) {
 			f := newCloud(t, 1).newStatelessFleet()
-			f.policies = f.file(fmt.Sprintf(fleetDocument, 100) + "---\n" + loginsDocument)
-			f.grow(c.size)
-			f.converge(30 * time.Second)
-			f.settle()
+			f.policies = f.File(fmt.Sprintf(fleetDocument, 100) + "---\n" + loginsDocument)
+			f.found(c.size)
 			time.Sleep(5 * time.Second)
 			voters, _ := f.voters()
 			f.kill(voters[:c.lost]...)
@@ -111,10 +98,8 @@ policies:
 	)
 	bubble.Run(t, func(t *testing.T) {
 		f := newCloud(t, 1).newStatelessFleet()
-		f.policies = f.file(fmt.Sprintf(fleetDocument, 100) + "---\n" + document)
-		f.grow(3)
-		f.converge(30 * time.Second)
-		f.settle()
+		f.policies = f.File(fmt.Sprintf(fleetDocument, 100) + "---\n" + document)
+		f.found(3)
 		mostAdmitted := func(lasts time.Duration) map[string]int {
 			most := map[string]int{}
 			var mu sync.Mutex
@@ -147,13 +132,11 @@ policies:
 
 // askGreedily sends five checks per second to the oldest machine, and returns how many were allowed.
 func (f *statelessFleet) askGreedily(policy, user string, lasts time.Duration) (admitted int) {
-	request := &weirv1.CheckRequest{Domain: "greedy", Attributes: []*weirv1.Attribute{{Key: policy, Value: user}}}
+	request := apitest.Request("greedy", policy, user)
 	for began := time.Now(); time.Since(began) < lasts; time.Sleep(time.Second / 5) {
-		ctx, cancel := context.WithTimeout(f.t.Context(), time.Second)
-		if got, _ := weirv1.NewLimiterClient(f.machines()[0].conn).Check(ctx, request); got.GetAllowed() {
+		if got, _ := f.machines()[0].Check(f.t.Context(), time.Second, request); got.GetAllowed() {
 			admitted++
 		}
-		cancel()
 	}
 	return admitted
 }
@@ -162,7 +145,7 @@ func (f *statelessFleet) askGreedily(policy, user string, lasts time.Duration) (
 func TestFleetStatelessTakesTheVoteOfANodeThatHasLeft(t *testing.T) {
 	inStatelessFleet(t, 2, func(f *statelessFleet) {
 		for _, old := range f.machines() {
-			f.within(newGap, "the new node to be ready", f.launch(f.newPlace()).node.Ready)
+			f.awaitReady(newGap, f.launch(f.newPlace()))
 			time.Sleep(5 * time.Second)
 			f.remove(old)
 		}
@@ -190,7 +173,7 @@ func TestFleetStatelessWaitsForNoDeadNode(t *testing.T) {
 	inStatelessFleet(t, 4, func(f *statelessFleet) {
 		wantProblem := func(name string) {
 			t.Helper()
-			f.within(20*time.Second, name, func() error { return wantText(f.problems(), name) })
+			f.Within(20*time.Second, name, func() error { return wantText(f.problems(), name) })
 			if problems := f.problems(); adviceForDisks.MatchString(problems) {
 				t.Errorf("the doctor advises %q in %s", adviceForDisks.FindString(problems), problems)
 			}
@@ -218,18 +201,16 @@ func TestFleetStatelessWaitsForNoDeadNode(t *testing.T) {
 func TestFleetStatelessBlamesNoCertificateForARestart(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		c := newCloud(t, 1)
-		path := c.file("")
+		path := c.File("")
 		log, err := os.Create(path)
-		must(t, err)
-		t.Cleanup(func() { must(t, log.Close()) })
-		c.log = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelWarn}))
+		c.Must(err)
+		t.Cleanup(func() { c.Must(log.Close()) })
+		c.Log = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelWarn}))
 		f := c.newStatelessFleet()
-		f.grow(3)
-		f.converge(30 * time.Second)
-		f.settle()
+		f.found(3)
 		old := f.running[2]
 		f.kill(old)
-		f.launch(old.place)
+		f.launch(old.Place)
 		for range 18 {
 			time.Sleep(5 * time.Second)
 			if problems := f.problems(); strings.Contains(problems, "certificate") {
@@ -237,7 +218,7 @@ func TestFleetStatelessBlamesNoCertificateForARestart(t *testing.T) {
 			}
 		}
 		text, err := os.ReadFile(path)
-		must(t, err)
+		c.Must(err)
 		if line := regexp.MustCompile(`.*(certificate|TLS|tls).*`).Find(text); line != nil {
 			t.Errorf("the log has %s", line)
 		}

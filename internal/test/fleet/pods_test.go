@@ -1,6 +1,6 @@
 //go:build slow
 
-package cli_test
+package fleet
 
 import (
 	"context"
@@ -8,12 +8,12 @@ import (
 	"maps"
 	"os"
 	"slices"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/weir-io/weir/internal/file/atomicfile"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/virtual"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -48,7 +48,7 @@ func inStatefulSet(t *testing.T, replicas, voters int, test func(*statefulSet)) 
 		c := newCloud(t, 1)
 		s := &statefulSet{
 			fleet: c.emptyFleet(), wantedVoters: voters, calls: make(chan struct{}, 1),
-			expected: c.file(""), policies: c.file(podsDocument), keys: c.gossipKeys("a"),
+			expected: c.File(""), policies: c.File(podsDocument), keys: c.gossipKeys("a"),
 		}
 		s.scale(replicas)
 		test(s)
@@ -69,7 +69,7 @@ func (s *statefulSet) create(ordinal int) *machine {
 // admit waits for the readiness probes of some pods, and adds each pod to the service as soon as it has passed.
 func (s *statefulSet) admit(pods ...*machine) {
 	s.t.Helper()
-	s.within(2*time.Minute, "the readiness probes", func() (last error) {
+	s.Within(2*time.Minute, "the readiness probes", func() (last error) {
 		for _, m := range pods {
 			if err := s.probe(m); err != nil {
 				last = err
@@ -88,24 +88,14 @@ func (s *statefulSet) admit(pods ...*machine) {
 func (s *statefulSet) withdraw(pods ...*machine) {
 	s.calls <- struct{}{}
 	defer func() { <-s.calls }()
-	s.service = slices.DeleteFunc(s.service, func(m *machine) bool { return slices.Contains(pods, m) })
+	s.service = virtual.Without(s.service, pods...)
 }
 
 // terminate deletes some pods at once.
 func (s *statefulSet) terminate(pods ...*machine) {
 	s.withdraw(pods...)
 	time.Sleep(preStop)
-	s.unlist(pods...)
-	var wg sync.WaitGroup
-	for _, m := range pods {
-		wg.Go(func() {
-			if err := m.node.Close(s.t.Context()); err != nil {
-				s.t.Errorf("the stop of %s: %v", m.NodeID, err)
-			}
-			m.node = nil
-		})
-	}
-	wg.Wait()
+	s.stop(pods...)
 }
 
 // killAll ends all pods at once, after their counts have reached their disks.
@@ -123,7 +113,7 @@ func (s *statefulSet) scale(replicas int) {
 	for i := range replicas {
 		ids = fmt.Appendf(ids, "weir-%d\n", i)
 	}
-	must(s.t, atomicfile.Write(s.expected, ids))
+	s.Must(atomicfile.Write(s.expected, ids))
 	if have := len(s.running); have > replicas {
 		s.terminate(s.pods[replicas:have]...)
 	}
@@ -135,10 +125,8 @@ func (s *statefulSet) scale(replicas int) {
 
 // placement returns the state of each member and its numbers of partitions, as a pod sees them.
 func (s *statefulSet) placement(at *machine) map[string]string {
-	list, err := at.node.Members(s.t.Context())
-	must(s.t, err)
 	members := map[string]string{}
-	for _, m := range list.GetMembers() {
+	for _, m := range s.Members(at).GetMembers() {
 		members[m.GetNodeId()] = fmt.Sprint(m.GetState(), m.GetOwned(), m.GetReplicated())
 	}
 	return members
@@ -160,7 +148,7 @@ func (s *statefulSet) roll() {
 // awaitMembers waits until the running pods are the only members, and some of them are the only voters.
 func (s *statefulSet) awaitMembers(wantVoters int) {
 	s.t.Helper()
-	s.within(time.Minute, "the members", func() error {
+	s.Within(time.Minute, "the members", func() error {
 		list, up, voters := s.members(), 0, 0
 		for _, m := range list.GetMembers() {
 			if m.GetState() == weirv1.Member_STATE_UP && m.GetOwned() > 0 {
@@ -190,7 +178,7 @@ func (s *statefulSet) hit() error {
 	m, user := s.service[s.sent%len(s.service)], s.sent%podsUsers
 	s.sent++
 	s.hits[user]++
-	got, err := m.check(s.t.Context(), "total", user, false)
+	got, err := s.check(m, "total", user, false)
 	if err == nil && (!got.GetAllowed() || got.GetDegraded() || int64(got.GetRemaining()) != podsBurst-s.hits[user]) {
 		return fmt.Errorf("hit %d of user %d at %s: %v", s.hits[user], user, m.NodeID, got)
 	}
@@ -201,23 +189,18 @@ func (s *statefulSet) hit() error {
 func (s *statefulSet) during(what string, step func()) {
 	s.t.Helper()
 	s.t.Log(what)
-	ctx, stop := context.WithCancel(s.t.Context())
-	var traffic sync.WaitGroup
-	defer traffic.Wait()
-	defer stop()
-	traffic.Go(func() {
-		for ; ctx.Err() == nil; time.Sleep(time.Second / 20) {
-			if err := s.hit(); err != nil {
-				s.t.Error(err)
-				return
-			}
+	stop := s.Repeat(func(ctx context.Context) {
+		if err := s.hit(); err != nil {
+			s.t.Error(err)
+			<-ctx.Done() // one report is enough
 		}
+		time.Sleep(time.Second / 20)
 	})
+	defer stop()
 	step()
 	stop()
-	traffic.Wait()
 	for range podsUsers {
-		must(s.t, s.hit())
+		s.Must(s.hit())
 	}
 }
 
@@ -247,7 +230,7 @@ func TestFleetOfPodsIsKilled(t *testing.T) {
 		s.during("the start", func() { s.awaitMembers(3) })
 		s.killAll()
 		s.admit(s.create(0))
-		if got, err := s.pods[0].check(s.t.Context(), "total", 0, true); err != nil || !got.GetDegraded() {
+		if got, err := s.check(s.pods[0], "total", 0, true); err != nil || !got.GetDegraded() {
 			s.t.Errorf("the only pod that is back returns %v, %v; want a degraded verdict", got, err)
 		}
 		s.scale(3)
@@ -282,7 +265,7 @@ func TestFleetOfPodsLosesTwoVotersAndADisk(t *testing.T) {
 		})
 		s.during("an empty disk", func() {
 			s.terminate(s.pods[1])
-			must(s.t, os.RemoveAll(s.pods[1].DataDir))
+			s.Must(os.RemoveAll(s.pods[1].DataDir))
 			s.admit(s.create(1))
 			s.awaitMembers(3)
 		})

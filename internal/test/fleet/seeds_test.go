@@ -1,6 +1,6 @@
 //go:build slow
 
-package cli_test
+package fleet
 
 import (
 	"errors"
@@ -16,12 +16,12 @@ func TestFleetStatelessSaysThatItIsAlone(t *testing.T) {
 		f := newCloud(t, 1).newStatelessFleet()
 		f.grow(2)
 		heal := f.split(f.running[0])
-		f.within(20*time.Second, "the first node to be ready", f.running[0].node.Ready)
-		f.within(15*time.Second, "the doctor to name the cause", func() error {
+		f.awaitReady(20*time.Second, f.running[0])
+		f.Within(15*time.Second, "the doctor to name the cause", func() error {
 			problems := f.problems()
 			return errors.Join(wantText(problems, "WeirNodeAlone"), wantText(problems, "dial tcp"))
 		})
-		must(t, f.running[0].node.Ready())
+		f.Must(f.running[0].Node.Ready())
 		heal()
 		f.converge(30 * time.Second)
 		if problems := f.problems(); strings.Contains(problems, "alone") {
@@ -48,9 +48,7 @@ func TestFleetStatelessWithSeedsThatListOnlyReadyNodes(t *testing.T) {
 		f.breakDNS()
 		began := time.Now()
 		f.grow(3)
-		for _, m := range f.running {
-			f.within(20*time.Second, m.NodeID+" to be ready", m.node.Ready)
-		}
+		f.awaitReady(20*time.Second, f.running...)
 		stop := f.watchVerdicts(3*time.Second, f.running...)
 		f.breakDNS(f.running...)
 		f.converge(45*time.Second - time.Since(began))
@@ -59,7 +57,7 @@ func TestFleetStatelessWithSeedsThatListOnlyReadyNodes(t *testing.T) {
 		time.Sleep(5 * time.Second)
 
 		for _, old := range f.machines() {
-			f.within(newGap, "the new node to be ready", f.launch(f.newPlace()).node.Ready)
+			f.awaitReady(newGap, f.launch(f.newPlace()))
 			f.breakDNS(f.running...)
 			f.remove(old)
 			f.breakDNS(f.running...)

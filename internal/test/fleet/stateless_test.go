@@ -1,12 +1,11 @@
 //go:build slow
 
-package cli_test
+package fleet
 
 import (
 	"encoding/base64"
 	"fmt"
 	"net/netip"
-	"slices"
 	"testing"
 	"time"
 
@@ -29,8 +28,8 @@ type statelessFleet struct {
 
 func (c *cloud) newStatelessFleet() *statelessFleet {
 	return &statelessFleet{
-		fleet: c.emptyFleet(), policies: c.file(fmt.Sprintf(fleetDocument, 100)),
-		keys: c.file(base64.StdEncoding.EncodeToString([]byte("the 32 bytes of this gossip key."))),
+		fleet: c.emptyFleet(), policies: c.File(fmt.Sprintf(fleetDocument, 100)),
+		keys: c.File(base64.StdEncoding.EncodeToString([]byte("the 32 bytes of this gossip key."))),
 	}
 }
 
@@ -38,9 +37,7 @@ func (c *cloud) newStatelessFleet() *statelessFleet {
 func inStatelessFleet(t *testing.T, size int, test func(*statelessFleet)) {
 	bubble.Run(t, func(t *testing.T) {
 		f := newCloud(t, 1).newStatelessFleet()
-		f.grow(size)
-		f.converge(30 * time.Second)
-		f.settle()
+		f.found(size)
 		f.charge(f.running[0])
 		time.Sleep(5 * time.Second) // so no member counts as new
 		test(f)
@@ -52,7 +49,7 @@ func (f *statelessFleet) launch(place int) *machine {
 	m := f.newMachine(place, "")
 	m.NodeID, m.DataDir, m.RESPAddr = fmt.Sprintf("ip-%d-run-%d", place+1, len(f.started)), "", ""
 	m.Stateless, m.Policies, m.GossipKeys, m.Watch = true, f.policies, f.keys, false
-	m.Registry, m.Logger = prometheus.NewRegistry(), f.log.With("at", m.NodeID)
+	m.Registry, m.Logger = prometheus.NewRegistry(), f.Log.With("at", m.NodeID)
 	f.started = append(f.started, m)
 	defer f.keepDNS()
 	return f.start(m)
@@ -64,12 +61,19 @@ func (f *statelessFleet) grow(by int) {
 	}
 }
 
-// remove stops a node in order.
-func (f *statelessFleet) remove(m *machine) {
-	f.unlist(m)
+// found starts the first machines, and waits until they are one cluster that has settled.
+func (f *statelessFleet) found(size int) {
+	f.t.Helper()
+	f.grow(size)
+	f.converge(30 * time.Second)
+	f.settle()
+}
+
+// remove stops nodes gracefully and all at the same time, as a Deployment that is scaled down does.
+func (f *statelessFleet) remove(gone ...*machine) {
+	f.unlist(gone...)
 	f.keepDNS()
-	must(f.t, m.node.Close(f.t.Context()))
-	m.node = nil
+	f.Stop(0, gone...)
 }
 
 func (f *statelessFleet) kill(gone ...*machine) {
@@ -79,11 +83,7 @@ func (f *statelessFleet) kill(gone ...*machine) {
 
 // breakDNS makes the seeds list some machines, whatever runs, until repair is called.
 func (f *statelessFleet) breakDNS(listed ...*machine) (repair func()) {
-	var seeds []byte
-	for _, m := range listed {
-		seeds = fmt.Appendln(seeds, m.GossipAddr)
-	}
-	f.dns = &seeds
+	f.dns = new(seedsOf(listed))
 	f.keepDNS()
 	return func() {
 		f.dns = nil
@@ -93,26 +93,12 @@ func (f *statelessFleet) breakDNS(listed ...*machine) (repair func()) {
 
 func (f *statelessFleet) keepDNS() {
 	if f.dns != nil {
-		must(f.t, atomicfile.Write(f.seedFile, *f.dns))
+		f.Must(atomicfile.Write(f.seedFile, *f.dns))
 	}
 }
 
 // split drops all traffic between some machines and the others.
-func (f *statelessFleet) split(side ...*machine) (heal func()) {
-	var faults []memnet.Fault
-	for _, a := range side {
-		for _, b := range f.running {
-			if !slices.Contains(side, b) {
-				faults = append(faults, dropping(a, b), dropping(b, a))
-			}
-		}
-	}
-	return bubble.Network().Add(faults...)
-}
-
-func dropping(from, to *machine) memnet.Fault {
-	return memnet.Fault{From: hostOf(from.place), To: hostOf(to.place), Drop: true}
-}
+func (f *statelessFleet) split(side ...*machine) (heal func()) { return f.Cut(side, f.running) }
 
 // overload makes a machine slow to send and to receive.
 func overload(host netip.Addr) (heal func()) {
@@ -126,7 +112,7 @@ func overload(host netip.Addr) (heal func()) {
 func (f *statelessFleet) startOvers(machines ...*machine) (sum int) {
 	for _, m := range machines {
 		families, err := m.Registry.Gather()
-		must(f.t, err)
+		f.Must(err)
 		for _, family := range families {
 			for _, series := range family.GetMetric() {
 				if family.GetName() == "weir_start_overs_total" {
@@ -148,10 +134,10 @@ func (f *statelessFleet) wantNoStartOver(machines ...*machine) {
 // clusterID returns the id of the one cluster in which all running machines are ready.
 func (f *statelessFleet) clusterID() (id string, err error) {
 	for _, m := range f.running {
-		if err := m.node.Ready(); err != nil {
+		if err := m.Node.Ready(); err != nil {
 			return "", fmt.Errorf("%s: %w", m.NodeID, err)
 		}
-		list, err := m.node.Members(f.t.Context())
+		list, err := m.Node.Members(f.t.Context())
 		switch {
 		case err != nil:
 			return "", fmt.Errorf("%s: %w", m.NodeID, err)
@@ -170,7 +156,7 @@ func (f *statelessFleet) countsNewKeys() error {
 	f.firstKey, f.charged = f.firstKey+countedKeys, 1
 	for key := range countedKeys {
 		m := f.running[(key+1)%len(f.running)]
-		if got, err := m.check(f.t.Context(), "counted", f.firstKey+key, false); !got.GetAllowed() {
+		if got, err := f.check(m, "counted", f.firstKey+key, false); !got.GetAllowed() {
 			return fmt.Errorf("key %d at %s: %v, %w", key, m.NodeID, got, err)
 		}
 	}
@@ -181,7 +167,7 @@ func (f *statelessFleet) countsNewKeys() error {
 func (f *statelessFleet) converge(limit time.Duration) (clusterID string) {
 	f.t.Helper()
 	began := time.Now()
-	f.within(limit, "one exact cluster", func() (err error) {
+	f.Within(limit, "one exact cluster", func() (err error) {
 		if clusterID, err = f.clusterID(); err != nil {
 			return err
 		}
@@ -194,7 +180,7 @@ func (f *statelessFleet) converge(limit time.Duration) (clusterID string) {
 // keepsCounts waits until the running machines are one cluster that has all hits of the counted keys.
 func (f *statelessFleet) keepsCounts(limit time.Duration) {
 	f.t.Helper()
-	f.within(limit, "the earlier counts", func() error {
+	f.Within(limit, "the earlier counts", func() error {
 		if _, err := f.clusterID(); err != nil {
 			return err
 		}
@@ -209,7 +195,7 @@ func (f *statelessFleet) watchVerdicts(limit time.Duration, machines ...*machine
 		go func() {
 			var longest time.Duration
 			for last := time.Now(); ; {
-				_, err := m.check(f.t.Context(), "unused", 0, true)
+				_, err := f.check(m, "unused", 0, true)
 				longest = max(longest, time.Since(last))
 				if err == nil {
 					last = time.Now()

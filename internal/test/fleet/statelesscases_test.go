@@ -1,6 +1,6 @@
 //go:build slow
 
-package cli_test
+package fleet
 
 import (
 	"fmt"
@@ -10,6 +10,7 @@ import (
 
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/memnet"
+	"github.com/weir-io/weir/internal/test/virtual"
 )
 
 // The longest times without a verdict, at a node that was ready and at a new one.
@@ -36,7 +37,7 @@ func TestFleetStatelessKeepsCountsInARollingUpdate(t *testing.T) {
 				time.Sleep(10 * time.Second)
 			}
 			repairDNS()
-			f.within(newGap, next.NodeID+" to be ready", next.node.Ready)
+			f.awaitReady(newGap, next)
 			f.wantNoStartOver(old)
 			f.remove(old)
 			f.charge(next)
@@ -51,8 +52,8 @@ func TestFleetStatelessForgetsNodesThatHaveLeft(t *testing.T) {
 	inStatelessFleet(t, 3, func(f *statelessFleet) {
 		old := f.running[2]
 		f.remove(old)
-		next := f.launch(old.place)
-		f.within(newGap, next.NodeID+" to be ready", next.node.Ready)
+		next := f.launch(old.Place)
+		f.awaitReady(newGap, next)
 		time.Sleep(time.Minute)
 		if problems := f.problems(); problems != "[] []" {
 			t.Errorf("the doctor finds %s", problems)
@@ -71,7 +72,7 @@ func TestFleetStatelessKeepsCountsWhileScaling(t *testing.T) {
 		f.keepsCounts(10 * time.Second)
 		for _, size := range []int{3, 1} {
 			f.wantNoStartOver(f.running...)
-			f.removeAtOnce(f.machines()[:len(f.running)-size]...)
+			f.remove(f.machines()[:len(f.running)-size]...)
 			f.keepsCounts(10 * time.Second)
 			f.charge(f.running[0])
 		}
@@ -81,27 +82,12 @@ func TestFleetStatelessKeepsCountsWhileScaling(t *testing.T) {
 	})
 }
 
-// removeAtOnce stops nodes in order and all at the same time, as a Deployment that is scaled down does.
-func (f *statelessFleet) removeAtOnce(gone ...*machine) {
-	f.unlist(gone...)
-	f.keepDNS()
-	closed := make(chan error, len(gone))
-	for _, m := range gone {
-		node := m.node
-		m.node = nil
-		go func() { closed <- node.Close(f.t.Context()) }()
-	}
-	for range gone {
-		must(f.t, <-closed)
-	}
-}
-
 func TestFleetStatelessKeepsCountsAfterSingleCrashes(t *testing.T) {
 	inStatelessFleet(t, 3, func(f *statelessFleet) {
 		for range 3 {
 			voters, _ := f.voters()
 			f.kill(voters[0])
-			f.launch(voters[0].place)
+			f.launch(voters[0].Place)
 			f.keepsCounts(time.Minute)
 			time.Sleep(30 * time.Second)
 			f.charge(f.running[0])
@@ -114,17 +100,12 @@ func TestFleetStatelessOutlastsOneFaultyNode(t *testing.T) {
 	skipIfShort(t)
 	for name, fault := range map[string]func(*statelessFleet, *machine) (heal func()){
 		"frozen":     func(f *statelessFleet, m *machine) func() { return f.split(m) },
-		"overloaded": func(_ *statelessFleet, m *machine) func() { return overload(hostOf(m.place)) },
+		"overloaded": func(_ *statelessFleet, m *machine) func() { return overload(m.Host()) },
 		"reachable by two": func(f *statelessFleet, m *machine) func() {
-			others := without(f.running, m)
-			return bubble.Network().Cut(hostOf(m.place), hostOf(others[0].place), hostOf(others[1].place))
+			return f.Cut([]*machine{m}, virtual.Without(f.running, m)[:2])
 		},
 		"cannot be dialled": func(f *statelessFleet, m *machine) func() {
-			var faults []memnet.Fault
-			for _, other := range without(f.running, m) {
-				faults = append(faults, dropping(other, m))
-			}
-			return bubble.Network().Add(faults...)
+			return bubble.Network().Add(virtual.Links(memnet.Fault{Drop: true}, f.running, []*machine{m})...)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -134,14 +115,10 @@ func TestFleetStatelessOutlastsOneFaultyNode(t *testing.T) {
 				time.Sleep(time.Hour)
 				heal()
 				f.keepsCounts(90 * time.Second)
-				f.wantNoStartOver(without(f.running, voters[0])...)
+				f.wantNoStartOver(virtual.Without(f.running, voters[0])...)
 			})
 		})
 	}
-}
-
-func without(all []*machine, gone ...*machine) []*machine {
-	return slices.DeleteFunc(slices.Clone(all), func(m *machine) bool { return slices.Contains(gone, m) })
 }
 
 func TestFleetStatelessLosesTwoOfFour(t *testing.T) {
@@ -166,7 +143,7 @@ func TestFleetStatelessReplacesAllNodes(t *testing.T) {
 			inStatelessFleet(t, 3, func(f *statelessFleet) {
 				old := f.machines()
 				f.grow(3)
-				defer f.watchVerdicts(newGap, without(f.running, old...)...)()
+				defer f.watchVerdicts(newGap, virtual.Without(f.running, old...)...)()
 				time.Sleep(pause * time.Second)
 				f.kill(old...)
 				f.converge(time.Minute)
@@ -187,7 +164,7 @@ func TestFleetStatelessStartsTwelveNodesAtOnce(t *testing.T) {
 			for waiting := f.machines(); len(waiting) > 0; time.Sleep(20 * time.Millisecond) {
 				waiting = slices.DeleteFunc(waiting, f.chargesExactly)
 				if time.Since(bubble.Start) > newGap {
-					t.Fatalf("%s has no verdict: %v", waiting[0].NodeID, waiting[0].node.Ready())
+					t.Fatalf("%s has no verdict: %v", waiting[0].NodeID, waiting[0].Node.Ready())
 				}
 			}
 			f.converge(10 * time.Second)
@@ -198,7 +175,7 @@ func TestFleetStatelessStartsTwelveNodesAtOnce(t *testing.T) {
 
 // chargesExactly takes a hit of one key, and reports whether there was a verdict. That must count all earlier hits.
 func (f *statelessFleet) chargesExactly(m *machine) bool {
-	got, err := m.check(f.t.Context(), "counted", 0, false)
+	got, err := f.check(m, "counted", 0, false)
 	if err != nil {
 		return false
 	}
@@ -220,7 +197,7 @@ func TestFleetStatelessSplits(t *testing.T) {
 		f.splitFor(time.Minute, smaller, smaller)
 		f.settle()
 		voters, _ = f.voters()
-		f.splitFor(time.Hour, voters[:2], without(f.running, voters[:2]...))
+		f.splitFor(time.Hour, voters[:2], virtual.Without(f.running, voters[:2]...))
 	})
 }
 

@@ -1,14 +1,14 @@
 //go:build slow
 
-package cli_test
+package fleet
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/memnet"
+	"github.com/weir-io/weir/internal/test/virtual"
 )
 
 // A statelessSwarm draws the history of a stateless fleet.
@@ -21,16 +21,10 @@ type statelessSwarm struct {
 
 // TestFleetStatelessSwarm draws faults that overlap. Once all have ended, the nodes must become one exact cluster, and stay so.
 func TestFleetStatelessSwarm(t *testing.T) {
-	var first, last uint64
-	if n, _ := fmt.Sscanf(*fleetSeeds, "%d-%d", &first, &last); n == 0 {
-		t.Skip("run `make fleets`")
-	}
-	for seed := first; seed <= max(first, last); seed++ {
-		bubble.Subtest(t, fmt.Sprint("seed ", seed), func(t *testing.T) {
-			s := &statelessSwarm{statelessFleet: newCloud(t, seed).newStatelessFleet()}
-			s.play()
-		})
-	}
+	forEachSeed(t, func(c *cloud) {
+		s := &statelessSwarm{statelessFleet: c.newStatelessFleet()}
+		s.play()
+	})
 }
 
 func (s *statelessSwarm) play() {
@@ -75,7 +69,7 @@ func (s *statelessSwarm) verify() {
 	if later, err := s.clusterID(); err != nil || later != id {
 		s.t.Fatalf("the cluster was %s, and is now %q: %v", id, later, err)
 	}
-	must(s.t, s.exact())
+	s.Must(s.exact())
 }
 
 // chooseSeeds may replace the list of all machines by one address.
@@ -84,10 +78,6 @@ func (s *statelessSwarm) chooseSeeds() {
 		s.t.Log("the seed is a virtual address")
 		s.useVirtualAddress()
 	}
-}
-
-func (s *statelessSwarm) pause(most int) {
-	time.Sleep(time.Duration(s.random.IntN(most*1000)) * time.Millisecond)
 }
 
 // some returns at least one of the running machines.
@@ -118,7 +108,7 @@ func (s *statelessSwarm) launchAnywhere() {
 
 func (s *statelessSwarm) free(gone []*machine) {
 	for _, m := range gone {
-		s.freed = append(s.freed, m.place)
+		s.freed = append(s.freed, m.Place)
 	}
 	if len(s.running) == 0 {
 		s.launchAnywhere()
@@ -133,7 +123,7 @@ func (s *statelessSwarm) killSome() {
 
 func (s *statelessSwarm) stopSome() {
 	gone := s.some()
-	s.removeAtOnce(gone...)
+	s.remove(gone...)
 	s.free(gone)
 }
 
@@ -161,16 +151,14 @@ func (s *statelessSwarm) freezeSome() {
 
 func (s *statelessSwarm) overloadSome() {
 	for _, m := range s.some() {
-		s.lasts(overload(hostOf(m.place)))
+		s.lasts(overload(m.Host()))
 	}
 }
 
 func (s *statelessSwarm) cutLinks() {
 	var faults []memnet.Fault
 	for _, from := range s.some() {
-		for _, to := range without(s.some(), from) {
-			faults = append(faults, dropping(from, to))
-		}
+		faults = append(faults, virtual.Links(memnet.Fault{Drop: true}, []*machine{from}, s.some())...)
 	}
 	s.lasts(bubble.Network().Add(faults...))
 }

@@ -1,15 +1,15 @@
 //go:build slow
 
-package cli_test
+package fleet
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/weir-io/weir/internal/api/apitest"
 	"github.com/weir-io/weir/internal/test/bubble"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -34,7 +34,7 @@ type stoppedFleet struct {
 
 func stopInTurn(c *cloud, size int) *stoppedFleet {
 	f := &stoppedFleet{fleet: c.newFleet(strings.Repeat("-", size))}
-	f.run("policy", "apply", "--yes", f.file(stopsDocument))
+	f.run("policy", "apply", "--yes", f.File(stopsDocument))
 	time.Sleep(5 * time.Second)
 	f.charge(f.running[0])
 	f.bill(f.running[0])
@@ -42,17 +42,13 @@ func stopInTurn(c *cloud, size int) *stoppedFleet {
 		m := f.running[c.random.IntN(len(f.running))]
 		f.stop(m)
 		f.stopped = append(f.stopped, m)
-		time.Sleep(time.Duration(c.random.IntN(8000)) * time.Millisecond)
+		c.pause(8)
 	}
 	return f
 }
 
 func (f *stoppedFleet) ask(m *machine, policy string, key int) (*weirv1.CheckResponse, error) {
-	ctx, cancel := context.WithTimeout(f.t.Context(), time.Second)
-	defer cancel()
-	return weirv1.NewLimiterClient(m.conn).Check(ctx, &weirv1.CheckRequest{
-		Domain: "stops", Attributes: []*weirv1.Attribute{{Key: policy, Value: fmt.Sprint(key)}},
-	})
+	return m.Check(f.t.Context(), time.Second, apitest.Request("stops", policy, fmt.Sprint(key)))
 }
 
 // bill takes one hit of each metered key through a machine.
@@ -70,8 +66,8 @@ func (f *stoppedFleet) bill(via *machine) {
 func (f *stoppedFleet) resume(m *machine) {
 	f.t.Helper()
 	f.startAgain(m)
-	f.within(10*time.Second, "a verdict of "+m.NodeID, func() error {
-		_, err := m.check(f.t.Context(), "counted", 0, true)
+	f.Within(10*time.Second, "a verdict of "+m.NodeID, func() error {
+		_, err := f.check(m, "counted", 0, true)
 		return err
 	})
 }
@@ -79,19 +75,7 @@ func (f *stoppedFleet) resume(m *machine) {
 // wantRows waits until each metered key has a row that is accepted, at the machine that has started last.
 func (f *stoppedFleet) wantRows(what string, accepts func(used int64, marks []string) bool) {
 	f.t.Helper()
-	f.within(20*time.Second, what, func() error {
-		page, err := weirv1.NewWatchClient(f.running[len(f.running)-1].conn).GetLedger(f.t.Context(),
-			&weirv1.GetLedgerRequest{Domain: "stops", Period: time.Now().UTC().Format(time.DateOnly)})
-		if len(page.GetRows()) != stopsKeys {
-			return wantText(fmt.Sprint(page, err), "a row for each key")
-		}
-		for _, row := range page.GetRows() {
-			if !accepts(row.GetUsed(), row.GetMarks()) {
-				return fmt.Errorf("after %d hits: %v", f.billed, row)
-			}
-		}
-		return nil
-	})
+	f.awaitRows(20*time.Second, fmt.Sprintf("%s after %d hits", what, f.billed), "stops", stopsKeys, accepts)
 }
 
 func (f *stoppedFleet) wantCompleteRows() {
@@ -124,10 +108,10 @@ func TestFleetLimitsWithoutItsLastNode(t *testing.T) {
 				f.bill(m)
 			}
 			f.wantNoPassedVote()
-			rest := slices.DeleteFunc(slices.Clone(f.stopped), func(m *machine) bool { return m.node != nil })
+			rest := slices.DeleteFunc(slices.Clone(f.stopped), func(m *machine) bool { return m.Node != nil })
 			for _, i := range f.random.Perm(len(rest)) {
 				f.startAgain(rest[i])
-				time.Sleep(time.Duration(f.random.IntN(8000)) * time.Millisecond)
+				f.pause(8)
 			}
 			f.verify()
 			f.wantCompleteRows()
@@ -154,8 +138,8 @@ func (f *stoppedFleet) wantLimits(ceiling int) {
 		}
 	}
 	for _, m := range f.running {
-		if got, err := f.ask(m, "strict", 0); err != nil || got.GetAllowed() || m.node.Ready() == nil {
-			f.t.Errorf("%s: a strict check got %v, %v, and Ready returns %v; want a denial by a node that is not ready", m.NodeID, got, err, m.node.Ready())
+		if got, err := f.ask(m, "strict", 0); err != nil || got.GetAllowed() || m.Node.Ready() == nil {
+			f.t.Errorf("%s: a strict check got %v, %v, and Ready returns %v; want a denial by a node that is not ready", m.NodeID, got, err, m.Node.Ready())
 		}
 	}
 }
@@ -164,8 +148,7 @@ func (f *stoppedFleet) wantLimits(ceiling int) {
 func (f *stoppedFleet) wantNoPassedVote() {
 	f.t.Helper()
 	votes := func(at, of *machine) bool {
-		list, err := weirv1.NewAdminClient(at.conn).ListMembers(f.t.Context(), &weirv1.ListMembersRequest{})
-		must(f.t, err)
+		list := f.membersAt(at)
 		return slices.ContainsFunc(slices.Concat(list.GetMembers(), list.GetOthers()), func(m *weirv1.Member) bool {
 			return m.GetNodeId() == of.NodeID && m.GetRaftSuffrage() == "voter"
 		})
@@ -229,7 +212,7 @@ func TestFleetMarksRowsUntilTheNodesThatLeftReturn(t *testing.T) {
 func TestFleetMarksRowsAfterItHadNoLeader(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
 		f := &stoppedFleet{fleet: newCloud(t, 1).newFleet("-----")}
-		f.run("policy", "apply", "--yes", f.file(stopsDocument))
+		f.run("policy", "apply", "--yes", f.File(stopsDocument))
 		time.Sleep(5 * time.Second)
 		f.bill(f.running[0])
 		left := f.running[4]

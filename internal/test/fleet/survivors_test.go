@@ -1,6 +1,6 @@
 //go:build slow
 
-package cli_test
+package fleet
 
 import (
 	"fmt"
@@ -8,7 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/weir-io/weir/internal/api/apitest"
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/virtual"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -26,13 +28,11 @@ const shoppers = 60
 func inDefendedFleet(t *testing.T, size int, test func(*statelessFleet)) {
 	bubble.Run(t, func(t *testing.T) {
 		f := newCloud(t, 1).newStatelessFleet()
-		f.policies = f.file(fmt.Sprintf(fleetDocument, 100) + "---\n" + shopDocument)
-		f.grow(size)
-		f.converge(30 * time.Second)
-		f.settle()
+		f.policies = f.File(fmt.Sprintf(fleetDocument, 100) + "---\n" + shopDocument)
+		f.found(size)
 		f.run("clients", "set", "shop", "mallory", "--access", "block")
 		f.run("policy", "emergency", "bypass", "searches", "shop/search", "--for", "20h", "--reason", "test")
-		f.run("policy", "apply", "--yes", f.file("domain: manual\npolicies: [{name: all, key: [], limits: [{rate: 5/d}]}]\n"))
+		f.run("policy", "apply", "--yes", f.File("domain: manual\npolicies: [{name: all, key: [], limits: [{rate: 5/d}]}]\n"))
 		for range 3 {
 			f.shopAll(f.running[0])
 		}
@@ -43,10 +43,10 @@ func inDefendedFleet(t *testing.T, size int, test func(*statelessFleet)) {
 
 func (f *statelessFleet) shop(m *machine, key, value string, peek bool) *weirv1.CheckResponse {
 	f.t.Helper()
-	got, err := weirv1.NewLimiterClient(m.conn).Check(f.t.Context(), &weirv1.CheckRequest{
-		Domain: "shop", Attributes: []*weirv1.Attribute{{Key: key, Value: value}}, Peek: peek,
-	})
-	must(f.t, err)
+	in := apitest.Request("shop", key, value)
+	in.Peek = peek
+	got, err := m.Limiter().Check(f.t.Context(), in)
+	f.Must(err)
 	return got
 }
 
@@ -70,7 +70,7 @@ func (f *statelessFleet) wantDefended(machines ...*machine) {
 		if got := f.shop(m, "search", "shoes", false); !got.GetAllowed() {
 			f.t.Errorf("%s has lost the emergency: %v", m.NodeID, got)
 		}
-		if got, err := weirv1.NewLimiterClient(m.conn).Check(f.t.Context(), &weirv1.CheckRequest{Domain: "manual", Peek: true}); got.GetPolicy() != "all" {
+		if got, err := m.Limiter().Check(f.t.Context(), &weirv1.CheckRequest{Domain: "manual", Peek: true}); got.GetPolicy() != "all" {
 			f.t.Errorf("%s has lost the manual document: %v, %v", m.NodeID, got, err)
 		}
 	}
@@ -78,9 +78,9 @@ func (f *statelessFleet) wantDefended(machines ...*machine) {
 
 // shoppersOf returns the shoppers whose owner or replica is one of some machines.
 func (f *statelessFleet) shoppersOf(machines ...*machine) (users []int) {
-	admin := weirv1.NewAdminClient(f.running[0].conn)
+	admin := weirv1.NewAdminClient(f.running[0].Conn)
 	table, err := admin.GetTable(f.t.Context(), &weirv1.GetTableRequest{})
-	must(f.t, err)
+	f.Must(err)
 	isAmong := func(place int32) bool {
 		return slices.ContainsFunc(machines, func(m *machine) bool { return m.NodeID == table.GetMembers()[place].GetNodeId() })
 	}
@@ -88,7 +88,7 @@ func (f *statelessFleet) shoppersOf(machines ...*machine) (users []int) {
 		got, err := admin.Explain(f.t.Context(), &weirv1.ExplainRequest{
 			Domain: "shop", Attributes: []*weirv1.Attribute{{Key: "user", Value: fmt.Sprint(user)}},
 		})
-		must(f.t, err)
+		f.Must(err)
 		if row := table.GetRows()[got.GetCharges()[0].GetPartition()]; isAmong(row.GetOwner()) || isAmong(row.GetReplica()) {
 			users = append(users, user)
 		}
@@ -115,7 +115,7 @@ func TestFleetStatelessSurvivorsKeepWhatTheyKnow(t *testing.T) {
 		t.Run(fmt.Sprintf("%d survivors and %d new nodes", c.size-2, c.replacements), func(t *testing.T) {
 			inDefendedFleet(t, c.size, func(f *statelessFleet) {
 				voters, _ := f.voters()
-				survivors := without(f.running, voters[:2]...)
+				survivors := virtual.Without(f.running, voters[:2]...)
 				held := f.shoppersOf(survivors...)
 				if len(held) < shoppers/2 {
 					f.t.Fatalf("the survivors hold only the shoppers %v", held)

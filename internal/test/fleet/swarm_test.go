@@ -1,6 +1,6 @@
 //go:build slow
 
-package cli_test
+package fleet
 
 import (
 	"encoding/base64"
@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/virtual"
 )
 
 var fleetSeeds = flag.String("fleets", "", "the seeds of TestFleetSwarm, as 7 or 1-20")
@@ -29,13 +30,16 @@ type fleetSwarm struct {
 }
 
 // TestFleetSwarm lets the machines of random fleets come and go. Whenever a fleet has settled, it checks the voters and the counts.
-func TestFleetSwarm(t *testing.T) {
-	var first, last uint64
-	if n, _ := fmt.Sscanf(*fleetSeeds, "%d-%d", &first, &last); n == 0 {
+func TestFleetSwarm(t *testing.T) { forEachSeed(t, playFleet) }
+
+// forEachSeed plays each seed of the flag -fleets in a subtest.
+func forEachSeed(t *testing.T, play func(*cloud)) {
+	seeds := virtual.Seeds(*fleetSeeds)
+	if seeds == nil {
 		t.Skip("run `make fleets`")
 	}
-	for seed := first; seed <= max(first, last); seed++ {
-		bubble.Subtest(t, fmt.Sprint("seed ", seed), func(t *testing.T) { playFleet(newCloud(t, seed)) })
+	for _, seed := range seeds {
+		bubble.Subtest(t, fmt.Sprint("seed ", seed), func(t *testing.T) { play(newCloud(t, seed)) })
 	}
 }
 
@@ -79,10 +83,6 @@ func (s *fleetSwarm) any() *machine {
 	return all[s.random.IntN(len(all))]
 }
 
-func (s *fleetSwarm) pause(most int) {
-	time.Sleep(time.Duration(s.random.IntN(most*1000)) * time.Millisecond)
-}
-
 // takePlace returns the address that was freed last, or else a new one.
 func (s *fleetSwarm) takePlace() int {
 	if len(s.freed) == 0 {
@@ -104,14 +104,14 @@ func (s *fleetSwarm) launch() {
 	if s.random.IntN(2) == 0 {
 		m.NodeID = id
 	}
-	s.within(time.Minute, m.NodeID+" to be ready", s.start(m).node.Ready)
+	s.awaitReady(time.Minute, s.start(m))
 }
 
 func (s *fleetSwarm) restart() {
 	m := s.any()
 	s.stop(m)
 	s.pause(10)
-	s.within(time.Minute, m.NodeID+" to be ready", s.startAgain(m).node.Ready)
+	s.awaitReady(time.Minute, s.startAgain(m))
 }
 
 func (s *fleetSwarm) grow() {
@@ -124,7 +124,7 @@ func (s *fleetSwarm) shrink() {
 	for range min(1+s.random.IntN(4), len(s.running)-smallestFleet) {
 		m := s.any()
 		s.stop(m)
-		s.freed = append(s.freed, m.place)
+		s.freed = append(s.freed, m.Place)
 	}
 }
 
@@ -138,7 +138,7 @@ func (s *fleetSwarm) crash() {
 func (s *fleetSwarm) replace() {
 	m := s.any()
 	s.vanish(m)
-	s.freed = append(s.freed, m.place)
+	s.freed = append(s.freed, m.Place)
 	s.pause(15)
 	s.launch()
 }
@@ -148,7 +148,7 @@ func (s *fleetSwarm) loseAnyZone() {
 	replaced := len(zonesOf(s.running)) == 3 && s.random.IntN(2) == 0
 	for _, m := range s.loseZone(s.any().Zone) {
 		if replaced {
-			s.freed = append(s.freed, m.place)
+			s.freed = append(s.freed, m.Place)
 			s.launch()
 		} else {
 			s.startAgain(m)
@@ -167,7 +167,7 @@ func (f *fleet) loseZone(zone string) (lost []*machine) {
 	}
 	began := time.Now()
 	f.vanish(lost...)
-	f.within(30*time.Second-time.Since(began), "exact counts without zone "+zone, f.exact)
+	f.Within(30*time.Second-time.Since(began), "exact counts without zone "+zone, f.exact)
 	f.t.Logf("exact %v after the loss of zone %s", time.Since(began), zone)
 	f.change()
 	return lost
@@ -189,12 +189,12 @@ var neighbourSeeds = []string{"all three", "a virtual address", "the first, with
 // the fleet. Neither cluster may get a member of the other.
 func (f *fleet) foundNeighbour(place int, seeds string) {
 	other, places, keys := f.emptyFleet(), []int{place, f.newPlace(), f.newPlace()}, ""
-	other.seeds = []string{addressAt(places[0], gossipPort), addressAt(places[1], gossipPort), addressAt(places[2], gossipPort)}
+	other.seeds = []string{f.Address(places[0], virtual.GossipPort), f.Address(places[1], virtual.GossipPort), f.Address(places[2], virtual.GossipPort)}
 	switch seeds {
 	case "a virtual address":
 		other.useVirtualAddress()
 	case "the first, with gossip keys": // nothing else protects a node that has no seed but itself
-		other.seeds, keys = other.seeds[:1], f.file(base64.StdEncoding.EncodeToString([]byte("the 32 bytes of this gossip key.")))
+		other.seeds, keys = other.seeds[:1], f.File(base64.StdEncoding.EncodeToString([]byte("the 32 bytes of this gossip key.")))
 	}
 	for _, place := range places {
 		m := other.newMachine(place, "")

@@ -1,6 +1,6 @@
 //go:build slow
 
-package cli_test
+package fleet
 
 import (
 	"encoding/base64"
@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/test/bubble"
+	"github.com/weir-io/weir/internal/test/memnet"
+	"github.com/weir-io/weir/internal/test/virtual"
 )
 
 // probePeriod is the period of the chart's readiness probe.
@@ -20,7 +22,7 @@ const probePeriod = 2 * time.Second
 
 // probe returns nil if the chart's readiness probe puts a machine into service.
 func (f *fleet) probe(m *machine) error {
-	req, err := http.NewRequestWithContext(f.t.Context(), http.MethodGet, "http://"+m.node.Addresses().HTTP+"/readyz?settled", nil)
+	req, err := http.NewRequestWithContext(f.t.Context(), http.MethodGet, "http://"+m.Node.Addresses().HTTP+"/readyz?settled", nil)
 	if err != nil {
 		return err
 	}
@@ -40,7 +42,7 @@ func (f *fleet) probe(m *machine) error {
 // awaitService probes some machines until all of them are in service.
 func (f *fleet) awaitService(limit time.Duration, machines ...*machine) {
 	f.t.Helper()
-	f.within(limit, "the readiness probes", func() (last error) {
+	f.Within(limit, "the readiness probes", func() (last error) {
 		for _, m := range machines {
 			if err := f.probe(m); err != nil {
 				last = err
@@ -56,7 +58,7 @@ func (f *fleet) wantOutOfService(lasts time.Duration, machines ...*machine) {
 	for began := time.Now(); time.Since(began) < lasts; time.Sleep(probePeriod) {
 		for _, m := range machines {
 			if f.probe(m) == nil {
-				f.t.Fatalf("%s is in service after %v; Ready returns %v", m.NodeID, time.Since(began), m.node.Ready())
+				f.t.Fatalf("%s is in service after %v; Ready returns %v", m.NodeID, time.Since(began), m.Node.Ready())
 			}
 		}
 	}
@@ -64,7 +66,7 @@ func (f *fleet) wantOutOfService(lasts time.Duration, machines ...*machine) {
 
 // gossipKeys returns a file with a key that consists of one letter.
 func (c *cloud) gossipKeys(letter string) string {
-	return c.file(base64.StdEncoding.EncodeToString([]byte(strings.Repeat(letter, 32))))
+	return c.File(base64.StdEncoding.EncodeToString([]byte(strings.Repeat(letter, 32))))
 }
 
 // newPods starts machines with gossip keys, and waits until all are in service and the counted keys have a hit.
@@ -80,13 +82,10 @@ func (c *cloud) newPods(size int) *fleet {
 func TestFleetStopsABadUpdate(t *testing.T) {
 	mistakes := map[string]func(f *fleet, bad *machine, good []*machine){
 		"other gossip keys":      func(f *fleet, bad *machine, _ []*machine) { bad.GossipKeys = f.gossipKeys("b") },
-		"an unreachable address": func(f *fleet, bad *machine, _ []*machine) { bad.Advertise = hostOf(f.newPlace()).String() },
+		"an unreachable address": func(f *fleet, bad *machine, _ []*machine) { bad.Advertise = virtual.HostOf(f.newPlace()).String() },
 		"a blocked peer port": func(_ *fleet, bad *machine, good []*machine) { // only gossip works, as with another CA
-			for _, m := range good {
-				in, out := dropping(m, bad), dropping(bad, m)
-				in.Port, out.Port = peerPort, peerPort
-				bubble.Network().Add(in, out)
-			}
+			drop, side := memnet.Fault{Drop: true, Port: virtual.PeerPort}, []*machine{bad}
+			bubble.Network().Add(slices.Concat(virtual.Links(drop, good, side), virtual.Links(drop, side, good))...)
 		},
 	}
 	sizes := []struct{ bad, of int }{{1, 3}, {2, 3}, {2, 5}}
@@ -103,7 +102,7 @@ func TestFleetStopsABadUpdate(t *testing.T) {
 				}
 				good := f.machines()
 				for _, m := range bad {
-					m.moveTo(f.newPlace())
+					f.Move(m, f.newPlace())
 					mistake(f, m, good)
 					f.start(m)
 				}
