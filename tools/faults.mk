@@ -41,7 +41,7 @@ dist/weir-released:
 	$(GO) test -tags slow ./internal/test/compat -count=1 -run=TestSaveLastRelease -args -slow-builds -save='$(CURDIR)/$@'
 
 .PHONY: swarm-tours
-swarm-tours: dist/weir-released ## Faults: the swarm with fixed sequences: every kind of event, the upgrade, and those that have found faults; FLAGS=-short plays four
+swarm-tours: dist/weir-released ## Faults: the swarm with fixed sequences: every kind of event, the upgrade, and those that have found faults; FLAGS=-short plays five
 	$(MAKE) swarm SWARM=tours OLD="$$(ls dist/weir-released 2>/dev/null)"
 
 .PHONY: crashes

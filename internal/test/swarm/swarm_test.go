@@ -34,34 +34,12 @@ const eventsPerSeed = 6
 // allTours in place of the seeds plays the tours.
 const allTours = "tours"
 
-// tours are fixed sequences, each with its number as its seed. Together they have every kind of event. A
-// sequence that has found a fault is added here.
-var tours = []string{
-	// A cancel by id did nothing to a reservation that had met the failover of a crash or of a total stop.
-	"crash,total-stop,late-settlements,rename,top-up,reset",
-	"release,edit,records,cancel,move-day,power-failure",
-	"scale,split,unit,limited-flood,change-plan,replace",
-	"drain,shadow,split-and-crash,bypass,extra-day,restore",
-	"rollout,admitted-flood,split-and-stop,region,borrow",
-	"denied-flood,rolling-restart,move-day,recover,top-up,borrow-in-split",
-	"caller-requests-lost,caller-responses-lost,caller-jitter,caller-stalls,caller-large-writes,caller-late-responses",
-	"inbound-lost-at-leader,outbound-lost-at-follower,flapping-at-leader,gossip-port-at-follower",
-	"inbound-lost-at-follower,jitter-at-leader,one-link-at-follower",
-	"dead-connections-at-leader,gossip-port-at-leader,flapping-at-follower",
-	"dead-connections-at-follower,peer-port-at-follower,jitter-at-follower",
-	"peer-port-at-leader,cannot-dial-at-follower",
-	// A replica sent its bookings to an owner whose acknowledgements were lost, and counted them again as the next owner.
-	"outbound-lost-at-leader,cannot-dial-at-leader,one-link-at-leader",
-	"large-writes-at-leader,short-stalls-at-follower,late-responses-at-leader,some-loss-at-follower,heavy-loss-at-leader",
-	"large-writes-at-follower,short-stalls-at-leader,late-responses-at-follower,some-loss-at-leader,heavy-loss-at-follower",
-	// A move of partitions that had lost all copies a day before marked exact rows.
-	"edit,recover,borrow,scale,late-settlements",
-	// A cancelled estimate stayed billed if its call had reached the owner twice, and was then admitted without it.
-	"cancel,cancel",
+// A sequence has the names of the events that a seed plays.
+type sequence struct {
+	seed   uint64
+	events []string
+	short  bool // it is a tour that -short plays
 }
-
-// shortTours are the numbers of the tours that -short plays, as CI does: crashes, the upgrade, partial failures, and cancels.
-var shortTours = []uint64{1, 2, 7, 12, 17}
 
 // TestSwarm plays random events against real nodes under traffic, and holds the ledger, the quotas and the notices to the
 // books of the clients. Each seed draws a few kinds of event, so that rare pairs meet and repeat.
@@ -69,27 +47,24 @@ func TestSwarm(t *testing.T) {
 	if *swarmSeeds == "" {
 		t.Skip("run `make swarm`")
 	}
-	seeds := virtual.Seeds(*swarmSeeds)
+	var sequences []sequence
+	for _, seed := range virtual.Seeds(*swarmSeeds) {
+		sequences = append(sequences, sequence{seed: seed, events: eventsOf(seed)})
+	}
 	if *swarmSeeds == allTours {
-		seeds = virtual.Seeds(fmt.Sprint("1-", len(tours)))
-	} else if seeds == nil {
+		sequences = slices.DeleteFunc(readTours(t), func(tour sequence) bool { return testing.Short() && !tour.short })
+	} else if sequences == nil {
 		t.Fatalf("-swarm=%s: give a seed, a range such as 1-20, or %s", *swarmSeeds, allTours)
 	}
-	for _, seed := range seeds {
-		if *swarmSeeds == allTours && testing.Short() && !slices.Contains(shortTours, seed) {
-			continue
-		}
+	for _, next := range sequences {
+		seed, names := next.seed, next.events
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			names := eventsOf(seed)
-			if *swarmSeeds == allTours {
-				names = strings.Split(tours[seed-1], ",")
-			}
 			if *swarmEvents != "" {
 				names = strings.Split(*swarmEvents, ",")
 			}
 			t.Logf("the same events: make swarm SWARM=%d EVENTS=%s OLD=%s", seed, strings.Join(names, ","), *swarmRelease)
 			switch {
-			case len(seeds) > 1:
+			case len(sequences) > 1:
 				playInChild(t, seed, names)
 			case names[0] == releaseEvent:
 				playSeed(t, seed, names, nodeEvents)
@@ -150,15 +125,6 @@ func eventsOf(seed uint64) (names []string) {
 	}
 	needsMemory := func(name string) bool { return slices.Contains(namesOf(networkEvents), name) }
 	return append([]string{releaseEvent}, slices.DeleteFunc(others, needsMemory)...)
-}
-
-func TestSwarmToursHaveEveryEvent(t *testing.T) {
-	played := strings.Split(strings.Join(tours, ","), ",")
-	for _, name := range namesOf(events) {
-		if !slices.Contains(played, name) {
-			t.Errorf("no tour has the event %s", name)
-		}
-	}
 }
 
 // trafficCalls are the calls of which the traffic consists.
