@@ -150,9 +150,7 @@ func (f *faultyFleet) crash(places ...int) (end func()) {
 
 // stopInTurn stops all machines in order, and starts all but the last one again.
 func (f *faultyFleet) stopInTurn() (end func()) {
-	for _, m := range f.all {
-		f.stop(m)
-	}
+	f.stopEach(f.all)
 	f.start(f.all[0])
 	f.start(f.all[1])
 	return func() { f.restart(f.all[2]) }
@@ -323,11 +321,7 @@ func (f *faultyFleet) wantUnmarkedRowsRight(callers []*plannedCaller) {
 
 func TestFleetKeepsItsCountsThroughARestartAfterClocksWentBack(t *testing.T) {
 	inFleet(t, "---", func(f *fleet) {
-		all := f.machines()
-		for _, m := range all {
-			f.stop(m)
-		}
-		for _, m := range all {
+		for _, m := range f.stopEach(f.machines()) {
 			m.Clock = nil // a new process begins at its wall clock
 			f.start(m)
 		}

@@ -55,9 +55,7 @@ func TestFleetLosesEachZoneAfterRestarts(t *testing.T) {
 			f.verify()
 		}
 		for _, zone := range zonesOf(f.running) {
-			for _, m := range f.loseZone(zone) {
-				f.startAgain(m)
-			}
+			f.startAgain(f.loseZone(zone)...)
 			f.verify()
 		}
 	})
@@ -96,7 +94,7 @@ func TestFleetDialsAFreshNodeWhoseSeedIsDown(t *testing.T) {
 		time.Sleep(time.Minute) // gossip forgets them
 		for _, expect := range []int{0, 1, 3} {
 			stranger := f.newMachine(others[0].Place, "")
-			stranger.Join, stranger.BootstrapExpect = []string{stranger.GossipAddr, f.Address(f.newPlace(), virtual.GossipPort)}, expect
+			stranger.Join, stranger.BootstrapExpect = []string{stranger.GossipAddr, f.seedAt(f.newPlace())}, expect
 			f.start(stranger)
 			time.Sleep(20 * time.Second)
 			f.says(stranger, "dials this node, but no address of --join leads to it")
@@ -133,9 +131,7 @@ func TestFleetWithoutAQuorumFoundsNoOtherCluster(t *testing.T) {
 						f.says(m, "founds no other: start a member")
 					}
 					f.vanish(all...)
-					for _, m := range all {
-						f.startAgain(m)
-					}
+					f.startAgain(all...)
 					time.Sleep(20 * time.Second)
 				}
 			})
@@ -185,7 +181,8 @@ func TestFleetKeepsTheMinuteUnderNewLeaders(t *testing.T) {
 		f.settle()
 		for _, m := range f.machines() { // no process has seen the minute begin, and a restart replaces nobody
 			f.stop(m)
-			f.awaitReady(time.Minute, f.startAgain(m))
+			f.startAgain(m)
+			f.awaitReady(time.Minute, m)
 		}
 		time.Sleep(59*time.Second - time.Since(began))
 		f.wantMembers(6)
@@ -303,13 +300,7 @@ func markRowsOfReplacedNode(f *fleet, end string) {
 		time.Sleep(15 * time.Second)
 		wantRow("10 [lost]")
 	default:
-		all := f.machines()
-		for _, m := range all {
-			f.stop(m)
-		}
-		for _, m := range all {
-			f.startAgain(m)
-		}
+		f.startAgain(f.stopEach(f.machines())...)
 		f.settle()
 		wantRow("10 [pending]")
 	}

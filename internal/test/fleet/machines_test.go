@@ -65,6 +65,9 @@ func (c *cloud) newPlace() int {
 	return c.places - 1
 }
 
+// seedAt returns the gossip address of a place.
+func (c *cloud) seedAt(place int) string { return c.Address(place, virtual.GossipPort) }
+
 // pause sleeps for a random time of less than most seconds.
 func (c *cloud) pause(most int) {
 	time.Sleep(time.Duration(c.random.IntN(most*1000)) * time.Millisecond)
@@ -110,12 +113,14 @@ func (f *fleet) startElsewhere(m *machine) *machine {
 	return f.start(m)
 }
 
-// startAgain starts a stopped machine, and draws whether it gets a new address.
-func (f *fleet) startAgain(m *machine) *machine {
-	if f.moves.IntN(2) == 0 {
-		return f.startElsewhere(m)
+// startAgain starts stopped machines, and draws for each whether it gets a new address.
+func (f *fleet) startAgain(machines ...*machine) {
+	for _, m := range machines {
+		if f.moves.IntN(2) == 0 {
+			f.Move(m, f.newPlace())
+		}
+		f.start(m)
 	}
-	return f.start(m)
 }
 
 func (f *fleet) start(m *machine) *machine {
@@ -159,6 +164,14 @@ func (f *fleet) stop(gone ...*machine) {
 	f.Stop(0, gone...)
 }
 
+// stopEach stops machines one after the other, and returns them.
+func (f *fleet) stopEach(machines []*machine) []*machine {
+	for _, m := range machines {
+		f.stop(m)
+	}
+	return machines
+}
+
 // vanish ends machines at once. Their addresses do not even refuse connections.
 func (f *fleet) vanish(gone ...*machine) {
 	f.unlist(gone...)
@@ -171,7 +184,7 @@ func (f *fleet) vanish(gone ...*machine) {
 
 // useVirtualAddress gives new machines one seed, which passes the connections of each host to the running machines in turn.
 func (f *fleet) useVirtualAddress() {
-	f.seeds = []string{f.Address(f.newPlace(), virtual.GossipPort)}
+	f.seeds = []string{f.seedAt(f.newPlace())}
 	listener, err := netstack.Listen("tcp", f.seeds[0])
 	f.Must(err)
 	var wg sync.WaitGroup

@@ -225,9 +225,7 @@ func TestFleetMarksRowsAfterItHadNoLeader(t *testing.T) {
 		f.resume(left)
 		f.bill(left)
 		f.stop(left)
-		for _, m := range others {
-			f.startAgain(m)
-		}
+		f.startAgain(others...)
 		f.settle()
 		f.wantRows("pending rows", func(_ int64, marks []string) bool { return slices.Contains(marks, "pending") })
 		f.startAgain(left)

@@ -111,7 +111,8 @@ func (s *fleetSwarm) restart() {
 	m := s.any()
 	s.stop(m)
 	s.pause(10)
-	s.awaitReady(time.Minute, s.startAgain(m))
+	s.startAgain(m)
+	s.awaitReady(time.Minute, m)
 }
 
 func (s *fleetSwarm) grow() {
@@ -189,7 +190,7 @@ var neighbourSeeds = []string{"all three", "a virtual address", "the first, with
 // the fleet. Neither cluster may get a member of the other.
 func (f *fleet) foundNeighbour(place int, seeds string) {
 	other, places, keys := f.emptyFleet(), []int{place, f.newPlace(), f.newPlace()}, ""
-	other.seeds = []string{f.Address(places[0], virtual.GossipPort), f.Address(places[1], virtual.GossipPort), f.Address(places[2], virtual.GossipPort)}
+	other.seeds = []string{f.seedAt(places[0]), f.seedAt(places[1]), f.seedAt(places[2])}
 	switch seeds {
 	case "a virtual address":
 		other.useVirtualAddress()

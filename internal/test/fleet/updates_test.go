@@ -5,8 +5,6 @@ package fleet
 import (
 	"encoding/base64"
 	"fmt"
-	"io"
-	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -22,20 +20,7 @@ const probePeriod = 2 * time.Second
 
 // probe returns nil if the chart's readiness probe puts a machine into service.
 func (f *fleet) probe(m *machine) error {
-	req, err := http.NewRequestWithContext(f.t.Context(), http.MethodGet, "http://"+m.Node.Addresses().HTTP+"/readyz?settled", nil)
-	if err != nil {
-		return err
-	}
-	req.Close = true
-	res, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = res.Body.Close() }()
-	text, err := io.ReadAll(res.Body)
-	if res.StatusCode != http.StatusOK {
-		return fmt.Errorf("%s: status %d: %s", m.NodeID, res.StatusCode, text)
-	}
+	_, err := f.Get(m, "/readyz?settled")
 	return err
 }
 
@@ -128,10 +113,7 @@ func TestFleetServesWithoutItsLastNode(t *testing.T) {
 		for _, pause := range []time.Duration{0, 30 * time.Second} {
 			bubble.Subtest(t, fmt.Sprintf("%s, %v apart", name, pause), func(t *testing.T) {
 				f := newCloud(t, 1).newPods(3)
-				all := f.machines()
-				for _, m := range all {
-					f.stop(m)
-				}
+				all := f.stopEach(f.machines())
 				f.startElsewhere(all[order[0]])
 				f.wantOutOfService(pause, f.running...) // alone, it cannot tell this from a bad update
 				f.startElsewhere(all[order[1]])

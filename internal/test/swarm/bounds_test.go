@@ -5,6 +5,7 @@ package swarm
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -65,6 +66,20 @@ func (s *swarm) awaitCopies(before time.Time) {
 			return since > s.metric(place, "weir_replica_lag_seconds") && since > s.metric(place, "weir_local_copy_lag_seconds")
 		}))
 	}
+}
+
+// metric returns the value of a node's series.
+func (s *swarm) metric(place int, series string) float64 {
+	s.t.Helper()
+	page, err := s.Get(s.machines[place], "/metrics")
+	s.Must(err)
+	_, rest, _ := strings.Cut(page, "\n"+series+" ")
+	text, _, _ := strings.Cut(rest, "\n")
+	value, err := strconv.ParseFloat(text, 64)
+	if err != nil {
+		s.t.Fatalf("%s has no %s", s.machines[place].NodeID, series)
+	}
+	return value
 }
 
 // changeIncident changes the incident of the present event.

@@ -84,7 +84,7 @@ func stoppedSwarm(t *testing.T, seed uint64) *swarm {
 		bills: map[string][]billRow{}, gate: make(gate, workers),
 		snapshot: "file:" + volume.InMemory(t), plan: plan{name: "quota", unit: "tokens", limit: 10_000_000},
 	}
-	s.Retry = true           // there may be no leader for a moment
+	s.Retry = true
 	s.Interval = time.Second // the checks of the invariants take much processor time
 	s.configure()
 	return s
@@ -169,6 +169,16 @@ func (s *swarm) members() (places []int) {
 
 // anyNode returns a member that runs.
 func (s *swarm) anyNode() *virtual.Machine { return s.machines[s.members()[0]] }
+
+// run runs a command against a member, again if it fails: there may be no leader for a moment.
+func (s *swarm) run(args ...string) string { return s.Run(s.anyNode(), args...) }
+
+// offline runs a command that asks no node.
+func (s *swarm) offline(args ...string) {
+	s.t.Helper()
+	_, _, err := s.Command(args...)
+	s.Must(err)
+}
 
 // settle waits until the members that run have all partitions in place.
 func (s *swarm) settle() {

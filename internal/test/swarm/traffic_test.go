@@ -355,7 +355,8 @@ func (s *swarm) flood(keys, cost int, address string) (allowed int) {
 			r.Attributes = append(r.Attributes, &weirv1.Attribute{Key: "address", Value: address})
 			in.Requests = append(in.Requests, r)
 		}
-		out, err := s.machines[s.random.IntN(len(usualNodes))].Limiter().CheckBatch(s.t.Context(), in, grpc.WaitForReady(true)) // its node may have restarted
+		m := s.machines[s.random.IntN(len(usualNodes))]
+		out, err := m.Limiter().CheckBatch(s.t.Context(), in, grpc.WaitForReady(true)) // its node may have restarted
 		s.Must(err)
 		for _, v := range out.GetResponses() {
 			if v.GetAllowed() {

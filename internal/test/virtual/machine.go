@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"net/http"
 	"sync"
 	"time"
 
@@ -88,6 +90,25 @@ func (c *Cluster) Members(at *Machine) *weirv1.ListMembersResponse {
 	list, err := at.Node.Members(c.t.Context())
 	c.Must(err)
 	return list
+}
+
+// Get returns a page of a running node's HTTP server, or an error unless the status is 200. It opens a new connection.
+func (c *Cluster) Get(at *Machine, path string) (string, error) {
+	req, err := http.NewRequestWithContext(c.t.Context(), http.MethodGet, "http://"+at.Node.Addresses().HTTP+path, nil)
+	if err != nil {
+		return "", err
+	}
+	req.Close = true
+	res, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return "", err
+	}
+	defer func() { _ = res.Body.Close() }()
+	text, err := io.ReadAll(res.Body)
+	if res.StatusCode != http.StatusOK {
+		return "", fmt.Errorf("%s: status %d: %s", at.NodeID, res.StatusCode, text)
+	}
+	return string(text), err
 }
 
 // Limiter returns a client that calls the machine through its Conn.
