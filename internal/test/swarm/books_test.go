@@ -54,10 +54,6 @@ type books struct {
 	closed map[account]string
 	// uneven has the months, and the keys in a month, whose quota is meant to differ from the ledger.
 	uneven map[string]bool
-	// mixed is set while nodes of the last release may run. They know no records of reservations, so untracked has the
-	// periods whose unsettled estimates are not exact. Both change only while the gate is closed.
-	mixed     bool
-	untracked map[string]bool
 
 	mu        sync.Mutex // guards the rest
 	bookings  map[account]*booking
@@ -78,7 +74,7 @@ type notice struct {
 func newBooks() books {
 	return books{
 		unit: "tokens", closed: map[account]string{}, uneven: map[string]bool{}, bookings: map[account]*booking{},
-		notices: map[notice]int{}, resets: map[string]int{}, untracked: map[string]bool{},
+		notices: map[notice]int{}, resets: map[string]int{},
 	}
 }
 
@@ -256,7 +252,7 @@ func (b *books) judge(a account, r row) string {
 		return fmt.Sprint("has too many hits, of which it may have ", most)
 	case r.marks == "" && !between(r.denied, want.denied, want.unheard):
 		return "has other denials"
-	case r.marks == "" && r.unsettled >= 0 && !b.untracked[a.period] && !between(r.unsettled, want.unsettled, want.unanswered):
+	case r.marks == "" && r.unsettled >= 0 && !between(r.unsettled, want.unsettled, want.unanswered):
 		return "has another unsettled estimate"
 	}
 	return ""

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/weir-io/weir/internal/test/poll"
@@ -60,7 +59,7 @@ var nodeEvents = []event{
 	{"admitted-flood", calm, []string{"Watch/PurgeLedger"}, (*swarm).admittedFlood},
 	{"late-settlements", calm, nil, (*swarm).settleLate},
 	{"cancel", unsteady, nil, (*swarm).cancel},
-	{releaseEvent, unsteady, nil, (*swarm).downgradeAndUpgrade},
+	{releaseEvent, unsteady, nil, (*swarm).upgrade},
 	{"move-day", calm, nil, (*swarm).moveDay},
 	{"top-up", calm, nil, (*swarm).topUp},
 	{"change-plan", calm, nil, (*swarm).changePlan},
@@ -393,43 +392,27 @@ func (s *swarm) cancel() {
 	}
 }
 
-// downgradeAndUpgrade restarts the members with the binary of the last release, one at a time, and then with this one.
-func (s *swarm) downgradeAndUpgrade() {
-	if *swarmRelease == "" || s.shift.Load() != 0 {
+// upgrade restarts the members, which have begun with the binary of the last release, with this one. Some wait longer than
+// others, and the last one returns once with the last release.
+func (s *swarm) upgrade() {
+	if s.releases[0] == nil {
 		s.t.Log("it is skipped: it needs the release's binary in OLD, and must be the first event, well before midnight")
 		return
 	}
-	s.mix(true)
-	places := s.shuffled()[:1+s.random.IntN(len(usualNodes))]
-	for _, i := range places {
-		s.stop(0, i)
-		s.startRelease(i)
-		s.settle()
-	}
-	s.last(4)
-	for _, i := range places {
-		s.Must(s.releases[i].Signal(syscall.SIGTERM))
-		s.Must(s.releases[i].Wait())
-		s.releases[i] = nil
+	places, early := s.shuffled(), s.random.IntN(len(usualNodes))
+	for turn, i := range places {
+		if turn == early {
+			s.last(4)
+		}
+		s.stopRelease(i)
+		if turn == len(places)-1 {
+			s.startRelease(i)
+			s.settle()
+			s.stopRelease(i)
+		}
 		s.start(i)
 		s.settle()
 	}
-	s.mix(false)
-}
-
-// mix tells the traffic whether nodes of the last release may run. Those leave a row without a name if its first
-// reservation takes nothing, so all customers get their rows first.
-func (s *swarm) mix(mixed bool) {
-	s.gate.close()
-	defer s.gate.open()
-	s.finishCalls()
-	for customer := range buyers {
-		s.check(0, "llm", customerName(customer), 1)
-		s.check(0, "other", customerName(customer), 1)
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.mixed, s.untracked[s.today()], s.untracked[monthOf(s.today())] = mixed, true, true
 }
 
 const globalDomain = `domain: world

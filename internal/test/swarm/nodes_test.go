@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -61,14 +62,21 @@ var (
 func (s *swarm) Now() int64 { return time.Now().UnixNano() + s.shift.Load() }
 
 // newSwarm starts the cluster and its traffic at noon, so that a month ends within the days of its events.
-// If a release's binary is to join, the swarm starts at the machine's time instead.
+// For an upgrade, it starts with the last release's binary instead, and at the machine's time.
 func newSwarm(t *testing.T, seed uint64, names []string) *swarm {
 	s := stoppedSwarm(t, seed)
 	now := time.Now().UTC()
-	if clearOfMidnight := now.Hour() > 0 && now.Hour() < 23; names[0] != releaseEvent || !clearOfMidnight {
+	upgrades := names[0] == releaseEvent && now.Hour() > 0 && now.Hour() < 23 // clear of midnight
+	if !upgrades {
 		s.shift.Store(int64(time.Until(time.Date(now.Year(), now.Month()-1, -s.random.IntN(len(names)), 12, 0, 0, 0, time.UTC))))
 	}
-	s.start(usualNodes...)
+	if upgrades && *swarmRelease != "" {
+		for _, i := range usualNodes {
+			s.startRelease(i)
+		}
+	} else {
+		s.start(usualNodes...)
+	}
 	s.settle()
 	s.apply()
 	s.run("policy", "apply", "--yes", s.File(otherDomain))
@@ -126,9 +134,15 @@ func (s *swarm) startRelease(place int) {
 	c := s.machines[place]
 	s.releases[place] = process.Launch(s.t, exec.Command(*swarmRelease, "serve", "--node-id", c.NodeID, "--data-dir", c.DataDir,
 		"--grpc-addr", c.GRPCAddr, "--http-addr", c.HTTPAddr, "--peer-addr", c.PeerAddr, "--gossip-addr", c.GossipAddr,
-		"--region-addr", c.RegionAddr, "--join", strings.Join(c.Join, ","), "--notify", c.Notify,
+		"--region-addr", c.RegionAddr, "--join", strings.Join(c.Join, ","), "--notify", c.Notify, "--bootstrap-expect", fmt.Sprint(c.BootstrapExpect),
 		"--bucket-memory", fmt.Sprint(c.BucketMemory>>20, "MiB"),
 		"--forward-timeout", c.ForwardTimeout.String(), "--check-timeout", c.CheckTimeout.String()))
+}
+
+func (s *swarm) stopRelease(place int) {
+	s.Must(s.releases[place].Signal(syscall.SIGTERM))
+	s.Must(s.releases[place].Wait())
+	s.releases[place] = nil
 }
 
 // runs reports whether a place has a node of either release.

@@ -72,7 +72,7 @@ func (s *swarm) startTraffic(seed uint64) {
 			if s.subscribed.Load() && random.IntN(5) == 0 {
 				s.spendCredit(random)
 			}
-			if s.subscribed.Load() && !s.mixed && random.IntN(5) == 0 {
+			if s.subscribed.Load() && random.IntN(5) == 0 {
 				s.bookTurn(random)
 			}
 			s.buy(random)
@@ -98,11 +98,7 @@ func (s *swarm) buy(random *rand.Rand) {
 	case 0:
 		s.check(place, domain, key, cost)
 	case 1, 2:
-		if s.mixed { // nodes of the last release may count each attempt
-			s.check(place, domain, key, cost)
-		} else {
-			s.checkWithFailover(domain, key, cost)
-		}
+		s.checkWithFailover(domain, key, cost)
 	case 3:
 		s.adjust(domain, key, cost)
 	case 4:
@@ -203,13 +199,10 @@ func (s *swarm) reserve(place int, domain, key string, estimate int) *reservatio
 	return &reservation{s, a, in, v.GetReservation(), d}
 }
 
-// estimate returns the request of a reservation. It has an id if all nodes can cancel by that.
+// estimate returns the request of a reservation.
 func (s *swarm) estimate(domain, key string, cost int) *weirv1.CheckRequest {
 	in := request(domain, key, cost)
-	in.Reserve = true
-	if !s.mixed {
-		in.ReservationId = fmt.Sprint(rand.Uint64())
-	}
+	in.Reserve, in.ReservationId = true, fmt.Sprint(rand.Uint64())
 	return in
 }
 
@@ -261,7 +254,7 @@ func refused(err error) bool {
 
 // postpone leaves a reservation to a later event. By its fate it is settled then, settled now and again then, or never.
 func (s *swarm) postpone(r *reservation, fate int) {
-	if r == nil || fate == 2 || s.mixed {
+	if r == nil || fate == 2 {
 		return
 	}
 	late := func() { r.settle(10) }
@@ -274,12 +267,12 @@ func (s *swarm) postpone(r *reservation, fate int) {
 	s.late = append(s.late, late)
 }
 
-// adjust reports hits, or refunds them if cost is negative. An even cost is a late report of two requests, if all nodes
-// know those. Its age is so small that it has the day of its call.
+// adjust reports hits, or refunds them if cost is negative. An even cost is a late report of two requests.
+// Its age is so small that it has the day of its call.
 func (s *swarm) adjust(domain, key string, cost int) {
 	in := request(domain, key, max(cost, -cost))
 	in.Report, in.Refund, in.IdempotencyKey = cost > 0, cost < 0, fmt.Sprint(rand.Uint64())
-	if cost > 0 && cost%2 == 0 && !s.mixed {
+	if cost > 0 && cost%2 == 0 {
 		in.Attributes, in.Report, in.Age, in.Requests = request(domain, key, cost/2).GetAttributes(), false, 1e-6, 2
 	}
 	s.owe(adjustment(s.newDeal(s.account(domain, key), 0, cost), in))
