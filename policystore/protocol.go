@@ -70,9 +70,15 @@ func (s *Store) recordProtocol(ctx context.Context) error {
 	return nil
 }
 
-// watchProtocol calls recordProtocol until the log has the newest protocol.
+// watchProtocol calls recordProtocol until the log has the newest protocol. The leader logs the nodes that it waits for
+// whenever they change.
 func (s *Store) watchProtocol() {
+	var logged []string
 	for !s.upgraded() && await.Sleep(s.ctx, protocolEvery) == nil {
+		if older, _ := s.notUpgraded(); s.Leading() && len(older) > 0 && !slices.Equal(older, logged) { // an error recurs below
+			s.log.Info("the upgrade ends once these nodes run this release or are removed", "nodes", strings.Join(older, ","))
+			logged = older
+		}
 		ctx, cancel := context.WithTimeout(s.ctx, protocolTimeout)
 		err := s.recordProtocol(ctx)
 		cancel()

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -34,6 +35,11 @@ func TestUpgradeEndsWithItsLastNode(t *testing.T) {
 		restart(present, nodes[2])
 		for i, last := range nodes {
 			process.Stop(syscall.SIGTERM, last)
+			poll.Eventually(t, "the leader to log the node that it waits for", poll.True(func() bool {
+				return slices.ContainsFunc(nodes, func(p *server) bool {
+					return strings.Contains(p.Logged(), fmt.Sprintf("or are removed\" nodes=n%d\n", i+1))
+				})
+			}))
 			time.Sleep(2 * time.Second) // the leader looks four times in a second
 			start(old, last)
 			settle(t, nodes)
