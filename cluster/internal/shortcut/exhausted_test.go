@@ -7,6 +7,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/limiter/charge"
 	"github.com/weir-io/weir/internal/limiter/denial"
+	"github.com/weir-io/weir/ring"
 )
 
 func openQuota(count int64) *bucket.Rule {
@@ -70,5 +71,37 @@ func TestAnOwnerRemembersItsOwnLongDenials(t *testing.T) {
 	e.recordOwn(0, batchOfKey(2, rule, denied), []int32{0}) // its status is that of an earlier batch
 	if own, other := isRestricted(e, 0, 1, rule), isRestricted(e, 0, 2, rule); !own || other {
 		t.Errorf("restricted: the decided key %v, the other %v; want true and false", own, other)
+	}
+}
+
+// A table that keeps all denials also meets the short and the inexact ones of a key that is exhausted.
+func TestALaterDenialDoesNotEndExhaustion(t *testing.T) {
+	for name, later := range map[string]bucket.Status{
+		"in the last minute": {RetryAfter: 50 * time.Second},
+		"cold":               {RetryAfter: time.Hour, Cold: true},
+		"degraded":           {RetryAfter: time.Hour, Degraded: bucket.Replica},
+	} {
+		e, rule, now := New(&denial.Table{KeepsAll: true}, nil), openQuota(10), 70*time.Second+15*time.Millisecond
+		learn(e, 0, batchOfKey(1, rule, bucket.Status{RetryAfter: 2 * time.Minute}))
+		learn(e, int64(now), batchOfKey(1, rule, later))
+		if !isRestricted(e, now, 1, rule) {
+			t.Errorf("%s: the key is no longer left to its owner", name)
+		}
+	}
+}
+
+func TestARefundEndsOnlyTheDenialOfItsOwnKey(t *testing.T) {
+	e, rule := New(new(denial.Table), nil), openQuota(10)
+	b := &charge.Batch{Items: []charge.Item{{End: 1, Allowed: true}, {First: 1, End: 2}}}
+	for key := range uint64(2) {
+		denied := batchOfKey(key, rule, bucket.Status{RetryAfter: time.Hour})
+		learn(e, 0, denied)
+		b.Charges, b.Statuses = append(b.Charges, denied.Charges...), append(b.Statuses, denied.Statuses...)
+	}
+	b.Charges[0].Intent, b.Statuses[0] = bucket.Return, bucket.Status{Allowed: true, Remaining: 1}
+	pass := &Pass{Table: &ring.Table{Members: make([]ring.Member, 2)}}
+	e.After(pass, 0, b, e.Before(pass, b, nil))
+	if refunded, other := isRestricted(e, 0, 0, rule), isRestricted(e, 0, 1, rule); refunded || !other {
+		t.Errorf("restricted: the refunded key %v, the other %v; want false and true", refunded, other)
 	}
 }

@@ -96,7 +96,8 @@ func (s *Shortcuts) After(p *Pass, now int64, b *charge.Batch, rest []int32) {
 	}
 	s.hot.record(p.asked, now, b, rest)
 	if p.givesBack {
-		s.Forget(b.Charges)
+		s.hot.void(b.Charges)
+		s.denials.ForgetRefunded(b.Charges)
 	}
 }
 

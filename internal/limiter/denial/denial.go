@@ -98,7 +98,7 @@ func (t *Table) Record(now int64, c *bucket.Charge, s *bucket.Status) {
 	if exhausted {
 		hits = 1
 	}
-	if known.holds(now, c) && known.covers(hits, until, exhausted, s.Degraded != 0) {
+	if known.holds(now, c) && known.covers(hits, until, exhausted) {
 		return
 	}
 	t.add(place, &Denial{
@@ -108,14 +108,23 @@ func (t *Table) Record(now int64, c *bucket.Charge, s *bucket.Status) {
 }
 
 // covers reports whether a denial that holds says as much as a new one of its bucket.
-func (d *Denial) covers(hits, until int64, exhausted, degraded bool) bool {
+func (d *Denial) covers(hits, until int64, exhausted bool) bool {
 	switch {
-	case d.hits < hits, d.Exhausted && degraded:
+	case d.hits < hits, d.Exhausted && !exhausted:
 		return true
 	case d.hits > hits, exhausted && !d.Exhausted:
 		return false
 	}
 	return time.Duration(until-d.Until).Abs() < sameEnd
+}
+
+// ForgetRefunded drops the denials of the charges that give hits back.
+func (t *Table) ForgetRefunded(charges []bucket.Charge) {
+	for i := range charges {
+		if charges[i].Intent == bucket.Return {
+			t.Forget(charges[i].Bucket())
+		}
+	}
 }
 
 // Forget drops the denial of a bucket that was reset, or has got hits back.

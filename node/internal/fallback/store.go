@@ -61,11 +61,7 @@ func (s *store) decide(now int64, charges []bucket.Charge, statuses []bucket.Sta
 	}
 	if !denied && !peek {
 		allowed, _ = s.buckets.Take(now, charges, statuses)
-		for i := range charges {
-			if charges[i].Intent == bucket.Return {
-				s.denials.Forget(charges[i].Bucket())
-			}
-		}
+		s.denials.ForgetRefunded(charges)
 	}
 	for _, i := range open {
 		charges[i].Shadow, statuses[i].Allowed, statuses[i].RetryAfter = false, true, 0
