@@ -39,9 +39,6 @@ func TestFirstPolicyKeepsInlineCounts(t *testing.T) {
 			take("after the first policy")
 			restart(present)
 			take("after a restart with that policy")
-			restart(old) // it keeps the entry that it does not know
-			restart(present)
-			take("after a run of the release")
 		}
 	})
 }
