@@ -26,6 +26,7 @@ import (
 type noLog struct {
 	cluster.Log
 	cluster.Founder
+	cluster.Proposer
 }
 
 // withUndeliveredHit returns a cluster node that has admitted a hit on its right, for an owner that has no address.
@@ -36,7 +37,7 @@ func withUndeliveredHit(t *testing.T, peers *peer.Listener, log *slog.Logger) *c
 	table.Rows[0] = ring.Row{Owner: 1, Replica: ring.None, Target: ring.None}
 	c, err := cluster.New(cluster.Config{
 		Self: table.Members[0], Store: bucket.NewStore(bucket.Config{Memory: 1 << 20}), OverlayMemory: 1 << 20,
-		Clock: clock.NewSystem(), Listener: peers, Log: noLog{}, Founder: noLog{}, Logger: log,
+		Clock: clock.NewSystem(), Listener: peers, Log: noLog{}, Founder: noLog{}, Proposer: noLog{}, Logger: log,
 	})
 	if err != nil {
 		t.Fatal(err)

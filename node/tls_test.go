@@ -140,6 +140,7 @@ func testThePeerPortKnowsItsCallers(t *testing.T) {
 	n := nodetest.Start(t, 1, certifiedBy(ca), loggingTo(log)).Nodes[0]
 	addr, id := n.Addresses().Peer, n.Config.NodeID
 	raftIndex := func() string { return gathered(t, n, "weir_raft_index") }
+	awaitLogged(t, log, "all nodes run this release", 1) // the last entry of a start
 	before := raftIndex()
 
 	x := ca.Node("x")
