@@ -15,6 +15,9 @@ type Sharing = slots.Sharing
 // SetSharing tells the store who needs its memory. Buckets that it has stay.
 func (s *Store) SetSharing(with Sharing) { s.commons.Sharing.Store(&with) }
 
+// Lend lets a budget borrow up to half of the memory that the store's buckets leave free. See [limit.Budget.LendTo].
+func (s *Store) Lend(to *limit.Budget) { s.budget.LendTo(to) }
+
 // A Shortage names the domain that holds most of the memory of a store that has refused some.
 type Shortage struct {
 	Domain uint64 // as in its rules

@@ -114,7 +114,7 @@ func (s *Store) Live(partition int) int {
 // Usage is how much a Store holds.
 type Usage struct {
 	Buckets int64 // slots in use, but for those of the reserve
-	Bytes   int64 // of slots, logs and permits, used or not, and of the rules of inline limits
+	Bytes   int64 // of slots, logs and permits, used or not, of the rules of inline limits, and those that are lent
 	Rules   int64 // distinct rules in use
 }
 

@@ -49,7 +49,7 @@ type Config struct {
 	ForwardTimeout time.Duration
 
 	Store *bucket.Store // buckets of the rows this node owns
-	// OverlayMemory bounds what this node keeps of the hits that it admits on rights, in bytes.
+	// OverlayMemory is the bytes that are set aside for the hits that this node admits on rights. Further hits borrow from Store.
 	OverlayMemory int64
 	Clock         clock.Clock
 	Identity      *peer.Identity // of this node
@@ -143,6 +143,7 @@ func New(cfg Config) (*Node, error) {
 		peers: map[string]*peer.Peer{}, oneWay: oneWayPeers{all: map[event.Process]oneWayPeer{}},
 	}
 	n.stores.Overlay.OnDefer = cfg.AtRisk
+	n.stores.Overlay.UseFreeMemory()
 	n.view.Store(&view{View: route.View{Table: &ring.Table{}, Self: ring.None, Named: ring.None}})
 	n.metrics = newMetrics(n)
 	n.keeper = newKeeper(keeperConfig{

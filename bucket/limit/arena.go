@@ -1,9 +1,6 @@
 package limit
 
-import (
-	"math/bits"
-	"sync/atomic"
-)
+import "math/bits"
 
 // A Cell is one entry of a log or a list of permits: when it counts from or until, and
 // what it counts.
@@ -90,31 +87,3 @@ func (a *Arena) Trim(budget *Budget) {
 
 // Bytes returns what the arena takes of its budget.
 func (a *Arena) Bytes() int64 { return int64(cap(a.cells)) * cellBytes }
-
-// A Budget is bytes that several arenas share. It is safe for concurrent use.
-type Budget struct {
-	used atomic.Int64
-	most int64
-}
-
-// Reserve reserves n more bytes and reports whether there were as many.
-func (b *Budget) Reserve(n int64) bool {
-	for {
-		used := b.used.Load()
-		if n > b.most-used {
-			return false
-		}
-		if b.used.CompareAndSwap(used, used+n) {
-			return true
-		}
-	}
-}
-
-// Release returns n bytes to the budget.
-func (b *Budget) Release(n int64) { b.used.Add(-n) }
-
-// NewBudget returns a budget of so many bytes.
-func NewBudget(most int64) *Budget { return &Budget{most: most} }
-
-// Used returns how many bytes are taken.
-func (b *Budget) Used() int64 { return b.used.Load() }

@@ -2,9 +2,6 @@ package limit
 
 import "iter"
 
-// Free returns how many bytes are not taken.
-func (b *Budget) Free() int64 { return b.most - b.used.Load() }
-
 // spareShare is the part of a budget's free bytes that one table may take ahead of its need. All tables of
 // a store together then leave some, so the first to grow do not take what the last will need.
 const spareShare = 2048

@@ -107,9 +107,9 @@ func (o *Overlay) DeferReservation(c *bucket.Charge, hits int64, counted bool) {
 // bookings matter more. An unmetered one changes no bill, so it is kept only while half of the memory is free.
 func (o *Overlay) keepsReservation(c *bucket.Charge) bool {
 	if c.Day == 0 {
-		return o.budget.Used() <= o.memory/2
+		return o.budget.Used() <= o.capacity()/2
 	}
-	return o.reservations.Load()*deferredBytes <= o.memory/2
+	return o.reservations.Load()*deferredBytes <= o.capacity()/2
 }
 
 // addDeferred adds a tally to its partition, whose mu is held.

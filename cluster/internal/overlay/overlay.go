@@ -29,7 +29,7 @@ type Overlay struct {
 	unrecorded [1024]atomic.Uint64
 }
 
-// New returns an empty overlay over a store. memory bounds it, in bytes; one percent of that is the
+// New returns an empty overlay over a store. memory is the bytes that are set aside for it; one percent of that is the
 // reserve.
 func New(base *bucket.Store, memory int64) *Overlay {
 	o := &Overlay{OnDefer: func() {}, base: base, memory: memory, budget: limit.NewBudget(memory - memory/100)}
@@ -39,6 +39,13 @@ func New(base *bucket.Store, memory int64) *Overlay {
 	o.reserve.heap.Budget = limit.NewBudget(memory / 100)
 	return o
 }
+
+// UseFreeMemory lets the overlay go beyond its own memory, by up to half of what its store leaves free. It is called before
+// the first use.
+func (o *Overlay) UseFreeMemory() { o.base.Lend(o.budget) }
+
+// capacity returns how many bytes the overlay could hold now.
+func (o *Overlay) capacity() int64 { return o.budget.Used() + o.budget.Free() + o.memory/100 }
 
 // Charge decides one charge on rights, and takes it if it fits and take is set. right is how much
 // of the limit's Most the node holds. It does not allocate if the key has an entry.
@@ -215,7 +222,7 @@ func (o *Overlay) close(now int64, partition int, onlyDue bool) (tallies []bucke
 // idleAfter is how long no charge must have come to an entry before its outage counts as over.
 const idleAfter = 10 * time.Minute
 
-// Sweep frees the entries of a partition that count nothing any more. If more than a quarter of the memory
+// Sweep frees the entries of a partition that count nothing any more. If more than a quarter of its own memory
 // is in use, it frees idle entries whose hits were closed too: else one outage would fill the overlay for
 // as long as its windows last. It always frees those of balances, or they would count against every later outage.
 func (o *Overlay) Sweep(now int64, partition int) {
@@ -233,12 +240,12 @@ func (o *Overlay) Sweep(now int64, partition int) {
 type Usage struct {
 	Buckets int64 // that count against the node's rights
 	Unsent  int64 // of these, with hits that are not closed
-	Bytes   int64
+	Bytes   int64 // without those that it has borrowed, which the store counts
 }
 
 // Usage returns how much the overlay holds now.
 func (o *Overlay) Usage() Usage {
-	u := Usage{Bytes: o.budget.Used() + o.reserve.heap.Budget.Used()}
+	u := Usage{Bytes: o.budget.Used() - o.budget.Borrowed() + o.reserve.heap.Budget.Used()}
 	for i := range o.partitions {
 		p := &o.partitions[i]
 		p.mu.Lock()

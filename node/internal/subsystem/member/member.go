@@ -32,7 +32,7 @@ import (
 )
 
 // rightsShare is the part of the bucket memory that is kept for what the node admits on
-// its rights while owners are out of reach: one in twenty.
+// its rights while owners are out of reach: one in twenty. Beyond that it borrows from the store.
 const rightsShare = 20
 
 // Config configures a Member.
