@@ -55,7 +55,7 @@ func (c Copies) Bequeath() ([]byte, error) {
 	if len(chunks) == 0 {
 		return nil, nil
 	}
-	return proto.Marshal(controlmsg.Encode(&heal.Delivery{Sent: now.Now, Chunks: chunks}))
+	return controlmsg.MarshalDelivery(&heal.Delivery{Sent: now.Now, Chunks: chunks})
 }
 
 // Inherit takes over the hits that an earlier process of this node has admitted since a time and has not delivered. If

@@ -59,7 +59,7 @@ type Forwarder struct {
 	metrics   metrics
 	inboxes   inboxes
 	reports   reports
-	releases  pendingReleases
+	releases  *pendingReleases
 	// resets has the buckets of which announceResets is to tell the members.
 	resets chan bucket.Hash
 	// ahead has the goroutines of reportAhead.
@@ -71,7 +71,7 @@ func New(cfg Config) *Forwarder {
 	f := &Forwarder{
 		cfg: cfg, began: cfg.Control.Began(), shortcuts: shortcut.New(cfg.Denials, cfg.Stores.Overlay), metrics: newMetrics(),
 		reports:  reports{due: make(chan struct{}, 1), last: make(chan struct{}), done: make(chan struct{})},
-		releases: pendingReleases{waiting: make(chan struct{}, 1)},
+		releases: newPendingReleases(cfg.Stores.Own),
 		resets:   make(chan bucket.Hash, maxUnannouncedResets),
 	}
 	f.routing = route.Config{Stores: cfg.Stores, Hop: cfg.Hop, Overloaded: overload(f.Overloaded), HoldsAnswers: true}

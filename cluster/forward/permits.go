@@ -4,8 +4,6 @@ package forward
 
 import (
 	"context"
-	"slices"
-	"sync"
 	"time"
 
 	"github.com/weir-io/weir/bucket"
@@ -13,67 +11,15 @@ import (
 	"github.com/weir-io/weir/cluster/internal/route"
 	"github.com/weir-io/weir/cluster/internal/wire"
 	"github.com/weir-io/weir/internal/base/await"
-	"github.com/weir-io/weir/internal/base/broadcast"
 	"github.com/weir-io/weir/internal/limiter/charge"
 )
 
 const (
-	// maxPendingReleases is how many releases a node keeps for their owners. They take 3 MiB.
-	maxPendingReleases = 1 << 16
-	// retriedReleases is how many of them one round sends.
-	retriedReleases = 1024
 	// releaseRetryDelay is the pause after a round that has not delivered all of its releases.
 	releaseRetryDelay = 200 * time.Millisecond
 	// releaseRetryTimeout is the deadline of a round.
 	releaseRetryTimeout = time.Second
 )
-
-// A pendingRelease is a release that is sent again.
-type pendingRelease struct {
-	charge.Permit
-	due time.Duration // since the process began
-}
-
-// pendingReleases is a queue of the releases that the next owner may lack. It is safe for concurrent use.
-type pendingReleases struct {
-	waiting chan struct{} // gets a value while the queue has releases; room for one
-
-	mu    sync.Mutex
-	queue []pendingRelease // guarded by mu
-}
-
-// add queues releases. A full queue drops those at its front, whose permits then end by their ttl.
-func (q *pendingReleases) add(permits []charge.Permit, due time.Duration) {
-	if len(permits) == 0 {
-		return
-	}
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	for _, p := range permits {
-		q.queue = append(q.queue, pendingRelease{p, due})
-	}
-	q.queue = q.queue[max(len(q.queue)-maxPendingReleases, 0):]
-	broadcast.Notify(q.waiting)
-}
-
-// take removes and returns the releases of the next round, which are due at now.
-func (q *pendingReleases) take(now time.Duration) (permits []charge.Permit) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.queue = slices.DeleteFunc(q.queue, func(r pendingRelease) bool {
-		if r.due > now || len(permits) == retriedReleases {
-			return false
-		}
-		permits = append(permits, r.Permit)
-		return true
-	})
-	if len(q.queue) == 0 {
-		q.queue = nil
-	} else {
-		broadcast.Notify(q.waiting)
-	}
-	return permits
-}
 
 // refuseAbandoned refuses a batch that asks for permits with a check's id, if this process has just resumed. Its client has
 // probably got them from another node by now, and would never release these. A client that still waits asks again.

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/bucket/limit"
 	"github.com/weir-io/weir/cluster/internal/heal"
@@ -24,29 +26,48 @@ func fromLoan(l *weirv1.Loan) (shares.Round, ring.Set, error) {
 func toDelivery(d *heal.Delivery) *weirv1.Delivery {
 	out, places := &weirv1.Delivery{SentNanos: d.Sent}, map[*bucket.Rule]uint32{}
 	for _, c := range d.Chunks {
-		chunk := &weirv1.HealChunk{Partition: uint32(c.Partition), Number: c.Number, Sender: c.Sender}
-		for _, t := range c.Tallies {
-			if _, listed := places[t.Rule]; !listed {
-				places[t.Rule] = uint32(len(out.Limits))
-				out.Limits = append(out.Limits, bucket.AppendRule(nil, t.Rule))
-			}
-			tally := &weirv1.Tally{HashHi: t.Hash.Hi, HashLo: t.Hash.Lo, Limit: places[t.Rule], Generation: uint32(t.Base), Debt: t.Debt}
-			if d := t.Deferred; d != nil {
-				tally.Deferred = &weirv1.Deferred{
-					Day: uint32(d.Day), Used: d.Used, Denied: d.Denied, Once: d.Once, Name: []byte(d.Name), Intent: uint32(d.Intent),
-					LostSinceNanos: d.LostSince, Reservation: d.Reservation, IssuedNanos: d.Issued, Deferred: d.Deferred,
-					LostUntilNanos: d.LostUntil, LostCause: uint32(d.LostCause), AgeNanos: int64(d.Age),
-					Quiet: d.Quiet,
-				}
-			}
-			for _, cell := range t.Cells {
-				tally.AgesNanos, tally.Values = append(tally.AgesNanos, d.Sent-cell.At), append(tally.Values, cell.Val)
-			}
-			chunk.Tallies = append(chunk.Tallies, tally)
-		}
-		out.Chunks = append(out.Chunks, chunk)
+		addChunk(out, places, c)
 	}
 	return out
+}
+
+// MarshalDelivery returns the bytes of a delivery's note. It converts one chunk at a time, since a message of millions of
+// tallies would take five times the memory of its bytes. Protobuf reads messages that follow each other as one.
+func MarshalDelivery(d *heal.Delivery) (b []byte, err error) {
+	places := map[*bucket.Rule]uint32{}
+	for _, c := range d.Chunks {
+		part := &weirv1.Delivery{SentNanos: d.Sent}
+		addChunk(part, places, c)
+		if b, err = (proto.MarshalOptions{}).MarshalAppend(b, &weirv1.Note{Kind: &weirv1.Note_Delivery{Delivery: part}}); err != nil {
+			return nil, err
+		}
+	}
+	return b, nil
+}
+
+// addChunk appends a chunk to a message, and those of its rules that have no place yet.
+func addChunk(out *weirv1.Delivery, places map[*bucket.Rule]uint32, c *bucket.Chunk) {
+	chunk := &weirv1.HealChunk{Partition: uint32(c.Partition), Number: c.Number, Sender: c.Sender}
+	for _, t := range c.Tallies {
+		if _, listed := places[t.Rule]; !listed {
+			places[t.Rule] = uint32(len(places))
+			out.Limits = append(out.Limits, bucket.AppendRule(nil, t.Rule))
+		}
+		tally := &weirv1.Tally{HashHi: t.Hash.Hi, HashLo: t.Hash.Lo, Limit: places[t.Rule], Generation: uint32(t.Base), Debt: t.Debt}
+		if d := t.Deferred; d != nil {
+			tally.Deferred = &weirv1.Deferred{
+				Day: uint32(d.Day), Used: d.Used, Denied: d.Denied, Once: d.Once, Name: []byte(d.Name), Intent: uint32(d.Intent),
+				LostSinceNanos: d.LostSince, Reservation: d.Reservation, IssuedNanos: d.Issued, Deferred: d.Deferred,
+				LostUntilNanos: d.LostUntil, LostCause: uint32(d.LostCause), AgeNanos: int64(d.Age),
+				Quiet: d.Quiet,
+			}
+		}
+		for _, cell := range t.Cells {
+			tally.AgesNanos, tally.Values = append(tally.AgesNanos, out.GetSentNanos()-cell.At), append(tally.Values, cell.Val)
+		}
+		chunk.Tallies = append(chunk.Tallies, tally)
+	}
+	out.Chunks = append(out.Chunks, chunk)
 }
 
 // fromDelivery reads a delivery. The store checks the times and hits of its tallies.

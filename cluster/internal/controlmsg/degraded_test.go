@@ -30,6 +30,16 @@ func delivery(a bucket.Algorithm) *heal.Delivery {
 	return &heal.Delivery{Sent: sent, Chunks: []*bucket.Chunk{{Partition: 7, Number: 3, Tallies: []bucket.Tally{tally}}}}
 }
 
+func TestMarshalDeliveryWritesOneNote(t *testing.T) {
+	d := delivery(bucket.TokenBucket)
+	d.Chunks = append(d.Chunks, delivery(bucket.Concurrency).Chunks[0], d.Chunks[0], delivery(bucket.SlidingLog).Chunks[0])
+	b, err := MarshalDelivery(d)
+	var got weirv1.Note
+	if err != nil || proto.Unmarshal(b, &got) != nil || !proto.Equal(&got, Encode(d)) {
+		t.Errorf("got %v, %v; want %v", &got, err, Encode(d))
+	}
+}
+
 // FuzzDelivery gives an owner whatever reads as chunks. A chunk that is refused changes nothing, one
 // that comes again changes nothing more, and a replica can follow whatever the owner has made of it.
 func FuzzDelivery(f *testing.F) {

@@ -28,8 +28,8 @@ const (
 	folder = "state"
 	// headLine is the first line of a file, with the version and the SHA-256 of the content that follows.
 	headLine = "weir state file %d %x\n"
-	// maxBytes bounds a file.
-	maxBytes = 64 << 20
+	// maxBytes bounds a file. The largest has the hits that a node has admitted in a fault, at about 40 bytes for each bucket.
+	maxBytes = 2000 << 20
 )
 
 var errTooLarge = fmt.Errorf("a state file has at most %d MiB", maxBytes>>20)

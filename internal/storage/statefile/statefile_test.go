@@ -8,6 +8,7 @@ import (
 
 	"github.com/weir-io/weir/internal/security/keyring"
 	"github.com/weir-io/weir/internal/security/seal"
+	"github.com/weir-io/weir/internal/test/slow"
 )
 
 func loaded(f *File) (text string) {
@@ -51,5 +52,14 @@ func TestOnlyADamagedFileIsReplaced(t *testing.T) {
 		if got := loaded(sealed.File(name, 2)); got != want {
 			t.Errorf("%s: the file has %q, want %q", name, got, want)
 		}
+	}
+}
+
+// A node with the default memory may have the hits of 2.6 million buckets when it stops in a fault.
+func TestTheHitsOfALargeFaultAreSaved(t *testing.T) {
+	slow.Only(t)
+	d, content := Dir{Path: t.TempDir(), Logger: slog.New(slog.DiscardHandler)}, bytes.Repeat([]byte{7}, 40*2_600_000)
+	if saved := d.File("a", 1).Save(content); !saved || loaded(d.File("a", 1)) != string(content) {
+		t.Errorf("%d bytes do not come back; saved: %v", len(content), saved)
 	}
 }

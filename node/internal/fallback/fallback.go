@@ -22,10 +22,11 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-// The store gets as much as the node's memory for buckets, within these bounds in bytes.
+// The store gets at least leastMemory bytes. It gets as much as the node's memory for buckets up to fullMemory, and beyond
+// that half as much.
 const (
 	leastMemory = 1 << 20
-	mostMemory  = 32 << 20
+	fullMemory  = 32 << 20
 )
 
 // Config is what a Limiter is made of.
@@ -123,7 +124,7 @@ type generation struct {
 
 func (l *Limiter) newGeneration() *generation {
 	g := new(generation)
-	counts := newStore(min(max(l.cfg.BucketMemory, leastMemory), mostMemory), l.cfg.Clock, l.cfg.Denials)
+	counts := newStore(max(leastMemory, min(l.cfg.BucketMemory, fullMemory), l.cfg.BucketMemory/2), l.cfg.Clock, l.cfg.Denials)
 	cfg := limiter.Config{
 		Policies: func() *policy.Snapshot { return g.policies }, Records: func() policy.Records { return l.records },
 		Decider: counts, Keys: counts, Clock: l.cfg.Clock, InlineLimits: l.cfg.InlineLimits,

@@ -13,6 +13,7 @@ import (
 	"github.com/weir-io/weir/internal/limiter/denial"
 	"github.com/weir-io/weir/internal/policy"
 	"github.com/weir-io/weir/internal/policy/document"
+	"github.com/weir-io/weir/internal/test/slow"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -205,6 +206,17 @@ func TestLimiterHasAsMuchMemoryAsItsNode(t *testing.T) {
 	for i := range 15_000 {
 		if got := p.check(strconv.Itoa(i)); !got.GetAllowed() || got.GetDegraded() {
 			t.Fatalf("the first request of user %d got %v", i, got)
+		}
+	}
+}
+
+func TestALargerBucketMemoryHoldsMoreKeysWithoutAVerdict(t *testing.T) {
+	slow.Only(t)
+	own := compile(t, twoPerMinute, 1)
+	p := &program{Limiter: New(Config{Own: func() *policy.Snapshot { return own }, BucketMemory: 256 << 20, Clock: chargetest.New(0), Denials: new(denial.Table)})}
+	for user := range 600_000 {
+		if got := p.check(strconv.Itoa(user)); !got.GetAllowed() {
+			t.Fatalf("the first check of user %d: %v", user, got)
 		}
 	}
 }
