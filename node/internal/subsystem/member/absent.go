@@ -24,8 +24,9 @@ type absences struct {
 	since map[string]int64
 	// inherited is when the node's earlier process last heard all members, or 0.
 	inherited int64
-	// led is when this process last knew a leader, or 0.
-	led int64
+	// led is when this process last knew a leader, or 0. ledByMonotonic is the same moment by a clock that is never set.
+	led            int64
+	ledByMonotonic time.Time
 	// left has the nodes that had left the table when the cluster lost its leader, if this node is the next one. They may
 	// have run without it since, and admitted hits.
 	left []roster.Absence

@@ -47,8 +47,8 @@ func (a *absences) watchLeader(now int64, leader, self string, table *ring.Table
 	if leader == "" || len(table.Members) == 0 {
 		return
 	}
-	since, ended := cmp.Or(a.led, a.inherited, now), a.led == 0 || now-a.led >= int64(aloneAfter)
-	a.led = now
+	since, ended := cmp.Or(a.led, a.inherited, now), a.led == 0 || time.Since(a.ledByMonotonic) >= aloneAfter
+	a.led, a.ledByMonotonic = now, time.Now()
 	if leader != self || !ended {
 		return
 	}
