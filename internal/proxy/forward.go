@@ -149,12 +149,14 @@ func (p *Proxy) newTransport() http.RoundTripper {
 	transport.Proxy = nil               // the service is named, whatever the environment says
 	transport.DisableCompression = true // answers pass as they are
 	transport.MaxIdleConnsPerHost = 256
+	// This bound evicts the oldest connection, which may still hold a response without a body. That request would fail.
+	transport.MaxIdleConns = 0
 	transport.DialContext = socket.Dialer(transport.DialContext)
 	if p.cfg.RootCAs != nil {
 		transport.TLSClientConfig = &tls.Config{RootCAs: p.cfg.RootCAs}
 	}
 	if !p.servesGRPC() || p.cfg.Upstream.Scheme == "https" {
-		return transport
+		return &reuseGuard{next: transport}
 	}
 	h2c := transport.Clone()
 	h2c.Protocols = new(http.Protocols)
@@ -162,7 +164,7 @@ func (p *Proxy) newTransport() http.RoundTripper {
 	if p.cfg.Upstream.Scheme == "h2c" {
 		return h2c
 	}
-	return byProtocol{grpc: h2c, other: transport}
+	return byProtocol{grpc: h2c, other: &reuseGuard{next: transport}}
 }
 
 // byProtocol sends only gRPC calls in HTTP/2. A service such as etcd serves other requests on that port only in HTTP/1.

@@ -99,7 +99,7 @@ func replaceNetwork(network *memnet.Network) (restore func()) {
 	transport, resolver := http.DefaultTransport, net.DefaultResolver
 	restoreStack := netstack.Replace(network)
 	current.Store(network)
-	http.DefaultTransport = &http.Transport{DialContext: netstack.Dial, ForceAttemptHTTP2: true}
+	http.DefaultTransport = &http.Transport{DialContext: netstack.Dial, ForceAttemptHTTP2: true, MaxIdleConns: 100} // as in Go's own
 	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: netstack.Dial}
 	return func() {
 		http.DefaultTransport, net.DefaultResolver = transport, resolver
