@@ -18,8 +18,10 @@ type Charge struct {
 	Leave  uint8 // the percent of the limit that must remain after hits that are asked for
 	// OwnerOnly has a node that is not the owner refuse the charge, whatever its rights and the fail mode.
 	OwnerOnly bool
-	Day       int32  // on which the ledger books it, as DayOf counts; 0 = it is not metered
-	Extra     *Extra // nil for most
+	// Converts has a peek convert the bucket to Rule, as a take does. Other peeks convert a copy.
+	Converts bool
+	Day      int32  // on which the ledger books it, as DayOf counts; 0 = it is not metered
+	Extra    *Extra // nil for most
 	// CheckID, unless it is 0, is the same in all attempts of one check and in its late report. The owner counts them once.
 	CheckID uint64
 	// CheckAge is how long ago the first attempt of that check was sent. It is 0 in the first attempt.
@@ -109,6 +111,9 @@ func (s *Store) drain(status *Status, p *partition, at int64, c *Charge, n int64
 func (s *Store) ask(status *Status, p *partition, name Hash, now int64, rule *Rule, n int64, take bool) (ok bool) {
 	take = take && n > 0
 	rule = s.adapted(rule)
+	if p.needsCopy(name, rule, now) {
+		return s.askCopy(status, p, name, now, rule, n)
+	}
 	ok = true
 	found := p.Charge(name, rule, now, func(sl *slots.Slot, has *Rule) (changed bool) {
 		l, at := &has.Limit, max(now, sl.Last)

@@ -56,8 +56,13 @@ func (s *Store) askTotal(status *Status, p *partition, name Hash, now int64, rul
 // askSum sets what a global window or log says to n hits, with those of all regions. It reports false if no other region
 // has hits.
 func (p *partition) askSum(all *Status, name Hash, now int64, rule *Rule, n int64, take bool) (some bool) {
-	own, at := region.Own{Limit: &rule.Limit, Arena: &p.Heap().Arena}, now
-	sl, has := p.Adopt(name, rule, now)
+	holder := p
+	if p.needsCopy(name, rule, now) {
+		holder = p.copyOf(name)
+		defer holder.Table.Clear()
+	}
+	own, at := region.Own{Limit: &rule.Limit, Arena: &holder.Heap().Arena}, now
+	sl, has := holder.Adopt(name, rule, now)
 	if has != nil {
 		own.Limit, own.State, at = &has.Limit, sl.State, max(now, sl.Last)
 	} else {

@@ -24,7 +24,8 @@ func (s *Store) full(status *Status, now int64, c *Charge, n int64, take bool) {
 	default:
 		r := &s.reserve
 		r.Lock()
-		defer r.Unlock()
+		defer r.unlock()
+		r.Peeking = s.of(c).Peeking
 		if s.ask(status, r, s.reserveOf(c), now, rule, n, take) {
 			status.Degraded = Memory
 			return

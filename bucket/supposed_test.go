@@ -131,6 +131,7 @@ func TestWarmGivesBackWhatWasSupposed(t *testing.T) {
 			for range 2 {
 				wantKey(t, "warm", s, loss+3, 1, warm, 93, false)
 				wantKey(t, "warm", s, loss+3, 2, warm, 100, false)
+				take(s, loss+3, near(1), warm, 0) // the bucket learns of the declaration from a check
 				wantKey(t, "asked by a node that is behind", s, loss+3, 1, r, 93, false)
 			}
 			wantKey(t, "lost again", lostAt(loss+4), loss+5, 1, warm, left+7, true)

@@ -27,7 +27,8 @@ func (s *Store) Take(now int64, charges []Charge, statuses []Status) (allowed bo
 	return s.decide(now, charges, statuses, true)
 }
 
-// Peek is Take without taking anything.
+// Peek is Take without taking anything. It changes no bucket, unless a charge has Converts. It allocates only if a
+// charge has other numbers than its bucket.
 func (s *Store) Peek(now int64, charges []Charge, statuses []Status) (allowed bool, in PartitionState) {
 	if len(charges) == 1 && !charges[0].waits() {
 		return s.decideOne(now, &charges[0], &statuses[0], false)
@@ -110,7 +111,8 @@ func (s *Store) fetchCells(charges []Charge) {
 func (s *Store) decideOne(now int64, c *Charge, status *Status, take bool) (allowed bool, in PartitionState) {
 	p := s.of(c)
 	p.Lock()
-	defer p.Unlock() // a program with an embedded node may recover from a panic
+	defer p.unlock() // a program with an embedded node may recover from a panic
+	p.Peeking = !take && !c.Converts
 	if in = p.State(); in != Serving {
 		return false, in
 	}
@@ -128,6 +130,9 @@ func (s *Store) decide(now int64, charges []Charge, statuses []Status, take bool
 		if in = s.partitions[p].State(); in != Serving {
 			return false, in
 		}
+	}
+	for i := 0; i < len(charges) && !take; i++ {
+		s.of(&charges[i]).Peeking = !charges[i].Converts
 	}
 	now = limit.Clamp(now)
 	charges = s.withTurn(now, charges)
@@ -259,6 +264,6 @@ func (s *Store) lock(charges []Charge, which []int) []int {
 
 func (s *Store) unlock(which []int) {
 	for _, p := range which {
-		s.partitions[p].Unlock()
+		s.partitions[p].unlock()
 	}
 }

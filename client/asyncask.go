@@ -110,7 +110,7 @@ func (a *Async) check(ctx context.Context, r Request) (Verdict, error) {
 		}
 		return a.unanswered(&r, err)
 	}
-	r.remembered = true
+	r.remembered, r.ofAsync = true, true
 	v, err := a.client.Check(ctx, r)
 	v.Wait = 0
 	return v, err

@@ -147,7 +147,7 @@ func (a *Async) take(keys []*asyncKey) (flights []flight, requests []Request) {
 			requests = append(requests, passed)
 		}
 		ask := k.request
-		ask.Peek, ask.local, ask.remembered = true, k.local, true
+		ask.Peek, ask.local, ask.remembered, ask.ofAsync = true, k.local, true, true
 		requests = append(requests, ask)
 		k.pending, k.local, k.due = tally{}, decided{}, false
 	}

@@ -56,7 +56,7 @@ func (c *Client) Check(ctx context.Context, r Request) (Verdict, error) {
 		return checked(v)
 	}
 	if r.remembered {
-		v.charges = c.memory.learn(&r, &v, described, asked)
+		v.charges = c.memoryOf(&r).learn(&r, &v, described, asked)
 	}
 	if r.intent == reserve || r.followedUp || v.permitTTL() > 0 {
 		v.from = c
@@ -180,7 +180,7 @@ func (c *Client) batch(ctx context.Context, requests []Request, together bool) (
 			request.sent = sentCheckOf(sender.UnansweredID(i, r.GetError()), asked)
 		}
 		if request.remembered {
-			v.charges = c.memory.learn(request, v, r.GetDescription(), asked)
+			v.charges = c.memoryOf(request).learn(request, v, r.GetDescription(), asked)
 		}
 	}
 	if err != nil && c.fallsBack() {

@@ -42,6 +42,7 @@ type Client struct {
 	rates   rateCache
 	outbox  outbox
 	memory  *memory
+	peeks   *memory // has the verdicts on peeks; its mu is taken after that of memory
 	backlog backlog
 	// unreported and overflowed warn of requests that nodes refused to count later, and that the backlog had no room for.
 	unreported, overflowed warning
@@ -197,6 +198,8 @@ func New(addrs []string, opts ...Option) (*Client, error) {
 	c.late, c.memory, c.backlog.latest = c.cancelLate, newMemory(), map[string]*lateReport{}
 	c.readsContexts = len(s.grpc) > 0 || s.keyIsFunc
 	c.memory.startsClosed = s.atStart == FailClosed
+	c.peeks = newMemory()
+	c.peeks.start = c.memory.start
 	var err error
 	c.nodes, err = transport.New(transport.Config{
 		Addrs: addrs, LookUp: s.lookUp, Timeout: s.timeout, RoundRobin: s.roundRobin, GRPC: s.grpc, Unary: unary, AskOwner: s.askOwner,

@@ -44,7 +44,10 @@ func (c *Client) logRefusal(err error) {
 // decideLocked is decideLocally while the memory's mu is held.
 func (c *Client) decideLocked(r *Request, err error) Verdict {
 	hits, now := max(r.Hits, 1), c.memory.now()
-	v, charges := c.memory.decide(r, nil, now)
+	v, charges := c.memory.decide(r, now)
+	if r.Peek {
+		v = c.withEarlierPeeks(r, v, now)
+	}
 	v.refusal, v.from = err, c
 	if v.Allowed && !r.Peek {
 		v.admission = &localAdmission{request: r.forReport(), charges: charges, at: now}
@@ -54,15 +57,37 @@ func (c *Client) decideLocked(r *Request, err error) Verdict {
 	return v
 }
 
-// decide returns the verdict on a request and its limits, and counts it unless it is a peek. earlier has costs that the
-// counts must also have room for. mu is held.
-func (m *memory) decide(r *Request, earlier map[*count]float64, now float64) (Verdict, []charge) {
-	policies := m.choose(r)
-	charges := m.charges(policies, r, now)
-	return m.localVerdict(policies, charges, r, earlier, now), charges
+// memoryOf returns the memory that learns the verdict on a request. A peek may have other numbers than the key's checks,
+// so its verdict is kept apart from theirs.
+func (c *Client) memoryOf(r *Request) *memory {
+	if r.Peek && !r.ofAsync {
+		return c.peeks
+	}
+	return c.memory
 }
 
-// localVerdict returns what the counts say to a request, with the numbers that they have once it is counted.
+// withEarlierPeeks returns the verdict on a peek by those on earlier peeks, if they deny it or if checks have told nothing.
+// Otherwise it returns v. The memory's mu is held.
+func (c *Client) withEarlierPeeks(r *Request, v Verdict, now float64) Verdict {
+	c.peeks.mu.Lock()
+	defer c.peeks.mu.Unlock()
+	_, knowsDomain := c.peeks.policies[r.Domain]
+	unknown := v.Reason == NoPolicy || c.memory.awaitsFirstVerdict(r)
+	if peeked, _ := c.peeks.decide(r, now); (v.Allowed && !peeked.Allowed) || (unknown && knowsDomain) {
+		return peeked
+	}
+	return v
+}
+
+// decide returns the verdict on a request and its limits, and counts it unless it is a peek. mu is held.
+func (m *memory) decide(r *Request, now float64) (Verdict, []charge) {
+	policies := m.choose(r)
+	charges := m.charges(policies, r, now)
+	return m.localVerdict(policies, charges, r, nil, now), charges
+}
+
+// localVerdict returns what the counts say to a request, with the numbers that they have once it is counted. earlier has
+// costs that the counts must also have room for.
 func (m *memory) localVerdict(policies []*knownPolicy, charges []charge, r *Request, earlier map[*count]float64, now float64) Verdict {
 	marked := LimitStatus{Allowed: true, Degraded: true, DegradedReason: reasonNoAnswer}
 	v := Verdict{LimitStatus: marked, Reason: NoPolicy, Local: true}

@@ -73,10 +73,10 @@ func (c *Client) decideTogether(requests []Request, err error) []Verdict {
 	now, verdicts, fit := m.now(), make([]Verdict, len(requests)), true
 	earlier := map[*count]float64{} // the costs of requests that meet one count add up
 	for i, r := range requests {
-		takes := !r.Peek
+		policies := m.choose(&r)
+		charges, takes := m.charges(policies, &r, now), !r.Peek
 		r.Peek = true
-		var charges []charge
-		verdicts[i], charges = m.decide(&r, earlier, now)
+		verdicts[i] = m.localVerdict(policies, charges, &r, earlier, now)
 		if !takes {
 			continue
 		}

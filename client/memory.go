@@ -77,6 +77,9 @@ func (t table) put(id string, e *entry, now float64) {
 	t[id] = e
 }
 
+// has reports whether the entry, which may be nil, has a count for each limit of a policy.
+func (e *entry) has(p *knownPolicy) bool { return e != nil && len(e.counts) == len(p.limits) }
+
 // pressure says how much would be lost with the entry.
 func (e *entry) pressure(now float64) (highest float64) {
 	if e.blocked || (e.permit != nil && e.permit.expires > now) {
@@ -337,7 +340,8 @@ func (m *memory) aloneInGroup(p *knownPolicy, r *Request) bool {
 	})
 }
 
-// charges returns the limits of some policies with the counts of a request's keys. mu is held.
+// charges returns the limits of some policies with the counts of a request's keys. A peek adds no count and
+// changes none. mu is held.
 func (m *memory) charges(policies []*knownPolicy, r *Request, now float64) (charges []charge) {
 	for _, p := range policies {
 		if len(p.limits) == 0 {
@@ -345,12 +349,23 @@ func (m *memory) charges(policies []*knownPolicy, r *Request, now float64) (char
 		}
 		id := p.keyID(r)
 		e := m.told[id]
-		if e == nil || len(e.counts) != len(p.limits) {
+		if !e.has(p) {
+			e = m.assumed[id]
+		}
+		switch {
+		case e.has(p):
+		case r.Peek:
+			e = &entry{counts: make([]count, len(p.limits))}
+		default:
 			e = m.assumedEntry(id, p, now)
 		}
 		for i := range p.limits {
 			l, c := &p.limits[i], &e.counts[i]
-			if r.Limit != nil || !c.told { // the newest numbers decide
+			differs := c.algorithm != l.algorithm || c.limit != float64(l.GetLimit()) || c.window != l.GetWindow()
+			if differs && (r.Limit != nil || !c.told) { // the newest numbers decide
+				if r.Peek {
+					c = new(*c)
+				}
 				c.renumber(l.algorithm, float64(l.GetLimit()), l.GetWindow())
 			}
 			charges = append(charges, charge{p, l, c})

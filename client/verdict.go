@@ -63,6 +63,8 @@ type Request struct {
 	byCounts bool
 	// remembered has the verdict described, and kept in the client's memory.
 	remembered bool
+	// ofAsync is set if an [Async] decides by the counts in the verdict, also if the request is a peek.
+	ofAsync bool
 	// requests and age are those of a report for several requests, and of a late one.
 	requests uint32
 	age      float64

@@ -168,7 +168,7 @@ func (c *Client) book(ctx context.Context, r Request) (Verdict, error) {
 	}
 	v := verdict(resp)
 	if r.remembered {
-		c.memory.learn(&r, &v, resp.GetDescription(), asked)
+		c.memoryOf(&r).learn(&r, &v, resp.GetDescription(), asked)
 	}
 	return v, nil
 }

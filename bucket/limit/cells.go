@@ -79,3 +79,15 @@ func (l *Limit) OuterCells(st *State, a *Arena) (oldest, newest *Cell) {
 	chunk, mask := a.cells[st.ring().place-1:], 1<<class-1
 	return &chunk[first], &chunk[(first+size-1)&mask]
 }
+
+// Rehome gives a plain copy of a state a chunk of its own in another heap, which must have room for it.
+func (l *Limit) Rehome(st *State, from *Arena, to *Heap) {
+	if !l.Holds() || st.ring().place <= 0 {
+		return
+	}
+	h := readHeld(st)
+	cells := h.cells(from)
+	h.place = to.Arena.alloc(h.class, to.Budget)
+	copy(h.cells(&to.Arena), cells)
+	h.write(st)
+}

@@ -256,6 +256,12 @@ func (l *Limit) ClearShare(sh *Share, a *Arena) {
 	*sh = Share{}
 }
 
+// RehomeShare is [Limit.Rehome] for a plain copy of a share.
+func (l *Limit) RehomeShare(sh *Share, from *Arena, to *Heap) {
+	l.Rehome(&sh.spent, from, to)
+	l.Rehome(&sh.unsent, from, to)
+}
+
 // partBits bounds count and period of a part: their product with what they meet fits 128
 // bits.
 const partBits = 62

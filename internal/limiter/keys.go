@@ -161,6 +161,34 @@ func (l *Limiter) Inspect(ctx context.Context, r Request, policyName string) (In
 	return Inspection{Limits: b.limits, Version: b.Version, At: b.At}, nil
 }
 
+// Convert gives the buckets that r would charge their present numbers, as a check would, and takes nothing. It leaves out
+// the policies that choose refuses. policyName is as in Reset; the error is an *Error.
+func (l *Limiter) Convert(ctx context.Context, r Request, policyName string, choose func(*policy.CompiledPolicy) bool) error {
+	var b Batch
+	if err := l.find(ctx, &b, l.policies(), &r, policyName); err != nil {
+		return err
+	}
+	var chosen []bucket.Charge
+	for i, c := range b.decision.Charges {
+		if choose(b.limits[i].Policy) {
+			c.Converts = true
+			chosen = append(chosen, c)
+		}
+	}
+	if len(chosen) == 0 {
+		return nil
+	}
+	asked := charge.Batch{
+		Items: []charge.Item{{End: int32(len(chosen)), Peek: true}}, Charges: chosen, Statuses: make([]bucket.Status, len(chosen)),
+	}
+	l.decider.Decide(b.bound(ctx, l.checkTimeout()), &asked)
+	b.unbound()
+	if err := asked.Items[0].Err; err != nil {
+		return undecided(err)
+	}
+	return nil
+}
+
 // ErrOnlyDigest is returned if a request names its client by a digest, which does not lead to all of its buckets.
 var ErrOnlyDigest = &Error{Code: InvalidArgument, Field: "attributes", Message: "the client's record has only the digest of its id, " +
 	"and a policy is newer than that record or has further attributes in its key: give the id itself"}

@@ -379,6 +379,7 @@ func (b *Batch) charge(r *Request, extra *bucket.Extra, check checkID, peek, joi
 			}
 			c.Day, c.Extra, c.Leave = s.day, extra, w.Leave
 			c.CheckID, c.CheckAge, c.CheckDigest = check.id, check.age, check.digest
+			c.Converts = peek && r.Reserve // the settlement takes the hits, and converts nothing
 			c.Eventual, allEventual = eventual, allEventual && eventual
 			if extra != nil && r.Reserve && !settles(s.Limit) {
 				c.Extra = nil

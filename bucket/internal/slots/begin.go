@@ -69,8 +69,7 @@ func (t *Table) adopt(i int, rule *rules.Rule, now int64) {
 		rule = t.coldRule(i, rule, at)
 	}
 	current := t.rules.Get(t.slots[i].rule)
-	outdated := current.Rule.Version > rule.Version || rule.Yields || rule.Terms.Extra.Outdated(current.Rule.Terms.Extra, at)
-	if current.Known(rule) || outdated || current.Same(rule) || !t.admitsRule(current, rule) {
+	if !replaces(current, rule, at) || !t.admitsRule(current, rule) {
 		return
 	}
 	t.change(i, func(s *Slot, has *rules.Rule) bool {
@@ -89,6 +88,44 @@ func (t *Table) adopt(i int, rule *rules.Rule, now int64) {
 		}
 		return true
 	})
+}
+
+// replaces reports whether the rule of a charge takes the place of a slot's current one.
+func replaces(current *rules.Numbered, rule *rules.Rule, at int64) bool {
+	outdated := current.Rule.Version > rule.Version || rule.Yields || rule.Terms.Extra.Outdated(current.Rule.Terms.Extra, at)
+	return !current.Known(rule) && !outdated && !current.Same(rule)
+}
+
+// WouldConvert reports whether [Table.Adopt] would change a slot.
+func (t *Table) WouldConvert(name rules.Hash, rule *rules.Rule, now int64) bool {
+	i := t.find(name)
+	if i < 0 {
+		return false
+	}
+	s := &t.slots[i]
+	current, at, fate := t.rules.Get(s.rule), max(now, s.Last), rules.Kept
+	if s.BeganCold() && !rule.Yields {
+		rule, fate = t.cold.Next(current.Rule, rule, at)
+	}
+	return fate != rules.Kept || replaces(current, rule, at)
+}
+
+// CopyTo makes a zero Table one that has copies of some slots of t, in memory of its own. The caller must [Table.Clear] it.
+func (t *Table) CopyTo(to *Table, names ...rules.Hash) {
+	to.Init(t.commons, UnboundedHeap().Budget, t.pool)
+	to.row, to.provisional, to.known = t.row, t.provisional, t.known
+	to.resize(len(names) + 1) // an empty slot ends a probe
+	for _, name := range names {
+		s, rule := t.Get(name)
+		if rule == nil {
+			continue
+		}
+		to.change(to.add(name, rule), func(copied *Slot, _ *rules.Rule) bool {
+			copied.State, copied.Last, copied.Gen, copied.Until = s.State, s.Last, s.Gen, s.Until
+			rule.Limit.Rehome(&copied.State, &t.heap.Arena, &to.heap)
+			return true
+		})
+	}
 }
 
 // A Converter may correct the state st that a bucket has got from a new rule. It must not add a slot.

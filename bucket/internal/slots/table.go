@@ -25,6 +25,8 @@ type Table struct {
 	shifted     bool           // the partition's time is not the caller's
 	provisional bool           // the counts rest on a copy that may not be the newest
 	watched     bool           // watcher is not nil
+	// Peeking is set by the holder of the lock while it must convert no bucket.
+	Peeking bool
 	// pool is the part of their accounts that the buckets count in.
 	pool rules.Pool
 	// layout changes whenever a slot is added or freed, or the slots are resized.

@@ -53,11 +53,20 @@ func (o *Overlay) capacity() int64 { return o.budget.Used() + o.budget.Free() + 
 // status.Degraded is [bucket.Closed] if the hits are refused only because right is 0, and
 // [bucket.Memory] if the overlay is full and the rule's fail mode decided. Otherwise it is unset.
 func (o *Overlay) Charge(status *bucket.Status, now int64, c *bucket.Charge, right int64, take bool) {
-	q := question{Charge: c, now: limit.Clamp(now), right: right, take: take && c.Hits > 0}
+	o.decide(status, question{Charge: c, now: limit.Clamp(now), right: right, take: take && c.Hits > 0})
+}
+
+// Peek is Charge without taking. It changes no entry, unless the charge has Converts.
+func (o *Overlay) Peek(status *bucket.Status, now int64, c *bucket.Charge, right int64) {
+	o.decide(status, question{Charge: c, now: limit.Clamp(now), right: right, peek: !c.Converts})
+}
+
+func (o *Overlay) decide(status *bucket.Status, q question) {
+	c := q.Charge
 	if c.Intent == bucket.Ask {
 		q.asked = c.Hits
 	}
-	q.generation = o.base.Base(&q.base, now, c, q.asked)
+	q.generation = o.base.Base(&q.base, q.now, c, q.asked)
 	place := c.Hash.Partition()
 	p := &o.partitions[place]
 	p.mu.Lock()
@@ -70,7 +79,7 @@ func (o *Overlay) Charge(status *bucket.Status, now int64, c *bucket.Charge, rig
 	switch {
 	case !ok:
 		o.full(status, &q)
-	case !status.Allowed && q.base.Allowed && right == 0:
+	case !status.Allowed && q.base.Allowed && q.right == 0:
 		status.Degraded = bucket.Closed
 	}
 	if c.Intent != bucket.Ask {

@@ -1,6 +1,7 @@
 package overlay
 
 import (
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -44,6 +45,7 @@ type question struct {
 	asked      int64 // hits that must fit: none of a report or a return
 	right      int64
 	take       bool
+	peek       bool // the entry must not change
 	base       bucket.Status
 	generation bucket.Generation
 }
@@ -64,9 +66,12 @@ func (p *partition) charge(status *bucket.Status, store *bucket.Store, name buck
 		}
 		e.generation = q.generation
 	}
+	if q.peek {
+		e, m.Heap = p.copyOf(e)
+	}
 	e.wasReset = e.wasReset || max(e.generation, 1) != max(q.generation, 1)
 	if e.generation != 0 && e.generation < q.generation { // the key was reset
-		e.rule.Limit.ClearShare(&e.share, &p.heap.Arena)
+		e.rule.Limit.ClearShare(&e.share, &m.Arena)
 	}
 	e.generation, e.asked = q.generation, q.now
 	if how, replaces := q.Rule.Replaces(e.rule); replaces {
@@ -76,7 +81,7 @@ func (p *partition) charge(status *bucket.Status, store *bucket.Store, name buck
 	l := &e.rule.Limit
 	if e.rule.PartitionMode == bucket.PartitionOpen && q.base.Allowed {
 		// The base may have the delivered hits too. So only the others must fit what it has left, and all must fit the limit.
-		q.base.Remaining = min(q.base.Remaining+l.Delivered(&e.share, &p.heap.Arena, q.now), q.base.Limit)
+		q.base.Remaining = min(q.base.Remaining+l.Delivered(&e.share, &m.Arena, q.now), q.base.Limit)
 	}
 	switch {
 	case !q.take:
@@ -94,6 +99,13 @@ func (p *partition) charge(status *bucket.Status, store *bucket.Store, name buck
 		charged = e
 	}
 	return charged, ok
+}
+
+// copyOf returns a copy of an entry, and the heap that has its cells. mu is held.
+func (p *partition) copyOf(e *entry) (*entry, *limit.Heap) {
+	copied, heap := new(*e), &limit.Heap{Budget: limit.NewBudget(math.MaxInt64)}
+	e.rule.Limit.RehomeShare(&copied.share, &p.heap.Arena, heap)
+	return copied, heap
 }
 
 // add returns a new entry, nil if memory has no room for it. mu is held.

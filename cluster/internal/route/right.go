@@ -203,13 +203,13 @@ func (s *Stores) chargeRights(m *Moment, r *request, i int, take bool) (right in
 	case c.OwnerOnly:
 		*status = unavailable(c)
 	case isDeferred(c): // it needs no right
-		s.Overlay.Charge(status, m.Now, c, m.right(c), false)
+		s.chargeOverlay(m, r, i, m.right(c), false)
 		status.Repeated = s.Own.Applied(m.Now, c) // a replica has the keys that its owner has confirmed
 		status.Tracked = c.Hits == 0 && status.Repeated
 		status.Degraded = m.View.role(c)
 	case usesRight(c, r.failing):
 		right = m.right(c)
-		s.Overlay.Charge(status, m.Now, c, right, take)
+		s.chargeOverlay(m, r, i, right, take)
 		if status.Degraded == 0 || status.Receipt != 0 { // by this wire.Undo tells where a receipt is from
 			status.Degraded = m.View.role(c)
 		}
@@ -223,4 +223,13 @@ func (s *Stores) chargeRights(m *Moment, r *request, i int, take bool) (right in
 		*status = unavailable(c)
 	}
 	return right, lacks
+}
+
+// chargeOverlay has the overlay decide the i-th charge.
+func (s *Stores) chargeOverlay(m *Moment, r *request, i int, right int64, take bool) {
+	if r.kind == wire.Peek {
+		s.Overlay.Peek(&r.statuses[i], m.Now, &r.charges[i], right)
+		return
+	}
+	s.Overlay.Charge(&r.statuses[i], m.Now, &r.charges[i], right, take)
 }

@@ -26,10 +26,10 @@ func (s *Shortcuts) estimate(p *Pass, b *charge.Batch, places []int32) []int32 {
 	return rest
 }
 
-// learnCounts records what the owners said of the eventual limits of an item.
+// learnCounts records what the owners said of the eventual limits of an item, unless that is a peek.
 func (s *Shortcuts) learnCounts(call eventual.Call, b *charge.Batch, it *charge.Item) {
 	for j := it.First; j < it.End; j++ {
-		if b.Charges[j].Eventual {
+		if b.Charges[j].Eventual && !it.Peek {
 			s.estimates.Learn(call, &b.Charges[j], &b.Statuses[j], it.Err)
 		}
 	}

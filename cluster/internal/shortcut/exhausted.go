@@ -25,7 +25,7 @@ func (s *Shortcuts) restrict(now int64, b *charge.Batch, places []int32) (restri
 	for _, i := range places {
 		for j := b.Items[i].First; j < b.Items[i].End; j++ {
 			c := &b.Charges[j]
-			if known := s.denials.Find(now, c); known != nil && known.Exhausted && !c.OwnerOnly {
+			if known := s.denials.Find(now, c, b.Items[i].Peek); known != nil && known.Exhausted && !c.OwnerOnly {
 				c.OwnerOnly = true
 				restricted = append(restricted, restriction{item: i, charge: j, until: known.Until})
 			}
@@ -68,6 +68,6 @@ func (s *Shortcuts) record(now int64, b *charge.Batch, it *charge.Item) {
 		return
 	}
 	for j := it.First; j < it.End; j++ {
-		s.denials.Record(now, &b.Charges[j], &b.Statuses[j])
+		s.denials.Record(now, &b.Charges[j], &b.Statuses[j], it.Peek)
 	}
 }

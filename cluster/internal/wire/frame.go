@@ -199,6 +199,9 @@ func (e *Encoder) sizeCharge(c *bucket.Charge, receipt bucket.Receipt) int {
 	if c.OwnerOnly {
 		size += 3
 	}
+	if c.Converts {
+		size += 3
+	}
 	if c.CheckID != 0 {
 		size += 10
 	}
@@ -293,6 +296,9 @@ func (e *Encoder) appendCharge(b []byte, c *bucket.Charge, receipt bucket.Receip
 	}
 	if c.CheckDigest != 0 {
 		b = protowire.AppendVarint(protowire.AppendTag(b, 28, protowire.VarintType), uint64(c.CheckDigest))
+	}
+	if c.Converts {
+		b = append(protowire.AppendTag(b, 29, protowire.VarintType), 1)
 	}
 	return b
 }
@@ -496,6 +502,8 @@ func (f *Frame) readCharge(b []byte) error {
 			c.CheckAge = min(duration(v.n), bucket.MaxPeriod)
 		case num == 28:
 			c.CheckDigest = uint32(v.n)
+		case num == 29:
+			c.Converts = v.n != 0
 		}
 	}
 	if extra != (bucket.Extra{}) {

@@ -82,6 +82,7 @@ func drawItems(t *rapid.T, rules []*bucket.Rule) []item {
 				Shadow:    rapid.Bool().Draw(t, "shadow"),
 				Intent:    rapid.SampledFrom([]bucket.Intent{bucket.Ask, bucket.Report, bucket.Return}).Draw(t, "intent"),
 				OwnerOnly: rapid.Bool().Draw(t, "owner only"),
+				Converts:  rapid.Bool().Draw(t, "converts"),
 
 				CheckID:     rapid.Uint64().Draw(t, "check id"),
 				CheckAge:    time.Duration(rapid.Uint32().Draw(t, "check age")) * time.Microsecond,
@@ -188,8 +189,8 @@ func generatedFrame(t *rapid.T, f *wire.Frame, head *wire.Header) *weirv1.Frames
 			}
 			gi.Charges = append(gi.Charges, &weirv1.ItemCharge{
 				HashHi: charge.Hash.Hi, HashLo: charge.Hash.Lo, Limit: place, Hits: uint32(charge.Hits), Shadow: charge.Shadow, Receipt: uint64(f.Receipts[c]), Intent: uint32(charge.Intent),
-				OwnerOnly: charge.OwnerOnly,
-				CheckId:   charge.CheckID, CheckAgeMicros: uint64(charge.CheckAge.Microseconds()), CheckDigest: charge.CheckDigest,
+				OwnerOnly: charge.OwnerOnly, Converts: charge.Converts,
+				CheckId: charge.CheckID, CheckAgeMicros: uint64(charge.CheckAge.Microseconds()), CheckDigest: charge.CheckDigest,
 			})
 		}
 		g.Items = append(g.Items, gi)

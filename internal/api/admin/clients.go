@@ -168,7 +168,7 @@ func (a *Admin) followUp(ctx context.Context, before *records.Table, clients []r
 		if c.Month != was.Month || started {
 			warnings = append(warnings, a.endedGrants(before, c)...)
 		}
-		if len(clients) == 1 { // a settlement may come before the next request
+		if len(clients) == 1 && c.Month == was.Month && changesNumbers(was, c) { // a settlement may come before the next request
 			a.touch(ctx, c, "")
 		}
 		for _, w := range append(warnings, a.lastingGrants(after, was, c)...) {
@@ -213,17 +213,15 @@ func (a *Admin) unknownTier(c *records.Client) []string {
 // the usage into a later period. It warns if the month changes no limit.
 func (a *Admin) moveMonth(ctx context.Context, c *records.Client) []string {
 	snapshot, seen := a.cfg.Snapshot(), map[string]bool{}
+	touched := a.touch(ctx, c, "")
 	for _, p := range snapshot.Policies {
 		monthly := slices.ContainsFunc(p.Limits, func(l policy.CompiledLimit) bool { return l.Rule.Limit.Calendar == bucket.Month })
 		if p.Domain != c.Domain || !p.OfOneClient() || !monthly && p.Spec().Meter == nil || seen[p.Spec().ID] {
 			continue
 		}
 		seen[p.Spec().ID] = true
-		if monthly && p.Spec().Shares {
-			a.touch(ctx, c, "") // p may be another plan than the client's
-		}
-		if monthly {
-			a.touch(ctx, c, p.Name)
+		if monthly && !touched[p.Spec().ID] {
+			a.touch(ctx, c, p.Name) // if p is another plan than the client's, only limits that keep their hits are converted
 		}
 	}
 	if len(seen) > 0 || c.Month == (terms.Month{}) {
@@ -233,14 +231,44 @@ func (a *Admin) moveMonth(ctx context.Context, c *records.Client) []string {
 		c.Domain, snapshot.ClientAttribute(c.Domain))}
 }
 
-// touch gives a client's buckets the numbers of its record: those of one policy, or of all that need no other attribute.
-func (a *Admin) touch(ctx context.Context, c *records.Client, policyName string) {
+// changesNumbers reports whether two records of a client with the same month may give its buckets different numbers.
+func changesNumbers(was, c *records.Client) bool {
+	numbers := func(c *records.Client) *records.Client {
+		return &records.Client{
+			Tier: c.Tier, TierUntil: c.TierUntil, NextTier: c.NextTier, Start: c.Start,
+			Limits: c.Limits, Overrides: c.Overrides, Grants: c.Grants,
+		}
+	}
+	return len(patch.Changes(numbers(was), numbers(c))) > 0
+}
+
+// touch gives a client's buckets the numbers of its record: those of one policy, or of all that need no other attribute
+// and no plan that requests name. It returns the ids of those policies.
+func (a *Admin) touch(ctx context.Context, c *records.Client, policyName string) (ids map[string]bool) {
 	if a.cfg.Limiter == nil || ctx.Err() != nil {
-		return
+		return nil
 	}
 	id := policy.Attribute{Key: a.cfg.Snapshot().ClientAttribute(c.Domain), Value: c.ID}
 	request := limiter.Request{Domain: c.Domain, Attributes: []policy.Attribute{id}}
-	_, _ = a.cfg.Limiter.Inspect(ctx, request, policyName) // if it fails, the client's next request does it
+	ids = map[string]bool{}
+	choose := func(p *policy.CompiledPolicy) bool {
+		ids[p.Spec().ID] = policyName != "" || !p.Spec().Shares || a.namesPlan(c, p)
+		return ids[p.Spec().ID]
+	}
+	_ = a.cfg.Limiter.Convert(ctx, request, policyName, choose) // if it fails, the client's next request does it
+	return ids
+}
+
+// namesPlan reports whether a record has the tier and the labels that choose among the policies with the id of p.
+// Otherwise the client's requests may send them.
+func (a *Admin) namesPlan(c *records.Client, p *policy.CompiledPolicy) bool {
+	lacks := func(m document.Condition) bool {
+		label, isLabel := strings.CutPrefix(m.Attribute, reserved.LabelPrefix)
+		return (m.Attribute == reserved.Tier && c.Tier == "") || (isLabel && c.Labels[label] == "")
+	}
+	return !slices.ContainsFunc(a.cfg.Snapshot().Policies, func(plan *policy.CompiledPolicy) bool {
+		return plan.Domain == p.Domain && plan.Spec().ID == p.Spec().ID && slices.ContainsFunc(plan.Spec().Match, lacks)
+	})
 }
 
 // lastingGrants warns of the new grants of a client that outlast the period of their limit.

@@ -36,6 +36,8 @@ type Denial struct {
 
 	bucket bucket.Hash
 	hits   int64
+	// byPeek is set if only a peek has met the denial. It then applies only to peeks.
+	byPeek bool
 	// The denial holds for the numbers and the version that its limit had.
 	limit   bucket.Limit
 	version bucket.PolicyVersion
@@ -68,20 +70,24 @@ type slot struct {
 func (t *Table) IsEmpty() bool { return t.sets.Load() == nil }
 
 // Find returns the denial that applies to a charge at now, or nil.
-func (t *Table) Find(now int64, c *bucket.Charge) *Denial {
+func (t *Table) Find(now int64, c *bucket.Charge, peek bool) *Denial {
 	_, known := t.find(c.Bucket())
-	if !known.holds(now, c) || c.Hits < known.hits || c.Intent != bucket.Ask || c.Shadow {
+	if !known.holds(now, c) || c.Hits < known.hits || c.Intent != bucket.Ask || c.Shadow || (known.byPeek && !peek) {
 		return nil
 	}
 	return known
 }
 
-// Record keeps the denial in a charge's status, or forgets one that the status disproves.
-func (t *Table) Record(now int64, c *bucket.Charge, s *bucket.Status) {
+// Record keeps the denial in a charge's status, or forgets one that the status disproves. A peek leaves the denials of checks
+// alone, since it may have the numbers of another plan.
+func (t *Table) Record(now int64, c *bucket.Charge, s *bucket.Status, peek bool) {
 	if c.Intent != bucket.Ask || c.Shadow || c.Hits == 0 {
 		return
 	}
 	place, known := t.find(c.Bucket())
+	if peek && known != nil && !known.byPeek && now < known.Until {
+		return
+	}
 	// Without its owner, a bucket may lack the hits that were the cause of a denial.
 	if known != nil && s.Degraded == 0 && (known.hits <= s.Remaining || (s.Allowed && known.hits <= c.Hits)) {
 		place.denial.CompareAndSwap(known, nil)
@@ -98,12 +104,12 @@ func (t *Table) Record(now int64, c *bucket.Charge, s *bucket.Status) {
 	if exhausted {
 		hits = 1
 	}
-	if known.holds(now, c) && known.covers(hits, until, exhausted) {
+	if known.holds(now, c) && known.byPeek == peek && known.covers(hits, until, exhausted) {
 		return
 	}
 	t.add(place, &Denial{
 		Until: until, Reset: now + int64(s.Reset), Remaining: s.Remaining, Exhausted: exhausted,
-		bucket: c.Bucket(), hits: hits, limit: c.Rule.Limit, version: c.Rule.Version,
+		bucket: c.Bucket(), hits: hits, byPeek: peek, limit: c.Rule.Limit, version: c.Rule.Version,
 	})
 }
 

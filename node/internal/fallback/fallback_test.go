@@ -67,8 +67,10 @@ type recorder struct {
 
 func (r recorder) Decide(ctx context.Context, b *charge.Batch) {
 	r.Buckets.Decide(ctx, b)
-	for i := range b.Charges {
-		r.denials.Record(r.Now(), &b.Charges[i], &b.Statuses[i])
+	for _, it := range b.Items {
+		for i := it.First; i < it.End; i++ {
+			r.denials.Record(r.Now(), &b.Charges[i], &b.Statuses[i], it.Peek)
+		}
 	}
 }
 

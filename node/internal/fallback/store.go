@@ -53,7 +53,7 @@ func (s *store) decide(now int64, charges []bucket.Charge, statuses []bucket.Sta
 		}
 	}
 	allowed, _ = s.buckets.Peek(now, charges, statuses)
-	denied := s.repeatDenials(now, charges, statuses)
+	denied := s.repeatDenials(now, charges, statuses, peek)
 	for i := range charges {
 		if c := &charges[i]; failsBy(c, bucket.FailClosed) {
 			statuses[i], denied = bucket.Status{Degraded: bucket.Closed, Limit: c.Rule.Limit.Most(), RetryAfter: limit.NoRightRetry}, true
@@ -70,9 +70,9 @@ func (s *store) decide(now int64, charges []bucket.Charge, statuses []bucket.Sta
 }
 
 // repeatDenials writes the node's denials that still hold for some charges to their statuses, and reports whether there is one.
-func (s *store) repeatDenials(now int64, charges []bucket.Charge, statuses []bucket.Status) (denied bool) {
+func (s *store) repeatDenials(now int64, charges []bucket.Charge, statuses []bucket.Status, peek bool) (denied bool) {
 	for i := range charges {
-		known, status := s.denials.Find(now, &charges[i]), &statuses[i]
+		known, status := s.denials.Find(now, &charges[i], peek), &statuses[i]
 		if known == nil {
 			continue
 		}

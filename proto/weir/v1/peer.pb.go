@@ -1550,7 +1550,9 @@ type ItemCharge struct {
 	// With check_id: how long ago the first attempt of the check was sent; 0 if this is that attempt.
 	CheckAgeMicros uint64 `protobuf:"varint,27,opt,name=check_age_micros,json=checkAgeMicros,proto3" json:"check_age_micros,omitempty"`
 	// With check_id: a hash of the check's request. Charges with different digests share no hits.
-	CheckDigest   uint32 `protobuf:"varint,28,opt,name=check_digest,json=checkDigest,proto3" json:"check_digest,omitempty"`
+	CheckDigest uint32 `protobuf:"varint,28,opt,name=check_digest,json=checkDigest,proto3" json:"check_digest,omitempty"`
+	// In a peek: convert the bucket to the limit's numbers, as a take does. Nodes of protocol 13 do that in every peek.
+	Converts      bool `protobuf:"varint,29,opt,name=converts,proto3" json:"converts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1751,6 +1753,13 @@ func (x *ItemCharge) GetCheckDigest() uint32 {
 		return x.CheckDigest
 	}
 	return 0
+}
+
+func (x *ItemCharge) GetConverts() bool {
+	if x != nil {
+		return x.Converts
+	}
+	return false
 }
 
 // Answers to items of one frame; a frame's answers may come in several parts.
@@ -2672,7 +2681,7 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"KIND_RESET\x10\x04\x12\x10\n" +
 	"\fKIND_RELEASE\x10\x05\x12\x11\n" +
 	"\rKIND_WITHDRAW\x10\x06\x12\x0f\n" +
-	"\vKIND_CANCEL\x10\a\"\x9d\x05\n" +
+	"\vKIND_CANCEL\x10\a\"\xb9\x05\n" +
 	"\n" +
 	"ItemCharge\x12\x17\n" +
 	"\ahash_hi\x18\x01 \x01(\x06R\x06hashHi\x12\x17\n" +
@@ -2700,7 +2709,8 @@ const file_weir_v1_peer_proto_rawDesc = "" +
 	"owner_only\x18\x19 \x01(\bR\townerOnly\x12\x19\n" +
 	"\bcheck_id\x18\x1a \x01(\x06R\acheckId\x12(\n" +
 	"\x10check_age_micros\x18\x1b \x01(\x04R\x0echeckAgeMicros\x12!\n" +
-	"\fcheck_digest\x18\x1c \x01(\rR\vcheckDigest\"i\n" +
+	"\fcheck_digest\x18\x1c \x01(\rR\vcheckDigest\x12\x1a\n" +
+	"\bconverts\x18\x1d \x01(\bR\bconverts\"i\n" +
 	"\x0eFramesResponse\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12)\n" +
