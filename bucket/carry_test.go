@@ -40,15 +40,62 @@ func TestCarry(t *testing.T) {
 	}
 }
 
-// A new algorithm takes over the used fraction, or with as_is the hits that are left.
+// A new algorithm takes over the usage as the same one would.
 func TestCarryOfAnotherAlgorithm(t *testing.T) {
-	for how, want := range map[bucket.Carry]int64{bucket.Additive: 80, bucket.Proportional: 80, bucket.AsIs: 40, bucket.Afresh: 200} {
+	for how, want := range map[bucket.Carry]int64{bucket.Additive: 140, bucket.Proportional: 80, bucket.AsIs: 40, bucket.Afresh: 200} {
 		s := newStore()
 		take(s, at, key(1), rule(1, hundred(bucket.FixedWindow), 1, bucket.FailLocal), 60)
 		changed := rule(1, sized(hundred(bucket.TokenBucket), 200), 2, bucket.FailLocal)
 		changed.Carry = how
 		if got := take(s, at, key(1), changed, 0).Remaining; got != want {
 			t.Errorf("carry %d: %d of 200 remain, want %d", how, got, want)
+		}
+	}
+}
+
+// Between any two algorithms, the used hits stay used. Only a lower limit of a shorter period takes over the used fraction.
+func TestAnotherAlgorithmAndAnotherPeriod(t *testing.T) {
+	const day, month = 24 * time.Hour, 30 * 24 * time.Hour
+	type rate struct {
+		count  int64
+		period time.Duration
+	}
+	limitOf := func(a bucket.Algorithm, r rate) bucket.Limit {
+		l := sized(hundred(a), r.count)
+		l.Count, l.Period = r.count, r.period
+		if a == bucket.FixedWindow && r.period == month {
+			l.Period, l.Calendar, l.Zone = 0, bucket.Month, time.UTC
+		}
+		return l
+	}
+	rates := everyAlgorithm[:len(everyAlgorithm)-1]
+	for _, tt := range []struct {
+		from, to   rate
+		used, want int64
+	}{
+		{rate{100, day}, rate{3000, month}, 100, 2900},
+		{rate{100, time.Minute}, rate{9000, month}, 100, 8900},
+		{rate{100, time.Hour}, rate{1000, time.Hour}, 100, 900},
+		{rate{20, time.Minute}, rate{10000, day}, 20, 9980},
+		{rate{1000, time.Hour}, rate{100, time.Hour}, 60, 40},
+		{rate{100, day}, rate{50, month}, 20, 30},
+		{rate{100, day}, rate{1000, time.Hour}, 100, 900},
+		{rate{3000, month}, rate{100, day}, 1500, 50},
+		{rate{3000, month}, rate{100, day}, 3000, 0},
+		{rate{10000, day}, rate{20, time.Minute}, 20, 19},
+	} {
+		s, k := newStore(), uint64(0)
+		for _, a := range rates {
+			for _, b := range rates {
+				if a == b {
+					continue
+				}
+				k++
+				take(s, at, key(k), rule(1, limitOf(a, tt.from), 1, bucket.FailLocal), tt.used)
+				if got := take(s, at, key(k), rule(1, limitOf(b, tt.to), 2, bucket.FailLocal), 0).Remaining; got != tt.want {
+					t.Errorf("%d used of %v %v, then %v %v: %d remain, want %d", tt.used, a, tt.from, b, tt.to, got, tt.want)
+				}
+			}
 		}
 	}
 }

@@ -1,6 +1,10 @@
 package limit
 
-import "math/big"
+import (
+	"math"
+	"math/big"
+	"time"
+)
 
 // A Carry says what becomes of what keys have used when the numbers of their limit change.
 type Carry uint8
@@ -14,9 +18,28 @@ const (
 	Afresh                    // nothing is used
 )
 
-// keep returns how many hits of most are used, if u was and another algorithm may have
-// counted it. An algorithm of another kind takes the fraction over.
-func (how Carry) keep(u usage, most int64, sameKind bool) *big.Rat {
+// KeepsFraction reports whether [Additive] keeps the used fraction of old, and not the used hits. That is so for a lower
+// limit of another algorithm and a shorter period, in which the hits of the longer period would all count at once.
+func (l *Limit) KeepsFraction(old *Limit) bool {
+	return l.Algorithm != old.Algorithm && l.nominalPeriod() < old.nominalPeriod() && l.Most() < old.Most()
+}
+
+// nominalLengths has the usual length of each calendar unit.
+var nominalLengths = [...]time.Duration{
+	Minute: time.Minute, Hour: time.Hour, Day: 24 * time.Hour, Week: 7 * 24 * time.Hour,
+	Month: 30 * 24 * time.Hour, Year: 365 * 24 * time.Hour, Prepaid: math.MaxInt64,
+}
+
+// nominalPeriod returns the period of the rate, whatever the date. It is 0 for permits.
+func (l *Limit) nominalPeriod() time.Duration {
+	if l.Calendar != 0 {
+		return nominalLengths[l.Calendar]
+	}
+	return l.Period
+}
+
+// keep returns how many hits of most are used, if u was.
+func (how Carry) keep(u usage, most int64) *big.Rat {
 	hits := new(big.Rat).Set(u.hits)
 	switch {
 	case most == 0 || u.most == 0: // a rate of nothing remembers what was used before it
@@ -28,7 +51,7 @@ func (how Carry) keep(u usage, most int64, sameKind bool) *big.Rat {
 		if hits = left.Sub(new(big.Rat).SetInt64(most), left); hits.Sign() < 0 {
 			hits.SetInt64(0)
 		}
-	case how == Proportional || !sameKind:
+	case how == Proportional:
 		hits.Mul(hits, big.NewRat(most, u.most))
 	}
 	return hits

@@ -27,6 +27,8 @@ func (l *Limit) Convert(old *Limit, how Carry, st *State, m *Place, now int64, p
 		return true
 	case l.IsBalance() && how != Afresh: // a share of the grants has no meaning
 		how = Additive
+	case how == Additive && l.KeepsFraction(old):
+		how = Proportional
 	}
 	shaped := sameShape(old, l)
 	if shaped && how == Additive {
@@ -42,7 +44,7 @@ func (l *Limit) Convert(old *Limit, how Carry, st *State, m *Place, now int64, p
 		return true
 	}
 	u := old.used(st, &m.Arena, now)
-	hits := how.keep(u, l.Most(), same)
+	hits := how.keep(u, l.Most())
 	switch {
 	case hits.Sign() == 0:
 		old.Clear(st, &m.Arena)
@@ -50,7 +52,7 @@ func (l *Limit) Convert(old *Limit, how Carry, st *State, m *Place, now int64, p
 	case shaped && !l.shut() && !l.drains():
 		l.scale(st, m, u.hits, hits)
 		return true
-	case !same && l.Most() > 0 && u.most > 0:
+	case !same && how != Additive && l.Most() > 0 && u.most > 0:
 		hits = least(hits, l.Most())
 	}
 	u.hits = hits

@@ -33,7 +33,7 @@ func TestInlineLimits(t *testing.T) {
 		{"another name", inline("b", "k", window(10)), true, 9},
 		{"a higher limit", inline("a", "k", window(20)), true, 18},
 		{"a lower one", inline("a", "k", window(2)), false, 0},
-		{"another algorithm takes the fraction over", inline("b", "k", bucket.Limit{Algorithm: bucket.TokenBucket, Count: 10, Period: time.Hour, Burst: 100}), true, 89},
+		{"another algorithm", inline("b", "k", bucket.Limit{Algorithm: bucket.TokenBucket, Count: 10, Period: time.Hour, Burst: 100}), true, 98},
 	} {
 		v := w.check(t, s.request)
 		if v.Err != nil || v.Allowed != s.allowed || len(v.Limits) != 1 || v.Limits[0].Remaining != s.left {

@@ -178,6 +178,9 @@ func (cp *Compiler) Plan(was *Set, st *state.State, change state.Change) (plan [
 			warnings = append(warnings, fmt.Sprintf("domain %s has no policy then: its requests are not limited", doc.Domain))
 		}
 		warnings = append(warnings, repeatedGrants(was.Newest(st), doc)...)
+		if change.Usage == bucket.Additive {
+			warnings = append(warnings, document.KeptFractions(documentIn(was.Docs, doc.Domain), doc)...)
+		}
 		replays := func(p document.Policy) bool { return p.ColdStart == bucket.ColdReplay }
 		if i := slices.IndexFunc(doc.Policies, replays); i >= 0 && !cp.cfg.Snapshots {
 			warnings = append(warnings, fmt.Sprintf("policy %s/%s: cold_start replay needs snapshots, which this node does not keep: set snapshot, or keys start as with half", doc.Domain, doc.Policies[i].Name))
