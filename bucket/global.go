@@ -59,7 +59,7 @@ func (p *partition) askSum(all *Status, name Hash, now int64, rule *Rule, n int6
 	holder := p
 	if p.needsCopy(name, rule, now) {
 		holder = p.copyOf(name)
-		defer holder.Table.Clear()
+		defer holder.Clear()
 	}
 	own, at := region.Own{Limit: &rule.Limit, Arena: &holder.Heap().Arena}, now
 	sl, has := holder.Adopt(name, rule, now)

@@ -18,7 +18,7 @@ func (p *partition) copyOf(name Hash) *partition {
 // askCopy is [Store.ask] for a peek that needs a copy.
 func (s *Store) askCopy(status *Status, p *partition, name Hash, now int64, rule *Rule, n int64) (ok bool) {
 	copied := p.copyOf(name)
-	defer copied.Table.Clear()
+	defer copied.Clear()
 	return s.ask(status, copied, name, now, rule, n, false)
 }
 

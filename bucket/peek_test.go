@@ -36,7 +36,7 @@ func drawRule(r *rand.Rand, id uint64, a bucket.Algorithm, version bucket.Policy
 func TestPeeksChangeNoLaterVerdict(t *testing.T) {
 	r := testenv.Rand(t)
 	peeked, plain := newStore(), newStore()
-	now := int64(at)
+	now := at
 	for round := range 240 {
 		a, version := everyAlgorithm[round%len(everyAlgorithm)], bucket.PolicyVersion(1)
 		draw := func(version bucket.PolicyVersion) (charges []bucket.Charge) {
