@@ -136,7 +136,7 @@ func TestPaddingDoesNotHideReadingsBehindAReplacedPath(t *testing.T) {
 	})
 }
 
-// docs/upgrading.md shows the policy own-escaped.
+// docs/policies.md shows the policy own-escaped.
 func TestAnExemptionCanNameTheRawPath(t *testing.T) {
 	const before = `domain: site
 policies:

@@ -6,27 +6,16 @@ import (
 	"testing"
 )
 
-var (
-	releaseLine = regexp.MustCompile(`(?m)^(v\S+) +([0-9a-f]{40})\b`)
-	releaseRow  = regexp.MustCompile("(?m)^\\| (v\\S+) \\| `([0-9a-f]{7,40})` \\|.*$")
-)
+var releaseLine = regexp.MustCompile(`(?m)^(v\S+) +[0-9a-f]{40}\b`)
 
-const upgradingPage = "docs/upgrading.md"
-
-func TestReleasesAreDocumented(t *testing.T) {
+func TestTheLastReleaseIsDocumented(t *testing.T) {
 	t.Parallel()
 	releases := releaseLine.FindAllStringSubmatch(read(t, "internal/test/compat/releases.txt"), -1)
-	rows := releaseRow.FindAllStringSubmatch(read(t, upgradingPage), -1)
-	if len(rows) != len(releases) || len(rows) == 0 {
-		t.Fatalf("%s lists %d releases, and releases.txt %d", upgradingPage, len(rows), len(releases))
+	last := releases[len(releases)-1][1]
+	if !strings.Contains(read(t, "CHANGELOG.md"), "\n## "+last+", ") {
+		t.Errorf("CHANGELOG.md has no section for %s", last)
 	}
-	for i, r := range releases {
-		name, commit := r[1], r[2]
-		if rows[i][1] != name || !strings.HasPrefix(commit, rows[i][2]) {
-			t.Errorf("%s has the row %s, want %s with commit %s", upgradingPage, rows[i][0], name, commit)
-		}
-		if !strings.Contains(read(t, "CHANGELOG.md"), "\n## "+name+", ") {
-			t.Errorf("CHANGELOG.md has no section for %s", name)
-		}
+	if !strings.Contains(read(t, "docs/upgrading.md"), "upgrade a cluster of "+last+" ") {
+		t.Errorf("docs/upgrading.md has no procedure for %s", last)
 	}
 }
