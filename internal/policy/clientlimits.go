@@ -30,8 +30,8 @@ const (
 // UnmarshalJSON takes numbers as the texts that they are written as.
 func (f *LimitFields) UnmarshalJSON(b []byte) error {
 	var all map[string]json.RawMessage
-	if err := json.Unmarshal(b, &all); err != nil {
-		return err
+	if json.Unmarshal(b, &all) != nil {
+		return errors.New(`a limit is not an object: write its fields in braces, as {"rate": "500/s"}`)
 	}
 	*f = make(LimitFields, len(all))
 	for name, raw := range all {
@@ -39,7 +39,7 @@ func (f *LimitFields) UnmarshalJSON(b []byte) error {
 		if len(raw) > 0 && (raw[0] == '-' || raw[0] >= '0' && raw[0] <= '9') {
 			text = string(raw)
 		} else if err := json.Unmarshal(raw, &text); err != nil {
-			return fmt.Errorf("limits: the value of %.64q is neither a string nor a number", name)
+			return fmt.Errorf("the value of %.64q is neither a string nor a number", name)
 		}
 		(*f)[name] = text
 	}

@@ -2,7 +2,7 @@ package strictjson
 
 import (
 	"bytes"
-	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"iter"
@@ -53,9 +53,9 @@ func objectLength(text []byte) (int, error) {
 		size := lineLength(text)
 		return size, fmt.Errorf(`%.32q is not a JSON object: write one record a line, as {"domain":"shop",…}`, text[:size])
 	}
-	var raw json.RawMessage
-	if err := json.NewDecoder(bytes.NewReader(text)).Decode(&raw); err != nil {
-		return lineLength(text), explained(err)
+	raw, err := jsontext.NewDecoder(bytes.NewBuffer(text), options, jsontext.AllowDuplicateNames(true)).ReadValue()
+	if err != nil {
+		return lineLength(text), explained(text, err)
 	}
 	return len(raw), nil
 }

@@ -2,7 +2,7 @@ package strictjson
 
 import (
 	"bytes"
-	"encoding/json"
+	"encoding/json/v2"
 	"fmt"
 	"strconv"
 	"strings"
@@ -26,7 +26,7 @@ func (s *Scalar) UnmarshalJSON(b []byte) error {
 	text, ok := string(b), true
 	switch b[0] {
 	case '"':
-		return json.Unmarshal(b, (*string)(s))
+		return json.Unmarshal(b, (*string)(s), options)
 	case '{', '[':
 		ok = false
 	case 't', 'f', 'n':
@@ -48,7 +48,7 @@ func (s *Scalars) UnmarshalJSON(b []byte) error {
 	if IsEmptyList(b) {
 		return nil
 	}
-	return json.Unmarshal(b, (*map[string]*Scalar)(s))
+	return json.Unmarshal(b, (*map[string]*Scalar)(s), options)
 }
 
 // IsEmptyList reports whether a valid JSON value is a list without items.

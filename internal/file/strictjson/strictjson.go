@@ -6,13 +6,18 @@ package strictjson
 
 import (
 	"bytes"
-	"encoding/json"
+	"encoding/base64"
+	jsonv1 "encoding/json"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
 	"reflect"
+	"slices"
+	"strconv"
 	"strings"
-	"unicode"
+	"time"
 
 	"github.com/weir-io/weir/internal/file/filetext"
 )
@@ -20,54 +25,69 @@ import (
 // maxItems bounds the items of a list. An item of three bytes can take a hundred once it is decoded.
 const maxItems = 250_000
 
-// Decode reads one JSON value into v.
+// options keep the spellings that encoding/json accepts, which stored records and scripts may have: names in any
+// letter case, invalid UTF-8, lone surrogates, and its forms of times and bytes.
+var options = json.JoinOptions(jsonv1.DefaultOptionsV1(), jsonv1.ReportErrorsWithLegacySemantics(false),
+	jsontext.AllowDuplicateNames(false), json.RejectUnknownMembers(true))
+
+// Decode reads one JSON value into v, in any encoding that [filetext.Decode] reads. It counts the items first.
 func Decode(text []byte, v any) error {
-	d := json.NewDecoder(bytes.NewReader(filetext.Decode(text)))
-	var raw json.RawMessage
-	if err := d.Decode(&raw); err != nil {
-		return explained(err)
+	text = filetext.Decode(text)
+	if err := check(jsontext.NewDecoder(bytes.NewBuffer(text), options), true); err != nil {
+		return explained(text, err)
 	}
-	if _, err := d.Token(); !errors.Is(err, io.EOF) {
-		return errors.New("there is more behind the object: write one JSON object")
-	}
-	d = json.NewDecoder(bytes.NewReader(raw))
-	d.UseNumber()
-	if err := check(d, true); err != nil {
-		return err
-	}
-	d = json.NewDecoder(bytes.NewReader(raw))
-	d.DisallowUnknownFields()
-	if err := d.Decode(v); err != nil {
-		return explained(err)
+	return Unmarshal(text, v, jsontext.AllowDuplicateNames(true)) // check has refused them
+}
+
+// Unmarshal reads one JSON value into v in a single pass. It does not bound the items.
+func Unmarshal(text []byte, v any, more json.Options) error {
+	if err := json.Unmarshal(text, v, options, more); err != nil {
+		return explained(text, err)
 	}
 	return nil
 }
 
-// explained words an error of encoding/json for the author of the text.
-func explained(err error) error {
-	if errors.Is(err, io.EOF) {
+// explained words an error of reading text for its author.
+func explained(text []byte, err error) error {
+	if len(bytes.TrimSpace(text)) == 0 {
 		return errors.New("it is empty: write a JSON object")
 	}
 	if errors.Is(err, io.ErrUnexpectedEOF) {
 		return errors.New("it ends in the middle of an object: copy it whole")
 	}
-	if _, ok := errors.AsType[*json.SyntaxError](err); ok {
-		return fmt.Errorf("not valid JSON: %w", err)
+	if e, ok := errors.AsType[*json.SemanticError](err); ok {
+		_, notBase64 := errors.AsType[base64.CorruptInputError](err)
+		switch {
+		case errors.Is(err, json.ErrUnknownName):
+			return errorAt(e.JSONPointer.Parent(), "unknown field %.64q: correct its name, or remove it", e.JSONPointer.LastToken())
+		case e.Err == nil || notBase64 || errors.Is(err, strconv.ErrSyntax) || errors.Is(err, strconv.ErrRange):
+			found := strings.TrimSpace(kindNames[e.JSONKind] + " " + string(e.JSONValue))
+			return errorAt(e.JSONPointer, "a JSON %.40s does not belong here: write %s", found, wanted(e.GoType))
+		}
+		return errorAt(e.JSONPointer, "%w", e.Err)
 	}
-	typed, ok := errors.AsType[*json.UnmarshalTypeError](err)
-	if !ok {
-		return errors.New(strings.TrimPrefix(err.Error(), "json: "))
+	e, ok := errors.AsType[*jsontext.SyntacticError](err)
+	switch {
+	case !ok:
+		return err
+	case errors.Is(err, jsontext.ErrDuplicateName):
+		return errorAt(e.JSONPointer.Parent(), "%.64q is given twice: keep one", e.JSONPointer.LastToken())
+	case jsontext.Value(text[:e.ByteOffset]).IsValid(options):
+		return errors.New("there is more behind the object: write one JSON object")
 	}
-	// The path has the names of embedded structs too. They alone begin with a capital.
-	field := typed.Field
-	if first, rest, ok := strings.Cut(field, "."); ok && first != "" && unicode.IsUpper(rune(first[0])) {
-		field = rest
-	}
-	if field != "" {
-		field += ": "
-	}
-	return fmt.Errorf("%sa JSON %.40s does not belong here: write %s", field, typed.Value, wanted(typed.Type))
+	return errorAt(e.JSONPointer, "not valid JSON: %w", e.Err)
 }
+
+// errorAt returns an error that begins with the path of a value, such as grants.gift.amount.
+func errorAt(at jsontext.Pointer, format string, args ...any) error {
+	if at == "" {
+		return fmt.Errorf(format, args...)
+	}
+	path := strconv.Quote(strings.Join(slices.Collect(at.Tokens()), ".")) // names may have control characters
+	return fmt.Errorf("%.200s: %w", path[1:len(path)-1], fmt.Errorf(format, args...))
+}
+
+var kindNames = map[jsontext.Kind]string{'"': "string", '0': "number", 't': "bool", 'f': "bool", '[': "array", '{': "object"}
 
 func wanted(t reflect.Type) string {
 	switch t.Kind() {
@@ -81,6 +101,9 @@ func wanted(t reflect.Type) string {
 		}
 		return "a list in brackets"
 	case reflect.Map, reflect.Struct:
+		if t == reflect.TypeFor[time.Time]() {
+			return "a time in quotes"
+		}
 		return "an object in braces"
 	case reflect.Float32, reflect.Float64:
 		return "a number"
@@ -88,37 +111,36 @@ func wanted(t reflect.Type) string {
 	return "a whole number in the range of the field"
 }
 
-// check reads a valid value, and refuses too many items and a name given twice. encoding/json matches
-// the fields of a struct without case; fields says that the value is one. The outermost object and
-// the items of lists are structs, and other objects are maps, such as attributes and labels.
-func check(d *json.Decoder, fields bool) error {
-	open, err := d.Token()
-	if _, nests := open.(json.Delim); !nests {
+// check reads a value, and refuses too many items and a name given twice. If fields is set, names that differ
+// in letter case are the same. That holds for the outermost object and the items of lists.
+func check(d *jsontext.Decoder, fields bool) error {
+	token, err := d.ReadToken()
+	open := token.Kind()
+	if open != '{' && open != '[' {
 		return err
 	}
 	seen := map[string]bool{}
-	for n := 0; d.More(); n++ {
+	for n := 0; d.PeekKind() != '}' && d.PeekKind() != ']'; n++ {
 		if n == maxItems {
-			return fmt.Errorf("a list or an object has more than %d items: send fewer at a time", maxItems)
+			return errorAt(d.StackPointer().Parent(), "a list or an object has more than %d items: send fewer at a time", maxItems)
 		}
-		if open == json.Delim('{') {
-			token, err := d.Token()
+		if open == '{' {
+			token, err := d.ReadToken()
 			if err != nil {
 				return err
 			}
-			name, _ := token.(string)
 			if fields {
-				name = strings.ToLower(strings.ToUpper(name))
+				name := strings.ToLower(strings.ToUpper(token.String()))
+				if seen[name] {
+					return errorAt(d.StackPointer().Parent(), "%.64q is given twice: keep one", name)
+				}
+				seen[name] = true
 			}
-			if seen[name] {
-				return fmt.Errorf("%.64q is given twice: keep one", name)
-			}
-			seen[name] = true
 		}
-		if err := check(d, open == json.Delim('[')); err != nil {
+		if err := check(d, open == '['); err != nil {
 			return err
 		}
 	}
-	_, err = d.Token()
+	_, err = d.ReadToken()
 	return err
 }

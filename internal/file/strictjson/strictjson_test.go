@@ -13,11 +13,16 @@ import (
 func TestDecode(t *testing.T) {
 	for text, want := range map[string]string{
 		"\ufeff" + `{"labels":{"a":"1","A":"2"}}`: "<nil>",
-		`{"labels":{"a":"1","a":"2"}}`:            `"a" is given twice`,
+		`{"labels":{"a":"1","a":"2"}}`:            `labels: "a" is given twice`,
 		`{"name":"a","NAME":"b"}`:                 `"name" is given twice`,
 		`{"name":7}`:                              "name: a JSON number does not belong here: write a string in quotes",
 		`[]`:                                      "a JSON array does not belong here: write an object",
 		`{}}`:                                     "more behind",
+		`{"NAME":"\ud800` + "\xff" + `"}`:         "<nil>",
+		`{"labels":{"a\n":true}}`:                 `labels.a\n: a JSON bool does not belong here`,
+		`{"labels":{"a":x}}`:                      "labels.a: not valid JSON: invalid character 'x'",
+		`{"na_me":"a"}`:                           `unknown field "na_me"`,
+		` `:                                       "it is empty",
 		`{"name":`:                                "ends in the middle",
 	} {
 		var v struct {

@@ -8,24 +8,22 @@
 package records
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/json"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"errors"
 	"fmt"
-	"io"
 	"net/netip"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 	"unicode/utf8"
 	"unique"
 
 	"github.com/weir-io/weir/bucket"
-	"github.com/weir-io/weir/internal/attribute/jsonwalk"
 	"github.com/weir-io/weir/internal/base/bounds"
 	"github.com/weir-io/weir/internal/billing/terms"
+	"github.com/weir-io/weir/internal/file/strictjson"
 	"github.com/weir-io/weir/internal/policy"
 	"github.com/weir-io/weir/internal/policy/document"
 	"github.com/weir-io/weir/internal/policy/pattern"
@@ -138,70 +136,17 @@ func (l *List) At(now int64) *List {
 	return &current
 }
 
-// A decoder reads one record after another. A new json.Decoder allocates three times the memory of a client's record.
-type decoder struct {
-	*json.Decoder
-	input bytes.Reader
-}
+// grantSpellings lets a grant have a field in several letter cases, of which the last counts. Stored records may have that.
+var grantSpellings = json.WithUnmarshalers(json.UnmarshalFunc(func(text []byte, g *terms.Grant) error {
+	return strictjson.Unmarshal(text, g, jsontext.AllowDuplicateNames(true))
+}))
 
-// decoders has those that have decoded all of their input without an error.
-var decoders = sync.Pool{New: func() any {
-	d := new(decoder)
-	d.Decoder = json.NewDecoder(&d.input)
-	d.DisallowUnknownFields()
-	return d
-}}
-
-// decode reads one JSON object without unknown fields.
+// decode reads one JSON object without unknown or repeated fields.
 func decode(text []byte, to any) error {
 	if !utf8.Valid(text) {
 		return errors.New("the record is not UTF-8")
 	}
-	text = bytes.Trim(text, " \t\r\n")
-	d := decoders.Get().(*decoder)
-	d.input.Reset(text)
-	end := d.InputOffset() + int64(len(text))
-	if err := d.Decode(to); err != nil {
-		var typed *json.UnmarshalTypeError
-		switch {
-		case errors.As(err, &typed):
-			return fmt.Errorf("%s: a JSON %s does not belong here", typed.Field, typed.Value)
-		case errors.Is(err, io.EOF):
-			return errors.New("the record is empty")
-		}
-		return errors.New(strings.TrimPrefix(err.Error(), "json: "))
-	}
-	if d.InputOffset() < end {
-		return errors.New("something follows the record: write one JSON object")
-	}
-	d.input.Reset(nil)
-	decoders.Put(d)
-	return noRepeats(text, true)
-}
-
-// noRepeats refuses a valid JSON value with an object that has a name twice: encoding/json would keep the last one. It matches
-// the names of a struct's fields without case; fields says that it does here.
-func noRepeats(value []byte, fields bool) error {
-	seen := map[string]bool{}
-	for quoted, part := range jsonwalk.Parts(value) {
-		name := ""
-		if quoted != nil {
-			if name = jsonwalk.Unquote(quoted); fields {
-				name = strings.ToLower(name)
-			}
-			if seen[name] {
-				return fmt.Errorf("%.64q is given twice: keep one", name)
-			}
-			seen[name] = true
-		}
-		if part[0] != '{' && part[0] != '[' {
-			continue
-		}
-		if err := noRepeats(part, fields && !slices.Contains([]string{"labels", "limits", "overrides", "grants"}, name)); err != nil {
-			return err
-		}
-	}
-	return nil
+	return strictjson.Unmarshal(text, to, grantSpellings)
 }
 
 // CheckID returns an error if a client cannot have an id.

@@ -182,13 +182,22 @@ func TestClients(t *testing.T) {
 	}
 }
 
+func TestStoredSpellings(t *testing.T) {
+	const text = `{"Domain":"shop","id":"a","note":"\ud800","grants":{"g":{"limit":"a/b","amount":1,"Amount":2}}}`
+	c, err := records.ParseClient([]byte(text))
+	if err != nil || c.Domain != "shop" || c.Note != "\ufffd" || c.Grants["g"].Amount != 2 {
+		t.Errorf("%s: got %+v, %v", text, c, err)
+	}
+}
+
 func TestRefused(t *testing.T) {
 	for _, tt := range []struct{ text, want string }{
-		{``, "the record is empty"},
+		{``, "it is empty"},
 		{`{"domain":"shop","id":"a","teir":"gold"}`, `unknown field "teir"`},
-		{`{"domain":"shop","id":"a","access":"block","Access":"allow"}`, `"access" is given twice`},
-		{`{"domain":"shop","id":"a","labels":{"x":"1","X":"2","y":"3","y":"4"}}`, `"y" is given twice`},
-		{`{"domain":"shop","id":"a"}{}`, "something follows"},
+		{`{"domain":"shop","id":"a","access":"block","Access":"allow"}`, `"Access" is given twice`},
+		{`{"domain":"shop","id":"a","labels":{"x":"1","X":"2","y":"3","y":"4"}}`, `labels: "y" is given twice`},
+		{`{"domain":"shop","id":"a","grants":{"g":{"amount":1,"amount":2}}}`, `grants.g: "amount" is given twice`},
+		{`{"domain":"shop","id":"a"}{}`, "there is more behind the object"},
 		{`{"domain":"shop","id":1}`, "id: a JSON number does not belong here"},
 		{`{"domain":"shop"}`, "id: has 0 bytes"},
 		{`{"domain":"*","id":"a"}`, "is not a domain"},
