@@ -1,80 +1,70 @@
 // Package jsonwalk finds the parts of a JSON text without copying them, so that a large body is in memory only once.
 //
-// Every text must have passed [json.Valid], and have no white space around it. The package is pure.
+// Like many services, it accepts repeated names and invalid Unicode. The package is pure.
 package jsonwalk
 
 import (
 	"bytes"
-	"encoding/json"
+	"encoding/json/jsontext"
+	"errors"
+	"io"
 	"iter"
 )
 
+func newDecoder(text []byte) *jsontext.Decoder {
+	return jsontext.NewDecoder(bytes.NewBuffer(text), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+}
+
+// next returns the next value of d as a slice of its text, or nil if no valid value follows.
+func next(d *jsontext.Decoder, text []byte) []byte {
+	value, err := d.ReadValue()
+	if err != nil {
+		return nil
+	}
+	end := int(d.InputOffset())
+	return text[end-len(value) : end]
+}
+
 // Parts yields the members of an object with their quoted names, or the items of an array with nil. Both are slices of
-// text. It yields nothing for other values.
+// text. If the object or array is malformed, or more follows it, the last value is nil. It yields nothing for other texts.
 func Parts(text []byte) iter.Seq2[[]byte, []byte] {
 	return func(yield func(name, value []byte) bool) {
-		if len(text) == 0 || (text[0] != '{' && text[0] != '[') {
+		d := newDecoder(text)
+		open, _ := d.ReadToken() // the depth stays 0 after an error
+		if d.StackDepth() == 0 {
 			return
 		}
-		var name []byte
-		start, depth := 1, 0
-		for i := 1; i < len(text); i++ {
-			switch c := text[i]; {
-			case c == '"':
-				i += stringLength(text[i:]) - 1
-			case c == '{' || c == '[':
-				depth++
-			case depth > 0:
-				if c == '}' || c == ']' {
-					depth--
-				}
-			case c == ':':
-				name, start = bytes.TrimSpace(text[start:i]), i+1
-			case c == ',' || i == len(text)-1:
-				value := bytes.TrimSpace(text[start:i])
-				if len(value) == 0 || !yield(name, value) {
-					return
-				}
-				start = i + 1
+		for isObject := open.Kind() == '{'; d.PeekKind() != '}' && d.PeekKind() != ']'; {
+			var name []byte
+			if isObject {
+				name = next(d, text)
 			}
+			if value := next(d, text); !yield(name, value) || value == nil {
+				return
+			}
+		}
+		_, unclosed := d.ReadToken()
+		if _, err := d.ReadToken(); unclosed != nil || !errors.Is(err, io.EOF) {
+			yield(nil, nil)
 		}
 	}
 }
 
-// Strings yields all names and strings at any depth, in their order and with their quotes.
+// Strings yields all names and strings of a valid text at any depth, in their order and with their quotes.
 func Strings(text []byte) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
-		for rest := text; ; {
-			start := bytes.IndexByte(rest, '"')
-			if start < 0 {
+		for d := newDecoder(text); d.PeekKind() != jsontext.KindInvalid; {
+			if d.PeekKind() != '"' {
+				_, _ = d.ReadToken() // the text is valid
+			} else if !yield(next(d, text)) {
 				return
 			}
-			end := start + stringLength(rest[start:])
-			if !yield(rest[start:end]) {
-				return
-			}
-			rest = rest[end:]
 		}
 	}
 }
 
-// stringLength returns the length of the string with which text begins, including its quotes.
-func stringLength(text []byte) int {
-	for end := 1; ; end++ {
-		end += bytes.IndexByte(text[end:], '"')
-		backslashes := end - len(bytes.TrimRight(text[:end], `\`))
-		if backslashes%2 == 0 {
-			return end + 1
-		}
-	}
-}
-
-// Unquote decodes a string.
+// Unquote decodes a string. A lone surrogate becomes U+FFFD.
 func Unquote(quoted []byte) string {
-	if bytes.IndexByte(quoted, '\\') < 0 {
-		return string(quoted[1 : len(quoted)-1])
-	}
-	var text string
-	_ = json.Unmarshal(quoted, &text) // it is valid
-	return text
+	text, _ := jsontext.AppendUnquote(nil, quoted) // the error only reports such a replacement
+	return string(text)
 }

@@ -21,15 +21,19 @@ import (
 // maxName bounds a name, a number or an id, in bytes of JSON.
 const maxName = 2048
 
+var errNotJSON = errors.New("the body is not one JSON value in UTF-8")
+
 // fields has some members of an object by their names. The values are slices of the body.
 type fields map[string][]byte
 
 // readBody returns the named members of a request's body.
 func readBody(body []byte, names ...string) (fields, error) {
-	if !utf8.Valid(body) || !json.Valid(body) {
-		return nil, errors.New("the body is not one JSON value in UTF-8")
+	body = bytes.TrimLeft(body, " \t\r\n")
+	isObject := bytes.HasPrefix(body, []byte("{")) // readObject checks its syntax
+	if !utf8.Valid(body) || (!isObject && !json.Valid(body)) {
+		return nil, errNotJSON
 	}
-	return readObject("the body", bytes.TrimSpace(body), names...)
+	return readObject("the body", body, names...)
 }
 
 // readObject returns the named members of an object. what names the object in an error.
@@ -43,6 +47,9 @@ func readObject(what string, object []byte, names ...string) (fields, error) {
 	}
 	found := fields{}
 	for quoted, value := range jsonwalk.Parts(object) {
+		if value == nil {
+			return nil, errNotJSON
+		}
 		if len(quoted) > maxName {
 			return nil, fmt.Errorf("the names in %s may have %d bytes at most", what, maxName)
 		}
@@ -52,7 +59,10 @@ func readObject(what string, object []byte, names ...string) (fields, error) {
 			continue
 		}
 		if sent != name || found[name] != nil {
-			return nil, fmt.Errorf("the JSON member %s must appear once, under exactly that name", name)
+			if name != "background" {
+				return nil, fmt.Errorf("the JSON member %s must appear once, under exactly that name", name)
+			}
+			value = []byte("true") // it only keeps the estimate from being lowered, so it need not be refused
 		}
 		found[name] = value
 	}

@@ -106,7 +106,7 @@ type Call struct {
 // ReadCall reads a request, and returns the body to send in its place. That differs only if a stream would have no usage.
 // It is changed in place if it has a spare capacity of [Growth].
 func ReadCall(route Route, body []byte) (c Call, send []byte, err error) {
-	f, err := readBody(body, callFields...)
+	f, err := readBody(body, slices.Concat(callFields, []string{"background"})...)
 	if err != nil {
 		return Call{}, nil, err
 	}
@@ -122,21 +122,12 @@ func ReadCall(route Route, body []byte) (c Call, send []byte, err error) {
 	if bounded {
 		c.maxOutput = c.Estimate.Output
 	}
-	c.background = mayRunInBackground(body)
+	background, unclear := f.flag("background")
+	c.background = background || unclear != nil
 	if c.Stream && (route == Chat || route == Completions) {
 		body, c.addedUsage, err = askForUsage(body, f)
 	}
 	return c, body, err
-}
-
-// mayRunInBackground is also true if servers could read the member in different ways.
-func mayRunInBackground(body []byte) bool {
-	f, err := readObject("the body", bytes.TrimSpace(body), "background")
-	if err != nil {
-		return true
-	}
-	set, err := f.flag("background")
-	return set || err != nil
 }
 
 // CapOutput lowers the estimate to at most the given tokens for each output, unless the call runs in the background.
@@ -150,6 +141,9 @@ func (c *Call) CapOutput(tokens int64) {
 
 func estimateInput(body []byte) int64 {
 	size := len(body)
+	if size <= mediaBytes {
+		return int64(size/bytesPerToken + templateTokens)
+	}
 	var previous []byte
 	for text := range jsonwalk.Strings(body) {
 		switch string(previous) {

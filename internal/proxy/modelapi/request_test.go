@@ -87,9 +87,22 @@ func TestEverySpellingOfAFieldIsThatField(t *testing.T) {
 	}
 }
 
+// Services accept these members, so they must not hide the members behind them.
+func TestUnusualMembersAreSkipped(t *testing.T) {
+	nested := strings.Repeat("[", 9999) + strings.Repeat("]", 9999)
+	for _, members := range []string{`"a":1,"a":{"b":1,"b":2}`, `"\ud800":"\udc00"`, `"a":` + nested} {
+		c, _, err := ReadCall(Chat, []byte(`{`+members+`,"model":"m","max_tokens":5}`))
+		if err != nil || c.Model != "m" || c.Estimate.Output != 5 {
+			t.Errorf("%.40s: got %+v, %v, want the model m and 5 tokens", members, c, err)
+		}
+	}
+	wantError(t, callError, `{"a":[`+nested+`],"model":"m"}`, "one JSON value")
+}
+
 func TestMalformedRequests(t *testing.T) {
 	for body, want := range map[string]string{
 		``: "one JSON value", `{}{}`: "one JSON value", "{\"a\":\"\xff\"}": "UTF-8", `[{}]`: "one JSON object",
+		`{"a":1,}`: "one JSON value", `{"a":1]`: "one JSON value", `{1:1}`: "one JSON value", "\v{}": "one JSON value",
 		`{"Model":"a"}`: "exactly that name", `{"model":["a"]}`: "a string", `{"model":"a "}`: "white space", `{"stream":1}`: "true or false",
 		`{"n":"2"}`: "a number", `{"n":-2}`: "negative", `{"stream":true,"stream_options":[]}`: "one JSON object",
 	} {
