@@ -1,4 +1,4 @@
-// By hand: BenchmarkReadCheck takes 1.2 µs and 3 allocations; over encoding/json's tokens, 18.6 µs and 87.
+// Checks are read by hand: with a jsontext.Decoder, reading takes 1.4 times as long, and a whole batch 8 % longer.
 
 package httpapi
 
