@@ -16,6 +16,7 @@ import (
 
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/base/netstack/grpcdial"
 	"github.com/weir-io/weir/internal/test/bubble"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -55,7 +56,7 @@ func startGreeter(t *testing.T, server []grpc.ServerOption, dial ...grpc.DialOpt
 	healthv1.RegisterHealthServer(s, g)
 	served := make(chan error, 1)
 	go func() { served <- s.Serve(l) }()
-	conn, err := netstack.NewGRPCClient(l.Addr().String(), append(dial, grpc.WithTransportCredentials(insecure.NewCredentials()))...)
+	conn, err := grpcdial.NewClient(l.Addr().String(), append(dial, grpc.WithTransportCredentials(insecure.NewCredentials()))...)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,7 +10,7 @@ import (
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/base/netstack/grpcdial"
 	"github.com/weir-io/weir/internal/test/bubble"
 )
 
@@ -23,7 +23,7 @@ func TestAnOverloadedNodeIsReadyButTakesNoClients(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer n.Kill()
-		conn, err := netstack.NewGRPCClient(n.Addresses().GRPC, grpc.WithTransportCredentials(insecure.NewCredentials()))
+		conn, err := grpcdial.NewClient(n.Addresses().GRPC, grpc.WithTransportCredentials(insecure.NewCredentials()))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -15,7 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/weir-io/weir/cluster/event"
-	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/base/netstack/grpcdial"
 )
 
 // Window is how many bytes may be on their way on a stream of gRPC: partitions are sent over one.
@@ -38,7 +38,7 @@ type greetings struct {
 
 // dialCalls is Dial. Each greeting stores its result in greeted.
 func (i *Identity) dialCalls(to event.Process, addr string, greeted *greetings) (*grpc.ClientConn, error) {
-	conn, err := netstack.NewGRPCClient("passthrough:///"+addr,
+	conn, err := grpcdial.NewClient("passthrough:///"+addr,
 		grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithNoProxy(),
 		grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
 			c, agreed, err := i.connect(ctx, addr, to, forCalls)

@@ -29,6 +29,7 @@ import (
 
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/base/netstack/grpcdial"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/poll"
 )
@@ -170,7 +171,7 @@ func (s *leakSearch) send() {
 		s.found["the Redis protocol"] += lines.Text()
 	}
 
-	conn, err := netstack.NewGRPCClient(s.node.grpc, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	conn, err := grpcdial.NewClient(s.node.grpc, grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -22,7 +22,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/weir-io/weir/internal/base/await"
-	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/base/netstack/grpcdial"
 	"github.com/weir-io/weir/node"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
@@ -140,7 +140,7 @@ func (c *Cluster) start(ctx context.Context, cfg node.Config) (*Node, error) {
 func Dial(addr string) (*grpc.ClientConn, error) { return dial(addr, insecure.NewCredentials()) }
 
 func dial(addr string, transport credentials.TransportCredentials) (*grpc.ClientConn, error) {
-	conn, err := netstack.NewGRPCClient("passthrough:///"+addr, grpc.WithNoProxy(),
+	conn, err := grpcdial.NewClient("passthrough:///"+addr, grpc.WithNoProxy(),
 		grpc.WithTransportCredentials(transport), grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxAnswer)))
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", addr, err)

@@ -17,6 +17,7 @@ import (
 	"github.com/weir-io/weir/internal/base/bounds"
 	"github.com/weir-io/weir/internal/base/loopback"
 	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/base/netstack/grpcdial"
 	"github.com/weir-io/weir/internal/base/socket"
 )
 
@@ -60,7 +61,7 @@ func (cfg *Config) connect(at endpoint) (*node, error) {
 		fixed.InitialState(resolver.State{Addresses: []resolver.Address{{Addr: at.addr}}})
 		target, own = "weir:///"+at.authority, append(own, grpc.WithResolvers(fixed))
 	}
-	conn, err := netstack.NewGRPCClient(target, slices.Concat(own, commonOptions(), cfg.GRPC)...)
+	conn, err := grpcdial.NewClient(target, slices.Concat(own, commonOptions(), cfg.GRPC)...)
 	if err != nil {
 		return nil, err
 	}

@@ -26,6 +26,7 @@ import (
 	"github.com/weir-io/weir/internal/api/gubernator"
 	"github.com/weir-io/weir/internal/api/httpapi"
 	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/base/netstack/grpcdial"
 	"github.com/weir-io/weir/internal/base/shed"
 	"github.com/weir-io/weir/internal/limiter"
 	"github.com/weir-io/weir/internal/limiter/charge/chargetest"
@@ -166,7 +167,7 @@ func serve(t testing.TB, serve func(net.Listener) error, shutdown func(context.C
 func Dial(t testing.TB, addr string, opts ...grpc.DialOption) *grpc.ClientConn {
 	t.Helper()
 	opts = append([]grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}, opts...) // the caller's come later, and count
-	conn, err := netstack.NewGRPCClient("passthrough:///"+addr, append(opts, grpc.WithNoProxy(),
+	conn, err := grpcdial.NewClient("passthrough:///"+addr, append(opts, grpc.WithNoProxy(),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(8<<20)))...)
 	if err != nil {
 		t.Fatal(err)

@@ -11,8 +11,6 @@ import (
 	"net/netip"
 	"os"
 	"sync/atomic"
-
-	"google.golang.org/grpc"
 )
 
 // A Stack opens sockets. Its addresses are of the types *net.TCPAddr and *net.UDPAddr.
@@ -104,18 +102,4 @@ func Dialer() func(ctx context.Context, network, addr string) (net.Conn, error) 
 		return nil
 	}
 	return Dial
-}
-
-// GRPCDialer is [Dialer] as an option of gRPC. On the system's network it changes nothing, so that gRPC still dials
-// Unix sockets by itself.
-func GRPCDialer() grpc.DialOption {
-	if !Replaced() {
-		return grpc.EmptyDialOption{}
-	}
-	return grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) { return Dial(ctx, "tcp", addr) })
-}
-
-// NewGRPCClient is [grpc.NewClient] with [GRPCDialer].
-func NewGRPCClient(target string, options ...grpc.DialOption) (*grpc.ClientConn, error) {
-	return grpc.NewClient(target, append([]grpc.DialOption{GRPCDialer()}, options...)...)
 }

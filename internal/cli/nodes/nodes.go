@@ -22,7 +22,7 @@ import (
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/internal/base/bounds"
 	"github.com/weir-io/weir/internal/base/listen"
-	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/base/netstack/grpcdial"
 	"github.com/weir-io/weir/internal/cli/console"
 	"github.com/weir-io/weir/internal/policy/document"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -256,7 +256,7 @@ func Misasked(err error) error {
 // Dial returns a bare connection to one node, for what measures calls; it is made with the
 // first.
 func Dial(addr string) (*grpc.ClientConn, error) {
-	return netstack.NewGRPCClient("passthrough:///"+Reachable(strings.TrimPrefix(addr, dnsScheme), grpcPort), grpc.WithNoProxy(),
+	return grpcdial.NewClient("passthrough:///"+Reachable(strings.TrimPrefix(addr, dnsScheme), grpcPort), grpc.WithNoProxy(),
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(bounds.MaxAnswer)))
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/weir-io/weir/internal/base/bounds"
 	"github.com/weir-io/weir/internal/base/listen"
 	"github.com/weir-io/weir/internal/base/loopback"
-	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/base/netstack/grpcdial"
 	"github.com/weir-io/weir/internal/cli/console"
 )
 
@@ -155,7 +155,7 @@ func (s *Security) Dial(addr string) (*grpc.ClientConn, error) {
 	if s.loaded.key != "" {
 		opts = append(opts, grpc.WithPerRPCCredentials(bearer{"authorization": "Bearer " + s.loaded.key}))
 	}
-	conn, err := netstack.NewGRPCClient("passthrough:///"+addr, opts...)
+	conn, err := grpcdial.NewClient("passthrough:///"+addr, opts...)
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", addr, err)
 	}

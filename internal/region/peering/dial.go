@@ -17,6 +17,7 @@ import (
 
 	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/base/netstack/grpcdial"
 )
 
 const (
@@ -28,7 +29,7 @@ const (
 
 // Dial returns a connection to one address of a peer, which is made with the first call. The caller closes it.
 func (p *Peering) Dial(peer Peer, address string) (*grpc.ClientConn, error) {
-	return netstack.NewGRPCClient("passthrough:///"+address, grpc.WithNoProxy(),
+	return grpcdial.NewClient("passthrough:///"+address, grpc.WithNoProxy(),
 		grpc.WithTransportCredentials(credentials.NewTLS(p.clientTLS(peer))),
 		grpc.WithStaticStreamWindowSize(window), grpc.WithStaticConnWindowSize(window), grpc.WithMaxHeaderListSize(maxHeaders),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessage), grpc.MaxCallSendMsgSize(maxMessage)),

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/base/netstack/grpcdial"
 	"github.com/weir-io/weir/internal/security/certs"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/node"
@@ -112,7 +113,7 @@ func (s *secured) as(key string, own ...tls.Certificate) *caller {
 	if c.tls.Certificates = own; key != "" {
 		c.ctx = metadata.AppendToOutgoingContext(c.ctx, "authorization", "Bearer "+key)
 	}
-	c.conn = must(netstack.NewGRPCClient(s.Addresses().GRPC, grpc.WithTransportCredentials(credentials.NewTLS(c.tls))))
+	c.conn = must(grpcdial.NewClient(s.Addresses().GRPC, grpc.WithTransportCredentials(credentials.NewTLS(c.tls))))
 	c.LimiterClient, c.AdminClient = weirv1.NewLimiterClient(c.conn), weirv1.NewAdminClient(c.conn)
 	c.AuthClient = weirv1.NewAuthClient(c.conn)
 	c.web = &http.Client{Transport: &http.Transport{DialContext: netstack.Dialer(), TLSClientConfig: c.tls}}

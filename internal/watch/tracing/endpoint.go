@@ -17,6 +17,7 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/base/netstack/grpcdial"
 )
 
 // The protocols, as OTEL_EXPORTER_OTLP_PROTOCOL spells them.
@@ -123,7 +124,7 @@ func (e Endpoint) client() otlptrace.Client {
 		Enabled: true, InitialInterval: retryPause, MaxInterval: retryPause, MaxElapsedTime: retryTime,
 	})}
 	if netstack.Replaced() { // any dial option removes the SDK's user agent
-		options = append(options, otlptracegrpc.WithDialOption(netstack.GRPCDialer()))
+		options = append(options, otlptracegrpc.WithDialOption(grpcdial.Option()))
 	}
 	return otlptracegrpc.NewClient(options...)
 }
