@@ -1,6 +1,7 @@
 package node
 
 import (
+	"io/fs"
 	"log/slog"
 	"path/filepath"
 	"strings"
@@ -226,6 +227,9 @@ type Config struct {
 	InProcess *inprocess.Options `yaml:"-"`
 	// Version is the version of weir that it tells others and its metrics; "" = that of the build.
 	Version string `yaml:"-"`
+	// Manual has the manual that the dashboard serves: pass [github.com/weir-io/weir.Manual]. With nil, the dashboard
+	// links to the manual on the web.
+	Manual fs.FS `yaml:"-"`
 	// Logger is where the node logs; nil discards.
 	Logger *slog.Logger `yaml:"-"`
 	// Clock is where it gets the time; nil is the system's. Its method Now returns nanoseconds since the Unix epoch, as an int64.

@@ -142,6 +142,7 @@ func (n *instance) mountOperations(grpc *grpcapi.Server, http *httpapi.Server, g
 		Followed: n.sources.Followed, State: m.Store.State,
 		Auth: principals, Principals: m.Store.Principals, DeriveKey: m.Store.DeriveKey,
 		Audit: audit, AuditLog: n.security.Audit, Clock: c.Clock, Logger: n.log, Shed: &n.shed, Stateless: c.Stateless,
+		Manual:       c.Manual,
 		BucketMemory: func() (used, most int64) { return m.Buckets.Usage().Bytes, c.BucketMemory },
 	}))
 }

@@ -8,6 +8,7 @@ import (
 	"os/signal"
 	"syscall"
 
+	"github.com/weir-io/weir"
 	"github.com/weir-io/weir/internal/base/gcpace"
 	"github.com/weir-io/weir/internal/cli"
 )
@@ -17,7 +18,7 @@ func main() {
 	// The first signal asks to stop; from then on a second one ends the process at once.
 	context.AfterFunc(ctx, stop)
 	stopPacing := gcpace.Start()
-	code := cli.Run(ctx, os.Args[1:], os.Stdin, os.Stdout, os.Stderr)
+	code := cli.Run(ctx, weir.Manual, os.Args[1:], os.Stdin, os.Stdout, os.Stderr)
 	stopPacing()
 	os.Exit(code)
 }

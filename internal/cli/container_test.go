@@ -123,7 +123,7 @@ func (c *container) start(t *testing.T) (stop func()) {
 	args, out, code := c.enter(t, c.args()), &buffer{}, make(chan int, 1)
 	go func() {
 		defer close(code)
-		code <- Run(ctx, args, strings.NewReader(""), out, out)
+		code <- Run(ctx, nil, args, strings.NewReader(""), out, out)
 	}()
 	stop = func() {
 		cancel()

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/weir-io/weir/internal/test/freeaddr"
 	"github.com/weir-io/weir/internal/test/poll"
@@ -33,7 +34,7 @@ func TestImageReportsTheHealthOfItsOwnCommand(t *testing.T) {
 			ctx, stop := context.WithCancel(t.Context())
 			defer stop()
 			args, out, code := c.enter(t, strings.Fields(command)), &buffer{}, make(chan int, 1)
-			go func() { code <- Run(ctx, args, strings.NewReader(""), out, out) }()
+			go func() { code <- Run(ctx, fstest.MapFS{}, args, strings.NewReader(""), out, out) }()
 			poll.Eventually(t, "the health check", poll.True(func() bool { return len(code) > 0 || weir(t, check[1:]...).code == exitOK }))
 			weir(t, "version").want(t, exitOK) // as with docker exec
 			weir(t, check[1:]...).want(t, exitOK, "ready")

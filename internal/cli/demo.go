@@ -31,11 +31,11 @@ Examples:
 }
 
 // Run runs the demo.
-func (c *demoCmd) Run(ctx context.Context, s *console.Streams) error {
+func (c *demoCmd) Run(ctx context.Context, s *console.Streams, manual manualFiles) error {
 	log := slog.New(slog.DiscardHandler)
 	if c.Verbose {
 		log = slog.New(slog.NewTextHandler(s.Err, nil))
 	}
-	cfg := demo.Config{Duration: c.Duration, Clients: c.Clients, Rate: c.Rate, Seed: c.Seed, Serve: c.Serve}
+	cfg := demo.Config{Duration: c.Duration, Clients: c.Clients, Rate: c.Rate, Seed: c.Seed, Serve: c.Serve, Manual: manual.FS}
 	return cfg.Run(ctx, s, log)
 }

@@ -4,9 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net/http"
-	"net/url"
-	"strings"
 	"time"
 
 	"github.com/weir-io/weir/internal/base/netstack"
@@ -14,6 +13,9 @@ import (
 	"github.com/weir-io/weir/internal/dashboard"
 	"github.com/weir-io/weir/internal/manual"
 )
+
+// manualFiles gives commands the argument of [Run] that has the manual.
+type manualFiles struct{ fs.FS }
 
 type docsCmd struct {
 	Words  []string `arg:"" optional:"" help:"A page and perhaps its section, or words to search for."`
@@ -32,18 +34,22 @@ Examples:
 }
 
 // Run serves the manual until it is told to stop.
-func (c *docsCmd) Run(ctx context.Context, s *console.Streams) error {
+func (c *docsCmd) Run(ctx context.Context, s *console.Streams, files manualFiles) error {
+	if files.FS == nil {
+		return errors.New("this program has no manual: see " + manual.PublicURL + manual.Home)
+	}
 	listener, err := netstack.Listen("tcp", c.Listen)
 	if err != nil {
 		return fmt.Errorf("--listen: %w", err)
 	}
-	address := "http://" + listener.Addr().String() + dashboard.ManualPath + c.page()
+	pages := manual.New(files.FS)
+	address := "http://" + listener.Addr().String() + dashboard.ManualPath + pages.Locate(c.Words)
 	if s.JSON {
 		_ = s.PrintJSON(map[string]string{"url": address}) // the command's end reports a failed output
 	} else {
 		s.Printf("the manual is at %s\npress Ctrl-C to stop\n", address)
 	}
-	server := &http.Server{Handler: dashboard.Manual(), ReadTimeout: time.Minute, WriteTimeout: time.Minute, MaxHeaderBytes: 64 << 10}
+	server := &http.Server{Handler: dashboard.Manual(pages), ReadTimeout: time.Minute, WriteTimeout: time.Minute, MaxHeaderBytes: 64 << 10}
 	stop := context.AfterFunc(ctx, func() { _ = server.Close() }) // Serve reports the end
 	defer stop()
 	err = server.Serve(listener)
@@ -51,22 +57,4 @@ func (c *docsCmd) Run(ctx context.Context, s *console.Streams) error {
 		return nil
 	}
 	return err
-}
-
-// page returns the address that the words ask for, below the manual's.
-func (c *docsCmd) page() string {
-	if len(c.Words) == 0 {
-		return manual.Home
-	}
-	words := append(strings.Split(strings.TrimPrefix(c.Words[0], "docs/"), "#"), c.Words[1:]...)
-	name := "docs/" + strings.TrimSuffix(words[0], ".md") + ".md"
-	page, found := manual.Open(name)
-	anchor := strings.ToLower(strings.Join(words[1:], "-"))
-	switch {
-	case found && anchor == "":
-		return name
-	case strings.Contains(string(page.HTML), fmt.Sprintf(" id=%q", anchor)):
-		return name + "#" + anchor
-	}
-	return "search?q=" + url.QueryEscape(strings.Join(c.Words, " "))
 }

@@ -95,7 +95,7 @@ Examples:
 }
 
 // Run runs the proxy until it is told to stop.
-func (c *proxyCmd) Run(ctx context.Context, s *console.Streams, parsed *kong.Context, file *settings.File) (err error) {
+func (c *proxyCmd) Run(ctx context.Context, s *console.Streams, parsed *kong.Context, file *settings.File, manual manualFiles) (err error) {
 	if err := c.checkOwnNode(parsed); err != nil {
 		return err
 	}
@@ -125,7 +125,7 @@ func (c *proxyCmd) Run(ctx context.Context, s *console.Streams, parsed *kong.Con
 	signals, reload := catchHangups(), denial.reload
 	var own *ownNode
 	if c.Node.Policies != "" {
-		if own, err = c.startNode(ctx, parsed, file, logger, status.metrics); err != nil {
+		if own, err = c.startNode(ctx, parsed, file, manual, logger, status.metrics); err != nil {
 			return err
 		}
 		defer func() { err = errors.Join(err, own.Err(), stop(own.Node)) }() // last, after the requests are settled

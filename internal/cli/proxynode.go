@@ -262,11 +262,14 @@ type ownNode struct {
 
 // startNode starts the proxy's own node, and waits until that is ready, has failed, or ctx has ended. It waits for a
 // stateless node only for [inprocess.JoinTimeout].
-func (c *proxyCmd) startNode(ctx context.Context, parsed *kong.Context, file *settings.File, log *slog.Logger, metrics *prometheus.Registry) (*ownNode, error) {
+func (c *proxyCmd) startNode(ctx context.Context, parsed *kong.Context, file *settings.File, manual manualFiles,
+	log *slog.Logger, metrics *prometheus.Registry,
+) (*ownNode, error) {
 	cfg, err := c.nodeConfig(parsed, file, log)
 	if err != nil {
 		return nil, err
 	}
+	cfg.Manual = manual.FS
 	logDataDir(&cfg, log)
 	if cfg.MetricsOpen { // --status-listen asks for no key, and may be reachable from further away than the node
 		cfg.Registry = metrics

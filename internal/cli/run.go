@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"reflect"
 	"regexp"
@@ -99,7 +100,8 @@ Other ways to run it:
 Commands that talk to a node take --addr, WEIR_ADDR or the address in the --config file, and --tls-ca and --key-file or WEIR_KEY if the node asks for them. Exit codes: 0 yes, 1 error, 2 wrong usage, 3 a negative result, such as a denied request.`
 
 // Run runs one command line, without the program's name, and returns its exit code. Ending ctx asks it to stop.
-func Run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
+// manual has the files that weir docs and the dashboard serve, or is nil.
+func Run(ctx context.Context, manual fs.FS, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	command := ""
 	if len(args) > 0 {
 		command = args[0]
@@ -109,7 +111,7 @@ func Run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	}
 	code := console.Run(stdin, stdout, stderr, func(s *console.Streams) error {
 		s.JSON = asksForJSON(args)
-		return runLine(ctx, s, args)
+		return runLine(ctx, s, manual, args)
 	})
 	if command == "serve" || command == "proxy" {
 		return supervisedExit(code)
@@ -120,7 +122,7 @@ func Run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 // stopped carries kong's wish to exit, after --help, out of the parser.
 type stopped int
 
-func runLine(ctx context.Context, s *console.Streams, args []string) (err error) {
+func runLine(ctx context.Context, s *console.Streams, manual fs.FS, args []string) (err error) {
 	defer func() {
 		if e := recover(); e != nil {
 			wish, ok := e.(stopped)
@@ -158,6 +160,7 @@ func runLine(ctx context.Context, s *console.Streams, args []string) (err error)
 	if err != nil {
 		return misused(err, file)
 	}
+	parsed.Bind(manualFiles{manual})
 	s.JSON = c.Output == "json"
 	env.unknown = settings.UnknownVariables(os.Environ(), parser.Model.Node)
 	if parsed.Command() != "serve" {

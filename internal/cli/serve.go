@@ -142,10 +142,10 @@ A settings file:
 }
 
 // Run runs a node until it is told to stop.
-func (c *serveCmd) Run(ctx context.Context, s *console.Streams, env *environment, parsed *kong.Context) error {
+func (c *serveCmd) Run(ctx context.Context, s *console.Streams, env *environment, parsed *kong.Context, manual manualFiles) error {
 	c.applyStatelessDefaults(parsed)
 	cfg := c.config()
-	cfg.GossipKeysText = os.Getenv(gossipKeysText)
+	cfg.GossipKeysText, cfg.Manual = os.Getenv(gossipKeysText), manual.FS
 	stdout, stderr := s.Out, s.Err
 	if systemd.IsJournal(os.Stderr) { // Run has marked all of s.Err as errors
 		stderr = os.Stderr

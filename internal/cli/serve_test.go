@@ -60,7 +60,7 @@ func serve(t *testing.T, args ...string) *servedNode {
 	ctx, stop := context.WithCancel(t.Context())
 	s := &servedNode{out: &buffer{}, err: &buffer{}, stop: stop, code: make(chan int, 1)}
 	go func() {
-		s.code <- Run(ctx, append(append([]string{"serve", "-o", "json"}, free...), args...), strings.NewReader(""), s.out, s.err)
+		s.code <- Run(ctx, nil, append(append([]string{"serve", "-o", "json"}, free...), args...), strings.NewReader(""), s.out, s.err)
 	}()
 	t.Cleanup(func() {
 		stop()
@@ -326,7 +326,7 @@ func testServePrintsNothingButJSON(t *testing.T) {
 	defer stop()
 	code := make(chan int, 1)
 	go func() {
-		code <- Run(ctx, append([]string{"serve", "--log-format", "json"}, free...), strings.NewReader(""), &all, &all)
+		code <- Run(ctx, nil, append([]string{"serve", "--log-format", "json"}, free...), strings.NewReader(""), &all, &all)
 	}()
 	nodetest.Eventually(t, "the log says that the node is ready", func() error {
 		if !strings.Contains(all.String(), `"msg":"ready"`) {

@@ -168,7 +168,7 @@ func TestInterruptedSimulatePrintsWhatItHas(t *testing.T) {
 	defer cancel()
 	var out, stderr bytes.Buffer
 	log := io.MultiReader(strings.NewReader(simLog), interrupter(cancel))
-	code := Run(ctx, []string{"simulate", "-f", file(t, "p.yaml", simPolicies), "-"}, log, &out, &stderr)
+	code := Run(ctx, nil, []string{"simulate", "-f", file(t, "p.yaml", simPolicies), "-"}, log, &out, &stderr)
 	result{code, out.String(), stderr.String()}.want(t, exitError, "per-client", "stopped before the end of the log")
 }
 

@@ -205,7 +205,7 @@ func testLostOutputIsAnError(t *testing.T) {
 		{"version"}, {"--help"}, {"--version"}, {"simulate", "--generate", "10"}, {"completion", "bash"},
 	} {
 		var complaint strings.Builder
-		code := Run(t.Context(), args, strings.NewReader(""), full, &complaint)
+		code := Run(t.Context(), nil, args, strings.NewReader(""), full, &complaint)
 		if code != exitError || !strings.Contains(complaint.String(), "no space left") {
 			t.Errorf("weir %v > /dev/full: exit %d, %q; want %d and the reason", args, code, complaint.String(), exitError)
 		}

@@ -202,7 +202,7 @@ func testFollowingViolationsOutlastsANode(t *testing.T) {
 	out, complaints, code := &buffer{}, &buffer{}, make(chan int, 1)
 	go func() {
 		addrs := first.Addresses().GRPC + "," + second.Addresses().GRPC
-		code <- Run(ctx, []string{"violations", "--follow", "--since", "1h", "-o", "json", "--addr", addrs}, strings.NewReader(""), out, complaints)
+		code <- Run(ctx, nil, []string{"violations", "--follow", "--since", "1h", "-o", "json", "--addr", addrs}, strings.NewReader(""), out, complaints)
 	}()
 	says(t, out, `"user":"earlier"`)
 	deny(t, second, "live")
@@ -245,7 +245,7 @@ func testADecisionLogHasStandardOutputToItself(t *testing.T) {
 	defer stop()
 	out, complaints, code := &buffer{}, &buffer{}, make(chan int, 1)
 	go func() {
-		code <- Run(ctx, append([]string{"serve", "--decision-log", "-"}, free...), strings.NewReader(""), out, complaints)
+		code <- Run(ctx, nil, append([]string{"serve", "--decision-log", "-"}, free...), strings.NewReader(""), out, complaints)
 	}()
 	says(t, complaints, "weir listens")
 	says(t, complaints, "\nready\n")

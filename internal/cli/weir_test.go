@@ -29,7 +29,7 @@ func weir(t *testing.T, args ...string) result {
 // weirIn runs a command line with text on its standard input.
 func weirIn(ctx context.Context, stdin string, args ...string) result {
 	var out, err bytes.Buffer
-	code := Run(ctx, args, strings.NewReader(stdin), &out, &err)
+	code := Run(ctx, nil, args, strings.NewReader(stdin), &out, &err)
 	return result{code, out.String(), err.String()}
 }
 

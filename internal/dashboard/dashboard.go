@@ -7,6 +7,7 @@ package dashboard
 
 import (
 	"context"
+	"io/fs"
 	"log/slog"
 	"net/http"
 	"path"
@@ -51,6 +52,7 @@ type Config struct {
 	Clock    clock.Clock
 	Logger   *slog.Logger
 	Shed     *shed.Counts
+	Manual   fs.FS // nil = redirect to the manual on the web
 
 	// Stateless is set if the cluster may start over. It then has no principals, and may forget manual changes.
 	Stateless bool
@@ -103,9 +105,10 @@ func New(cfg Config) *Dashboard {
 		}
 	}
 	d.mux.HandleFunc("GET "+staticPath+"{file}", serveStatic)
+	manual := manualHandler(cfg.Manual)
 	d.mux.HandleFunc("GET "+ManualPath+"{name...}", func(w http.ResponseWriter, r *http.Request) {
 		if entered := d.enter(d.newRequest(w, r, &page{})); entered {
-			serveManual(w, r, true)
+			manual(w, r)
 		}
 	})
 	d.mux.HandleFunc("GET "+loginPath, d.serveLoginPage)

@@ -2,8 +2,10 @@ package dashboard
 
 import (
 	"bytes"
+	"cmp"
 	_ "embed"
 	"html/template"
+	"io/fs"
 	"net/http"
 	"path"
 	"strings"
@@ -48,15 +50,26 @@ func (manualView) MaxResults() int { return manual.MaxResults }
 func runbook(publicURL string) string { return ManualPath + manual.PageOf(publicURL) }
 
 // Manual returns a handler that serves the manual without a node.
-func Manual() http.Handler {
+func Manual(m *manual.Manual) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET "+staticPath+"{file}", serveStatic)
 	mux.HandleFunc("GET "+ManualPath+"{name...}", func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Security-Policy", contentPolicy)
-		serveManual(w, r, false)
+		serveManual(w, r, m, false)
 	})
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) { redirectRelative(w, "."+ManualPath) })
 	return mux
+}
+
+// manualHandler serves the manual in the dashboard. Without files, it redirects to the same page on the web.
+func manualHandler(files fs.FS) http.HandlerFunc {
+	if files == nil {
+		return func(w http.ResponseWriter, r *http.Request) {
+			http.Redirect(w, r, manual.PublicURL+cmp.Or(r.PathValue("name"), manual.Home), http.StatusSeeOther)
+		}
+	}
+	m := manual.New(files)
+	return func(w http.ResponseWriter, r *http.Request) { serveManual(w, r, m, true) }
 }
 
 // redirectRelative keeps the address relative, unlike [http.Redirect], so that it also holds behind a reverse proxy.
@@ -65,21 +78,21 @@ func redirectRelative(w http.ResponseWriter, address string) {
 	w.WriteHeader(http.StatusSeeOther)
 }
 
-func serveManual(w http.ResponseWriter, r *http.Request, inDashboard bool) {
+func serveManual(w http.ResponseWriter, r *http.Request, m *manual.Manual, inDashboard bool) {
 	name := r.PathValue("name")
 	if name == "" {
 		redirectRelative(w, manual.Home)
 		return
 	}
 	root := "./" + strings.Repeat("../", min(strings.Count(name, "/"), maxManualDepth))
-	if content, found := manual.File(name); found && rawTypes[path.Ext(name)] != "" {
+	if content, found := m.File(name); found && rawTypes[path.Ext(name)] != "" {
 		w.Header().Set("Content-Type", rawTypes[path.Ext(name)])
 		w.Header().Set("Content-Security-Policy", "default-src 'none'; style-src 'unsafe-inline'") // plots have their own styles
 		_, _ = w.Write(content)                                                                    // an error means that the browser has disconnected
 		return
 	}
-	v := manualView{Name: name, Root: root, Version: staticVersion(), Groups: manual.Groups(), InDashboard: inDashboard}
-	page, found := manual.Open(strings.TrimSuffix(name, "/"))
+	v := manualView{Name: name, Root: root, Version: staticVersion(), Groups: m.Groups(), InDashboard: inDashboard}
+	page, found := m.Open(strings.TrimSuffix(name, "/"))
 	status, query := http.StatusOK, r.URL.Query().Get("q")
 	switch {
 	case found:
@@ -89,8 +102,8 @@ func serveManual(w http.ResponseWriter, r *http.Request, inDashboard bool) {
 	case len(query) > manual.MaxQuery:
 		status, v.Title, v.Problem = http.StatusBadRequest, "Search", "The query is too long. Search for a few words."
 	default:
-		known, unknown := manual.SplitKnown(query)
-		v.Title, v.Query, v.Unknown, v.Results = "Search", query, unknown, manual.Search(known)
+		known, unknown := m.SplitKnown(query)
+		v.Title, v.Query, v.Unknown, v.Results = "Search", query, unknown, m.Search(known)
 	}
 	var html bytes.Buffer
 	if err := manualTemplate().Execute(&html, v); err != nil {

@@ -1,7 +1,7 @@
-// Package manual renders and searches the manual that the binary carries.
+// Package manual renders and searches the manual that a program carries.
 //
 // A page has its path in the repository as its name, so relative links need no change. All functions are safe for
-// concurrent use. They read no disk, and start no goroutine.
+// concurrent use. They start no goroutine.
 package manual
 
 import (
@@ -11,8 +11,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-
-	"github.com/weir-io/weir"
 )
 
 // Home is the name of the first page.
@@ -26,8 +24,24 @@ var copies embed.FS
 // copyOf returns the path in copies of a file of the repository. Its suffix hides it from compilers and linters.
 func copyOf(name string) string { return "copies/" + name + ".txt" }
 
-// names are those of all files, sorted.
-var names = sync.OnceValue(func() []string {
+// A Manual is the pages in a file system, and the files that they link to.
+type Manual struct {
+	files fs.FS
+	// These compute their result at the first call.
+	names  func() []string // of all files, sorted
+	groups func() []Group
+	index  func() []indexed // takes about 2 MB
+}
+
+// New returns the manual in files, whose names are paths in the repository. The root package has those files.
+// This package does not import it, so that an edit of a page relinks only the programs that pass it in.
+func New(files fs.FS) *Manual {
+	m := &Manual{files: files}
+	m.names, m.groups, m.index = sync.OnceValue(m.listNames), sync.OnceValue(m.readGroups), sync.OnceValue(m.buildIndex)
+	return m
+}
+
+func (m *Manual) listNames() []string {
 	all := map[string]bool{}
 	add := func(name string, entry fs.DirEntry, err error) error {
 		if err == nil && !entry.IsDir() {
@@ -38,13 +52,13 @@ var names = sync.OnceValue(func() []string {
 		}
 		return err
 	}
-	_, _ = fs.WalkDir(weir.Manual, ".", add), fs.WalkDir(copies, ".", add) // embedded files can always be read
+	_, _ = fs.WalkDir(m.files, ".", add), fs.WalkDir(copies, ".", add) // embedded files can always be read
 	return slices.Sorted(maps.Keys(all))
-})
+}
 
 // File returns the content of a file, and reports whether the manual has it.
-func File(name string) (content []byte, found bool) {
-	content, err := weir.Manual.ReadFile(name)
+func (m *Manual) File(name string) (content []byte, found bool) {
+	content, err := fs.ReadFile(m.files, name)
 	if err != nil {
 		content, err = copies.ReadFile(copyOf(name))
 	}
@@ -52,8 +66,8 @@ func File(name string) (content []byte, found bool) {
 }
 
 // below returns the names of the files below a folder.
-func below(folder string) (files []string) {
-	for _, name := range names() {
+func (m *Manual) below(folder string) (files []string) {
+	for _, name := range m.names() {
 		if strings.HasPrefix(name, folder+"/") {
 			files = append(files, name)
 		}
@@ -62,7 +76,12 @@ func below(folder string) (files []string) {
 }
 
 // has reports whether the manual has a file or a folder.
-func has(name string) bool { return slices.Contains(names(), name) || len(below(name)) > 0 }
+func (m *Manual) has(name string) bool {
+	return slices.Contains(m.names(), name) || len(m.below(name)) > 0
+}
+
+// PublicURL is the address of the repository's files on the web, without the name of one.
+const PublicURL = "https://github.com/weir-io/weir/blob/main/"
 
 // PageOf returns the name and the anchor of the page that a runbook's public address stands for. For another address it
 // returns Home.

@@ -2,7 +2,6 @@ package manual
 
 import (
 	"path"
-	"sync"
 
 	"github.com/yuin/goldmark/ast"
 	tables "github.com/yuin/goldmark/extension/ast"
@@ -22,10 +21,10 @@ type Entry struct {
 }
 
 // Groups returns the groups of the manual. The last is the reference, and the others have guides. The caller must not change them.
-func Groups() []Group { return groups() }
+func (m *Manual) Groups() []Group { return m.groups() }
 
-var groups = sync.OnceValue(func() (all []Group) {
-	home, listed := parse(Home), map[string]bool{}
+func (m *Manual) readGroups() (all []Group) {
+	home, listed := m.parse(Home), map[string]bool{}
 	for table := range nodesOf[*tables.Table](home.root) {
 		group := Group{Title: home.textOf(table.PreviousSibling())}
 		for row := range nodesOf[*tables.TableRow](table) {
@@ -36,10 +35,10 @@ var groups = sync.OnceValue(func() (all []Group) {
 				}
 				listed[name] = true
 				purpose := home.textOf(row.FirstChild()) + " " + home.textOf(link)
-				group.Entries = append(group.Entries, Entry{name, parse(name).title(), purpose})
+				group.Entries = append(group.Entries, Entry{name, m.parse(name).title(), purpose})
 			}
 		}
 		all = append(all, group)
 	}
 	return all
-})
+}

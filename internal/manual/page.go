@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"html/template"
 	"iter"
+	"net/url"
 	"path"
 	"slices"
 	"strings"
@@ -30,18 +31,18 @@ type Page struct {
 }
 
 // Open returns a page by its name, and reports whether the manual has it.
-func Open(name string) (page Page, found bool) {
-	content, isFile := File(name)
+func (m *Manual) Open(name string) (page Page, found bool) {
+	content, isFile := m.File(name)
 	switch {
 	case !isFile:
-		files := below(name)
+		files := m.below(name)
 		return Page{Title: name, Files: files}, len(files) > 0
 	case path.Ext(name) != ".md":
 		return Page{Title: name, Text: string(content)}, true
 	}
-	d := parse(name)
+	d := m.parse(name)
 	for _, link := range slices.Collect(nodesOf[*ast.Link](d.root)) {
-		if target, local := d.targetOf(link); local && !has(target) {
+		if target, local := d.targetOf(link); local && !m.has(target) {
 			unlink(link) // it leads into the source code
 		}
 	}
@@ -61,8 +62,8 @@ type document struct {
 }
 
 // parse reads a file of the manual, and gives its headings the anchors that GitHub would.
-func parse(name string) *document {
-	source, _ := File(name)
+func (m *Manual) parse(name string) *document {
+	source, _ := m.File(name)
 	d := &document{name, source, markdown.Parser().Parse(text.NewReader(source))}
 	seen := map[string]int{}
 	for heading := range nodesOf[*ast.Heading](d.root) {
@@ -142,4 +143,22 @@ func nodesOf[T ast.Node](root ast.Node) iter.Seq[T] {
 			return ast.WalkContinue, nil
 		})
 	}
+}
+
+// Locate returns the relative address that words ask for: a page and perhaps its section, or else a search.
+func (m *Manual) Locate(words []string) string {
+	if len(words) == 0 {
+		return Home
+	}
+	parts := append(strings.Split(strings.TrimPrefix(words[0], "docs/"), "#"), words[1:]...)
+	name := "docs/" + strings.TrimSuffix(parts[0], ".md") + ".md"
+	page, found := m.Open(name)
+	anchor := strings.ToLower(strings.Join(parts[1:], "-"))
+	switch {
+	case found && anchor == "":
+		return name
+	case strings.Contains(string(page.HTML), fmt.Sprintf(" id=%q", anchor)):
+		return name + "#" + anchor
+	}
+	return "search?q=" + url.QueryEscape(strings.Join(words, " "))
 }

@@ -7,7 +7,6 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"sync"
 	"unicode"
 
 	"github.com/yuin/goldmark/ast"
@@ -75,19 +74,18 @@ func normalise(text string) string {
 	return " " + strings.Join(strings.FieldsFunc(strings.ToLower(text), separates), " ")
 }
 
-// index takes about 2 MB from the first search on.
-var index = sync.OnceValue(func() (all []indexed) {
-	for _, name := range names() {
+func (m *Manual) buildIndex() (all []indexed) {
+	for _, name := range m.names() {
 		if path.Ext(name) == ".md" && name != Home {
-			all = append(all, indexOf(parse(name)))
+			all = append(all, m.indexOf(m.parse(name)))
 		}
 	}
 	return all
-})
+}
 
-func indexOf(d *document) indexed {
+func (m *Manual) indexOf(d *document) indexed {
 	page := indexed{name: d.name, title: d.title(), about: normalise(d.title()), weight: 1}
-	groups := Groups()
+	groups := m.Groups()
 	for i, group := range groups {
 		at := slices.IndexFunc(group.Entries, func(e Entry) bool { return e.Name == d.name })
 		if at < 0 {
@@ -119,14 +117,14 @@ type term struct {
 	rarity float64
 }
 
-func termsOf(query string) (terms []term) {
+func (m *Manual) termsOf(query string) (terms []term) {
 	for word := range strings.FieldsSeq(query) {
 		t := term{word: word, stem: stem(normalise(word))} // "bucket_memory" stays one term
 		if t.stem == " " {
 			continue
 		}
 		documents := 0
-		for _, page := range index() {
+		for _, page := range m.index() {
 			has := func(s section) bool {
 				return strings.Contains(s.words, t.stem) || strings.Contains(s.headingWords, t.stem)
 			}
@@ -135,7 +133,7 @@ func termsOf(query string) (terms []term) {
 			}
 		}
 		if documents > 0 {
-			t.rarity = math.Log1p(float64(len(index())) / float64(documents))
+			t.rarity = math.Log1p(float64(len(m.index())) / float64(documents))
 		}
 		terms = append(terms, t)
 	}
@@ -160,8 +158,8 @@ func (t term) usesIn(text string) (uses float64) {
 }
 
 // SplitKnown returns the words of a query that some document has, and the others.
-func SplitKnown(query string) (known, unknown string) {
-	for _, t := range termsOf(query) {
+func (m *Manual) SplitKnown(query string) (known, unknown string) {
+	for _, t := range m.termsOf(query) {
 		if t.rarity > 0 {
 			known += " " + t.word
 		} else {
@@ -173,12 +171,12 @@ func SplitKnown(query string) (known, unknown string) {
 
 // Search returns the documents that match a query, the best first. A word also matches the longer ones that begin with its
 // stem. There are no results if a word is in no document. The caller refuses a query of more than MaxQuery bytes.
-func Search(query string) (results []Result) {
-	terms, phrase := termsOf(query), stem(normalise(query))
+func (m *Manual) Search(query string) (results []Result) {
+	terms, phrase := m.termsOf(query), stem(normalise(query))
 	if slices.ContainsFunc(terms, func(t term) bool { return t.rarity == 0 }) {
 		return nil
 	}
-	for _, page := range index() {
+	for _, page := range m.index() {
 		if r := page.match(terms, phrase); r.score > 0 {
 			results = append(results, r)
 		}

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/weir-io/weir"
 	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/internal/base/inprocess"
 	"github.com/weir-io/weir/internal/base/netstack"
@@ -73,6 +74,7 @@ func (c *Config) nodeConfig(ctx context.Context) (cfg node.Config, err error) {
 	cfg.Stateless, cfg.Policies, cfg.Join = true, c.PoliciesPath, c.Join
 	cfg.HTTPAddr, cfg.GRPCAddr, cfg.GossipAddr, cfg.PeerAddr = c.HTTPAddr, c.GRPCAddr, netstack.Unbound, netstack.Unbound
 	cfg.BucketMemory, cfg.RequestMemory, cfg.WatchMemory = bucketMemory, requestMemory, watchMemory
+	cfg.Manual = weir.Manual
 	cfg.Logger = cmp.Or(c.Logger, inprocess.Warnings(slog.Default()))
 	cfg.InProcess = &inprocess.Options{Link: &inprocess.Link{OnlyFallback: true}, Policies: c.Policies}
 	if c.Secret != "" {

@@ -8,6 +8,7 @@ import (
 	_ "embed"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 
 	"github.com/weir-io/weir/internal/cli/console"
 	"github.com/weir-io/weir/internal/watch/oracle"
+	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/local"
 )
 
@@ -30,6 +32,7 @@ type Config struct {
 	Rate     int    // checks a second of all clients together
 	Seed     uint64 // of the traffic
 	Serve    bool   // the nodes and a light traffic go on after the report, until the context ends
+	Manual   fs.FS  // for the dashboard
 }
 
 // Run starts three nodes, asks them and reports. Its error says that an answer was not
@@ -40,7 +43,7 @@ func (c *Config) Run(ctx context.Context, s *console.Streams, log *slog.Logger) 
 	}
 	began := time.Now()
 	step(s, "starting three nodes on loopback")
-	cluster, err := local.Start(ctx, local.Config{Nodes: 3, Logger: log})
+	cluster, err := local.Start(ctx, local.Config{Nodes: 3, Logger: log, Change: func(cfg *node.Config) { cfg.Manual = c.Manual }})
 	if err != nil {
 		return fmt.Errorf("demo: %w", err)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/grpc/metadata"
 
+	"github.com/weir-io/weir"
 	"github.com/weir-io/weir/node"
 	"github.com/weir-io/weir/node/nodetest"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -41,7 +42,7 @@ func withAuth(cfg *node.Config) { cfg.Auth = "on" }
 
 func startSite(t *testing.T, nodes int, changes ...func(*node.Config)) *site {
 	t.Helper()
-	c := nodetest.Start(t, nodes, changes...)
+	c := nodetest.Start(t, nodes, append(changes, func(cfg *node.Config) { cfg.Manual = weir.Manual })...)
 	s := &site{Cluster: c, t: t, node: c.Nodes[0], ctx: t.Context()}
 	if s.node.Config.Auth == "on" {
 		admin, err := weirv1.NewAuthClient(s.node.Conn).Bootstrap(s.ctx, &weirv1.BootstrapRequest{})

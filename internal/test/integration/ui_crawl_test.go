@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -34,6 +35,12 @@ policies:
   - {name: pairs, key: [team, tool], meter: true, limits: [{name: calls, algorithm: fixed_window, rate: 2/month}]}
 `
 
+// linkedPages stands for the manual, so that an edit of a page does not repeat the tests of this package.
+// Packages monitoring and repo check that the real pages exist.
+var linkedPages = fstest.MapFS{
+	"docs/README.md": {}, "docs/runbooks.md": {}, "docs/fleets.md": {}, "docs/nodes.md": {}, "docs/quotas.md": {}, "docs/sdks.md": {},
+}
+
 // A crawledSite is a cluster that has something to show on every page.
 type crawledSite struct {
 	keysSite
@@ -42,7 +49,7 @@ type crawledSite struct {
 
 func startCrawledSite(t *testing.T) crawledSite {
 	clock := incidentstest.NewClock()
-	c := nodetest.Start(t, 2, func(c *node.Config) { c.Clock = clock })
+	c := nodetest.Start(t, 2, func(c *node.Config) { c.Clock, c.Manual = clock, linkedPages })
 	s := crawledSite{keysSite{t, c.Nodes[0]}, c}
 	c.Apply(s.node, strings.Replace(crawledShop, "500/month", "400/month", 1))
 	c.Apply(s.node, crawledShop)

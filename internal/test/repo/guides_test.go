@@ -86,3 +86,20 @@ func startNode(t *testing.T, dir string) (env []string, web string) {
 	}))
 	return env, web
 }
+
+func TestBinaryHasTheManual(t *testing.T) {
+	t.Parallel()
+	_, web := startNode(t, t.TempDir())
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+web+"/ui/manual/docs/runbooks.md", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	response, err := http.DefaultTransport.RoundTrip(request) // follows no redirect to the web
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = response.Body.Close() }()
+	if response.StatusCode != http.StatusOK {
+		t.Errorf("GET %s: %s, want 200", request.URL, response.Status)
+	}
+}

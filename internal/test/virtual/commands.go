@@ -12,7 +12,7 @@ import (
 // Command runs a command in this process, because no other process reaches the network in memory. The error has its output.
 func (c *Cluster) Command(args ...string) (stdout, stderr string, _ error) {
 	var out, diagnostics strings.Builder
-	code := cli.Run(c.t.Context(), args, strings.NewReader(""), &out, &diagnostics)
+	code := cli.Run(c.t.Context(), nil, args, strings.NewReader(""), &out, &diagnostics)
 	if code != 0 {
 		return "", "", fmt.Errorf("weir %s: exit code %d: %s%s", strings.Join(args, " "), code, &diagnostics, &out)
 	}

@@ -1,4 +1,4 @@
-package cli
+package repo
 
 import (
 	"io/fs"
@@ -13,13 +13,16 @@ import (
 func TestMessagesNameWholeCommands(t *testing.T) {
 	t.Parallel()
 	commands, subcommands := map[string]bool{}, map[string]bool{}
-	for line := range commandTree(t) {
-		words := strings.Fields(line)
+	for _, heading := range regexp.MustCompile(`(?m)^## weir (.+)$`).FindAllStringSubmatch(read(t, "docs/commands.md"), -1) {
+		words := strings.Fields(heading[1])
 		commands[words[0]], subcommands[words[len(words)-1]] = true, true
+	}
+	if !subcommands["members"] {
+		t.Fatal("docs/commands.md has no heading for weir cluster members")
 	}
 	delete(subcommands, "node") // as in "no weir node answers"
 	advice := regexp.MustCompile(`(?: |\x60|<code>)weir ([a-z]+)`)
-	err := filepath.WalkDir("../..", func(path string, _ fs.DirEntry, err error) error {
+	err := filepath.WalkDir(".", func(path string, _ fs.DirEntry, err error) error {
 		if ext := filepath.Ext(path); err != nil || ext != ".go" && ext != ".html" || strings.HasSuffix(path, "_test.go") {
 			return err
 		}
@@ -38,5 +41,23 @@ func TestMessagesNameWholeCommands(t *testing.T) {
 	})
 	if err != nil {
 		t.Fatal(err)
+	}
+}
+
+// The dashboard links to the page of each alert.
+func TestAlertsNamePagesThatExist(t *testing.T) {
+	t.Parallel()
+	files, _ := filepath.Glob("internal/watch/alert/*.go") // the pattern is valid
+	found := 0
+	for _, file := range files {
+		for _, page := range regexp.MustCompile(`page: +"([^"#]+)`).FindAllStringSubmatch(read(t, file), -1) {
+			found++
+			if _, err := os.Stat("docs/" + page[1]); err != nil {
+				t.Errorf("%s: %v", file, err)
+			}
+		}
+	}
+	if found == 0 {
+		t.Error("no alert names a page")
 	}
 }
