@@ -7,14 +7,16 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 )
 
+const weir = "github.com/weir-io/weir/cmd/weir"
+
 // BuildCommand returns the command that builds weir from the module of its working directory. flags are those of
 // `go build`. If cp is installed it uses `go run`, which caches the linked binary, and copies that.
 func BuildCommand(ctx context.Context, binary string, flags ...string) *exec.Cmd {
-	const weir = "github.com/weir-io/weir/cmd/weir"
 	args := slices.Concat([]string{"build", "-o", binary}, flags, []string{weir})
 	if _, err := exec.LookPath("cp"); err == nil {
 		args = slices.Concat([]string{"run", "-exec=cp -f"}, flags, []string{weir, binary})
@@ -46,11 +48,29 @@ func (b *Binaries) Of(t testing.TB, tree string) string {
 	if _, err := Output(cmd); err != nil {
 		t.Fatal(errors.Join(err, os.RemoveAll(dir)))
 	}
+	statSources(t, tree)
 	if b.paths == nil {
 		b.paths = map[string]string{}
 	}
 	b.paths[tree] = path
 	return path
+}
+
+// statSources makes the cached result of the test depend on the binary's sources. go test records the files that a test
+// looks at, but not those that its child processes read.
+func statSources(t testing.TB, tree string) {
+	t.Helper()
+	const files = `{{if and .Module .Module.Main}}{{println .Module.GoMod}}{{println .Dir}}` +
+		`{{range .GoFiles}}{{$.Dir}}/{{println .}}{{end}}{{range .EmbedFiles}}{{$.Dir}}/{{println .}}{{end}}{{end}}`
+	cmd := exec.CommandContext(t.Context(), "go", "list", "-deps", "-f", files, weir)
+	cmd.Dir = tree
+	list, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("list the sources of weir: %v", err)
+	}
+	for line := range strings.Lines(string(list)) {
+		_, _ = os.Stat(strings.TrimSpace(line)) // only the call matters
+	}
 }
 
 // Remove deletes the binaries. TestMain calls it after the tests.
