@@ -49,20 +49,16 @@ COMMON      := build demo run test check docs-test compat lint fmt generate imag
 LIST_TARGETS = sed -nE "s/^($(1)):.*\#\# $(2): /\1 /p" $(MAKEFILE_LIST) | \
 	while read -r target what; do printf '  make %-16s %s\n' "$$target" "$$what"; done
 
-.PHONY: help help-all help-faults help-measurements
+.PHONY: help help-all
 help:
 	@for name in $(COMMON); do $(call LIST_TARGETS,$$name,[A-Za-z]+); done
-	@printf '\nmake help-faults, help-measurements and help-all list the others.\n'
+	@printf '\nmake help-all lists the others.\n'
 help-all:
 	@for group in $(HELP_GROUPS); do printf '\n%s\n' "$$group"; $(call LIST_TARGETS,[a-z-]+,$$group); done
-help-faults:
-	@$(call LIST_TARGETS,[a-z-]+,Faults)
-help-measurements:
-	@$(call LIST_TARGETS,[a-z-]+,Measurements)
 
 .PHONY: build
-build: ## Build: build the static binary: bin/weir
-	CGO_ENABLED=0 $(GO) build -o bin/weir ./cmd/weir
+build: ## Build: build bin/weir; with CGO_ENABLED=0 it is static, as in a release
+	$(GO) build -o bin/weir ./cmd/weir
 
 .PHONY: demo
 demo: ## Build: three nodes on loopback, real traffic, and the count against the exact answer
@@ -130,20 +126,20 @@ COUNT ?= 1
 STALLED = -count=$(COUNT) -timeout=0 -exec='$(CURDIR)/tools/stall.sh'
 
 .PHONY: stalled
-stalled: ## Tests: the tests of PKG, COUNT (1) times, while their processes are stopped for up to 5 s; needs Unix
-	$(GO) test $(STALLED) $(PKG)
-
-.PHONY: stalled-slow
-stalled-slow: ## Tests: the same for the tests of slow-test
+stalled: ## Tests: the tests of PKG, COUNT (1) times, while their processes are stopped for up to 5 s; SLOW=1 for those of slow-test; needs Unix
+ifdef SLOW
 	$(MAKE) slow-test FLAGS="$(STALLED)"
+else
+	$(GO) test $(STALLED) $(PKG)
+endif
 
 .PHONY: flaky
-flaky: ## Tests: repeat the tests of PKG in shuffled order with new seeds, and list those that fail; takes hours, NODE_RUNS=3 RUNS=1 for less
-	GO='$(GO)' tools/flaky.sh $(PKG)
-
-.PHONY: flaky-slow
-flaky-slow: ## Tests: the same for the tests of slow-test
+flaky: ## Tests: repeat the tests of PKG in shuffled order with new seeds, and list those that fail; SLOW=1 for those of slow-test; takes hours, NODE_RUNS=3 RUNS=1 for less
+ifdef SLOW
 	@packages=$$($(SLOW_PACKAGES)) && GO='$(GO)' TAGS=slow SKIP='$(RUN_APART)' tools/flaky.sh $$packages
+else
+	GO='$(GO)' tools/flaky.sh $(PKG)
+endif
 
 .PHONY: root-test
 root-test: ## Tests: the tests of go test ./... that skip or do less without root
@@ -153,33 +149,10 @@ root-test: ## Tests: the tests of go test ./... that skip or do less without roo
 .PHONY: long
 long: export RAPID_SEED ?= 0
 long: ## Tests: the long runs of which CI has only a short one; run it after a change of the cluster, the ledger or a format
-	$(MAKE) -j1 race stalled stalled-slow fuzz sim mistakes lives crashes drills swarm-tours swarm fleets compat spellings spellings-upgrade
+	$(MAKE) -j1 race stalled fuzz sim mistakes lives crashes drills swarm-tours swarm fleets compat spellings spellings-upgrade
 	$(MAKE) swarm SWARM=21-25 HINTS=1
-
-# ahead-STEP downloads and compiles what a step of .ci/run needs, which runs these targets in idle processor time. The
-# step reports the errors. The tools go to a folder of their own, so that no step runs a file that is being written.
-AHEAD = -$(MAKE) TOOLS=dist/ahead
-ahead-%: ;
-ahead-sdk:
-	-cd examples/frameworks && $(GO) list -export -test -deps . >/dev/null
-ahead-drills:
-	-$(GO) list -export -tags faultinject ./cmd/weir >/dev/null
-ahead-race:
-	-CGO_ENABLED=1 $(GO) list -race -tags slow -export -test -deps $$($(RACE_SHORT)) $(RACE_SAMPLED) >/dev/null
-ahead-compat:
-	-$(GO) test -short -tags slow ./internal/test/compat -run=TestReleasesBuild -args -slow-builds
-	$(AHEAD) dist/ahead/apidiff
-ahead-tidy:
-	-for dir in $(MODULES); do (cd $$dir && $(GO) mod tidy -diff >/dev/null); done
-ahead-release:
-	$(AHEAD) dist/ahead/nfpm
-ahead-helm:
-	$(AHEAD) dist/ahead/helm
-ahead-lint:
-	$(AHEAD) dist/ahead/buf lint-go
-
-.PHONY: ahead
-ahead: $(addprefix ahead-,sdk drills race compat tidy release helm lint) ## Tests: download and compile what the steps of .ci/run need
+	$(MAKE) stalled SLOW=1
+	$(GO) test ./internal/test/integration -run=TestDetectionOutlastsRestarts -args -detect-restarts=3
 
 .PHONY: browser
 browser: ## Tests: the dashboard in Chromium: every page, live updates, the keyboard, WCAG; RUN=Pause for some
@@ -195,11 +168,7 @@ docs-test: ## Tests: run the tutorial and the commands of the docs with the real
 
 .PHONY: examples-test
 examples-test: ## Integrations: run the example middleware and the configurations of nginx, Caddy, HAProxy and Traefik against real nodes
-	$(GO) test -tags slow -p 1 ./deploy/examples ./examples/http ./internal/test/examples
-
-.PHONY: proxy-production
-proxy-production: ## Integrations: the production example of weir proxy behind HAProxy and nginx, with 50 visitors for five minutes
-	$(GO) test -tags slow -count=1 -v -timeout 20m ./deploy/examples -run TestProductionExample -production 5m
+	$(GO) test -tags slow -count=1 -p 1 ./deploy/examples ./examples/http ./internal/test/examples
 
 .PHONY: sidecar-test
 sidecar-test: ## Integrations: docs/sidecar.md before Gitea, SeaweedFS and etcd, behind HAProxy, while nodes join, leave and crash; RUN=tcp for one mode
@@ -236,25 +205,25 @@ models: build ## Integrations: the guides on models and MCP, with llama.cpp and 
 	internal/test/models/run.sh $(or $(MODEL),real) -rP --show-capture=stdout -k '$(RUN)'
 
 .PHONY: java-test
-java-test: build ## Integrations: lint the Java client, and test it alone, in Tomcat and in Spring Boot against real nodes
-	sdk/java/test.sh
+java-test: build ## Integrations: lint the Java client, and test it alone, in Tomcat and in Spring Boot against real nodes; RUN=WeirTest for only those classes
+	sdk/java/test.sh $(RUN)
 
 .PHONY: gubernator
 gubernator: ## Integrations: Gubernator's own client against weir, and random calls against both; FLAGS='-seed=2 -calls=9000'
-	cd internal/test/gubernator && $(GO) test $(UNOPTIMISED) -count=1 -v -run='$(RUN)' . -args $(FLAGS)
+	cd internal/test/gubernator && $(GO) test $(UNOPTIMISED) -vet=off -count=1 -v -run='$(RUN)' . -args $(FLAGS)
 
 .PHONY: schemas
 schemas: ## Integrations: check a node against the OpenAPI description
-	cd internal/test/schemas && $(GO) test -count=1 .
+	cd internal/test/schemas && $(GO) test .
 
 .PHONY: helm-test
 helm-test: $(TOOLS)/helm build ## Integrations: lint, render and package the chart, and install and upgrade it at a real API server (see tools/fetch.sh)
 	$(TOOLS)/helm version --short
-	cd deploy/helm && $(GO) test $(UNOPTIMISED) -count=1 .
+	cd deploy/helm && $(GO) test $(UNOPTIMISED) -vet=off -count=1 .
 
 .PHONY: helm-docker
 helm-docker: image ## Integrations: the chart's containers under Docker, as root: updates, scaling, all pods killed; RUN=Sidecar for some
-	cd deploy/helm && $(GO) test $(UNOPTIMISED) -count=1 -v -timeout=30m -run='Docker$(RUN)' . -args -image='$(IMAGE)'
+	cd deploy/helm && $(GO) test $(UNOPTIMISED) -vet=off -count=1 -v -timeout=30m -run='Docker$(RUN)' . -args -image='$(IMAGE)'
 
 .PHONY: cover
 cover: ## Tests: test coverage by function, and coverage.out for `go tool cover -html`
@@ -270,14 +239,6 @@ fuzz: ## Tests: search with every fuzz target for FUZZTIME (10s); commit what it
 	    echo "== $$dir $$target"; $(GO) test -run='^$$' -fuzz="^$$target\$$" -fuzztime=$(FUZZTIME) $$dir; \
 	  done; \
 	done
-
-.PHONY: fuzz-corpus
-fuzz-corpus: ## Tests: replay the seeds and saved inputs of every fuzz target, and nothing random
-	$(GO) test -run='^Fuzz' $(FUZZED)
-
-.PHONY: detect-restarts
-detect-restarts: ## Tests: the detector through a rolling restart of three nodes
-	$(GO) test ./internal/test/integration -count=1 -run=TestDetectionOutlastsRestarts -args -detect-restarts=3
 
 .PHONY: compat
 compat: build ## Releases: hold this tree to the releases in internal/test/compat/releases.txt; needs their commits; FLAGS=-short builds fewer
@@ -296,22 +257,19 @@ fmt: $(BUF) ## Source: format Go code and protos
 	gofmt -w $$(git ls-files -co --exclude-standard '*.go')
 	$(BUF) format -w
 
-.PHONY: lint lint-common
-lint: lint-common lint-helm lint-gubernator ## Source: all linters (the first run builds golangci-lint, some minutes)
-lint-common: lint-js lint-examples lint-go $(BUF)
+.PHONY: lint
+lint: lint-js lint-examples lint-go $(BUF) ## Source: all linters (the first run builds golangci-lint, some minutes)
 	$(BUF) lint
 	$(BUF) format --diff --exit-code
 
-.PHONY: lint-go
-lint-go: $(TOOLS)/golangci-lint ## Source: golangci-lint, without the modules that test the chart and Gubernator
-	for dir in . internal/test/schemas; do (cd $$dir && '$(CURDIR)/$<' run) || exit; done
+LINTED ?= . $(TEST_MODULES)
 
-# These modules need minutes to compile Kubernetes' libraries. CI lints them in the steps that compile them for their tests.
-.PHONY: lint-helm lint-gubernator
-lint-helm: LINTED = deploy/helm
-lint-gubernator: LINTED = internal/test/gubernator
-lint-helm lint-gubernator: $(TOOLS)/golangci-lint
-	@export GOFLAGS="$$($(GO) env GOFLAGS) $(UNOPTIMISED)"; cd $(LINTED) && '$(CURDIR)/$<' run
+# The modules of the chart and of Gubernator get the compiler's flags of their tests, so that both share one compilation.
+.PHONY: lint-go
+lint-go: $(TOOLS)/golangci-lint ## Source: golangci-lint; LINTED=. for only the main module
+	@for dir in $(LINTED); do ( \
+	  case $$dir in deploy/helm | */gubernator) export GOFLAGS="$$($(GO) env GOFLAGS) $(UNOPTIMISED)";; esac; \
+	  cd $$dir && '$(CURDIR)/$<' run) || exit; done
 
 .PHONY: lint-examples
 lint-examples: ## Source: lint the Python and Node.js packages and examples, and check their types; needs micromamba
@@ -328,8 +286,8 @@ tidy: ## Source: tidy all module files
 	for dir in $(MODULES); do (cd $$dir && $(GO) mod tidy) || exit; done
 
 .PHONY: check
-check: ## Tests: what CI runs: the required steps, and as many others as fit into 70 minutes
-	.ci/run
+check: ## Tests: check a change in about ten minutes: all tests, the linter, and the race detector and fault tests that the change needs
+	@GO='$(GO)' tools/check.sh
 
 TRIMPATH ?= -trimpath
 
@@ -348,6 +306,7 @@ release-test: ## Releases: a release for this machine alone: install, upgrade an
 	$(GO) test -tags slow ./internal/test/release -count=1 -v -run='$(RUN)' -args -release='$(CURDIR)/dist/release/v0.0.0-test.1'
 
 .PHONY: systemd-test
+systemd-test: export CGO_ENABLED = 0
 systemd-test: build ## Releases: the unit under a real systemd: install, a bad restart and a recovery; needs root, Docker and debootstrap
 	deploy/systemd/test.sh bin/weir
 

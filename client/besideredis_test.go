@@ -30,7 +30,7 @@ var programs = flag.String("programs", "../dist/bench-client", "the folder that 
 // BenchmarkBesideRedis compares the client and its nodes with those of the last release, and with go-redis and a script in
 // redis-server. All are processes that share the machine. An iteration is a round, in which each client takes a turn.
 //
-//	make bench-client
+//	make bench NAME=client
 func BenchmarkBesideRedis(b *testing.B) {
 	systems := redisClients(b, benchKeys())
 	one, three := startNodes(b, "weir", 1), startNodes(b, "weir", 3)

@@ -40,7 +40,7 @@ type benchFleet struct {
 
 // BenchmarkEventual compares eventual and exact policies at embedded nodes with go-redis and a script.
 //
-//	make bench-client
+//	make bench NAME=client
 func BenchmarkEventual(b *testing.B) {
 	host, port, _ := net.SplitHostPort(addrInZone(b, true))
 	process.Launch(b, commandInZone(b, true, "redis-server", "--bind", host, "--port", port, "--save", "", "--protected-mode", "no"))

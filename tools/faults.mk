@@ -1,4 +1,4 @@
-# Tests that break nodes, disks and the network. The Makefile includes this file, and `make help-faults` lists its targets.
+# Tests that break nodes, disks and the network. The Makefile includes this file.
 
 SEEDS        ?= 20
 REGION_SEEDS ?= 2
@@ -22,7 +22,7 @@ DRILL ?=
 
 .PHONY: drills
 drills: ## Faults: total stops, frozen and full disks (as root), failing compilers and 200 killed writers; DRILL=Disk for some
-	CGO_ENABLED=0 $(GO) build -tags faultinject -o dist/weir-faults ./cmd/weir
+	$(GO) build -tags faultinject -o dist/weir-faults ./cmd/weir
 	$(GO) test -tags slow ./internal/test/drill -count=1 -v -timeout=20m -run='$(DRILL)' -args -weir='$(CURDIR)/dist/weir-faults'
 	$(GO) test ./internal/storage/snapshot/file -run=KilledWriter -args -kills=200
 
@@ -46,34 +46,26 @@ swarm-tours: dist/weir-released ## Faults: the swarm with fixed sequences: every
 
 .PHONY: crashes
 crashes: build ## Faults: metered calls through 100 crashes in virtual time and 10 of real processes, against their caller's books
-	$(GO) test ./internal/test/integration -count=1 -run=TestConfirmedCalls -timeout=0 -args -crashes=100
+	$(GO) test ./internal/test/integration -run=TestConfirmedCalls -timeout=0 -args -crashes=100
 	$(GO) test -tags slow ./internal/test/drill -count=1 -run=TestConfirmedCalls -timeout=0 -args -weir='$(CURDIR)/bin/weir' -crashes=10
 
 .PHONY: fleets
 fleets: ## Faults: machines come and go, and zones fail, in virtual time: fixed cases, and random fleets with the seeds FLEETS=1-20
-	$(GO) test $(FLAGS) -tags slow ./internal/test/fleet -count=1 -v -run=TestFleet -timeout=0 -args -fleets=$(or $(FLEETS),1-20)
+	$(GO) test $(FLAGS) -tags slow ./internal/test/fleet -v -run=TestFleet -timeout=0 -args -fleets=$(or $(FLEETS),1-20)
 
 .PHONY: half-failed
 half-failed: ## Faults: one node fails in part, in each way and for an hour of virtual time; CASES=peer-port/leader/3 for some, LASTS=5m
-	$(GO) test -tags slow ./internal/test/swarm -count=1 -v -run='TestHalfFailedNode/$(CASES)' -timeout=0 -args -half-failed=$(or $(LASTS),1h)
+	$(GO) test -tags slow ./internal/test/swarm -v -run='TestHalfFailedNode/$(CASES)' -timeout=0 -args -half-failed=$(or $(LASTS),1h)
 
 LIVES ?= 1000
 
 .PHONY: lives
 lives: ## Faults: a year of LIVES (1000) customers on a fake clock: bills and balances against their own books; SEED=7 for others
-	$(GO) test -tags slow ./internal/test/integration -count=1 -run=TestLives -timeout=0 -args -lives=$(LIVES) -lives-seed=$(SEED)
+	$(GO) test -tags slow ./internal/test/integration -run=TestLives -timeout=0 -args -lives=$(LIVES) -lives-seed=$(SEED)
 
 .PHONY: drill-doctor
 drill-doctor: build ## Faults: twelve faults at real processes, whose causes weir doctor must name; a frozen disk only as root
 	$(GO) test -tags slow ./internal/test/drill -count=1 -v -run='TestDoctor/$(DRILL)' -args -weir='$(CURDIR)/bin/weir' -doctor
-
-.PHONY: drill-keys
-drill-keys: build ## Faults: restart and move KEYS (1000000) keys on three nodes
-	$(GO) test -tags slow ./internal/test/drill -count=1 -v -run=ManyKeys -timeout=40m -args -weir='$(CURDIR)/bin/weir' -keys=$(or $(KEYS),1000000)
-
-.PHONY: drill-regions
-drill-regions: build ## Faults: three regions of real processes: accuracy, a cut with rolling restarts, and cost; takes ten minutes
-	$(GO) test -tags slow ./internal/test/drill -count=1 -v -run='TestRegions$(DRILL)' -timeout=20m -args -weir='$(CURDIR)/bin/weir' -regions
 
 MISTAKES ?= 20
 SEED     ?= 0
@@ -81,7 +73,3 @@ SEED     ?= 0
 .PHONY: mistakes
 mistakes: ## Faults: two clusters of the same ids, and 20 random operator mistakes
 	$(GO) test -tags slow ./node/ -run TestMistakes -v -args -mistakes=$(MISTAKES) -mistakes-seed=$(SEED)
-
-.PHONY: soak-domains
-soak-domains: build ## Faults: 200,000 invented domains, and 200 more a second for 20 minutes
-	$(GO) test -tags slow ./internal/test/drill -count=1 -v -run=InventedDomains -timeout=30m -args -weir='$(CURDIR)/bin/weir' -soak=20m

@@ -33,7 +33,8 @@ fi
 root=$(dirname "${BASH_SOURCE[0]}")/..
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-temporary="$work/Application Support/temporary files of a user with a long name"
+# The path is the same in each run, because Go's cached results of tests depend on TMPDIR. Each run mounts its own tmpfs there.
+temporary="${TMPDIR:-/tmp}/weir-laptop-$(id -u)/Application Support/temporary files of a user with a long name"
 mkdir -p "$temporary"
 inside=(unshare --map-root-user --net --mount --uts "$BASH" "${BASH_SOURCE[0]}" --inside "$temporary")
 

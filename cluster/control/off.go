@@ -9,7 +9,7 @@ import (
 )
 
 // protocolOff makes a process replicate no bucket and read no lease for local checks. It is the baseline of
-// `make bench-protocol`, and breaks every guarantee.
+// `make bench NAME=protocol`, and breaks every guarantee.
 var protocolOff = os.Getenv("WEIR_PROTOCOL") == "off"
 
 // replicated returns the store as the machines are to see it.

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Puts the programs of `make bench-client` into dist/bench-client: a node and a caller, of this tree and of the last
+# Puts the programs of `make bench NAME=client` into dist/bench-client: a node and a caller, of this tree and of the last
 # release. It needs bin/weir and that release's commit. An argument names the release's binary, which saves its build.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Puts the programs of `make bench-defaults` into dist/bench-defaults: a node, and a service with each SDK, of this tree and
+# Puts the programs of `make bench NAME=defaults` into dist/bench-defaults: a node, and a service with each SDK, of this tree and
 # of the last release. It needs bin/weir, dist/weir-released, that release's commit, a JDK and what sdk/install.sh needs.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."

@@ -41,7 +41,7 @@ const callers = 32
 // and the latency of 1,000 requests/s. The node and the proxies are processes. An iteration is a round, in which each
 // proxy takes a turn.
 //
-//	make bench-proxies
+//	make bench NAME=proxies
 func BenchmarkProxies(b *testing.B) {
 	s, node := newProcessSite(b)
 	service := s.service.Listener.Addr().String()

@@ -50,7 +50,7 @@ func processorTime(pid int) (sum time.Duration) {
 // BenchmarkProcessorTime measures the processor time that a proxy's process takes for a request, with default settings.
 // An iteration is a round, in which each proxy takes a turn.
 //
-//	make bench-proxy-cost
+//	make bench NAME=proxy-cost
 func BenchmarkProcessorTime(b *testing.B) {
 	const requests = 3200 // in a turn
 	s, node := newProcessSite(b)

@@ -1,5 +1,7 @@
 #!/usr/bin/env bash
 # Lints the Java client, and tests it against bin/weir: on Spring Boot 3.5 and 4, and by the cases of sdk/test.
+#
+#   test.sh WeirTest,CountTest    runs only those classes, without the linters
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")"
 root=$(cd ../.. && pwd)
@@ -22,6 +24,7 @@ shared_cases() {
 }
 
 rm -rf target
+if (($# > 0)); then exec ./maven.sh test "-Dtest=$1"; fi
 ./maven.sh -Plint spotless:check test-compile
 
 # The shared cases mostly wait, so they run beside the others.

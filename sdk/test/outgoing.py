@@ -1,4 +1,4 @@
-"""A provider's API with limits, and workers in three languages that share it: make bench-outgoing."""
+"""A provider's API with limits, and workers in three languages that share it: make bench NAME=outgoing."""
 
 import contextlib
 import json

@@ -53,7 +53,7 @@ func newConn(s *Server, raw net.Conn) *conn {
 // serve answers plain requests. It returns the connection for net/http, or nil if the connection is to be closed.
 //
 // It leaves all work to other functions, so that an idle goroutine uses less than a quarter of its stack, which the
-// garbage collector then halves. make bench-idle shows whether that still holds.
+// garbage collector then halves. make bench NAME=idle shows whether that still holds.
 func (c *conn) serve() net.Conn {
 	defer c.logPanic()
 	c.prepare()

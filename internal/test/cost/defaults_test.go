@@ -228,7 +228,7 @@ func printRow(name string, cells []string) {
 
 // BenchmarkDefaults prints a table in Markdown. It ignores b.N, so run it with -benchtime=1x.
 //
-//	make bench-defaults ROWS='nodes=1/keys=1000$/plans' INTERFACES='HTTP|batches'
+//	make bench NAME=defaults ROWS='nodes=1/keys=1000$/plans' INTERFACES='HTTP|batches'
 func BenchmarkDefaults(b *testing.B) {
 	chosen := regexp.MustCompile(*someColumns)
 	columns := slices.DeleteFunc(slices.Clone(columns), func(c column) bool { return !chosen.MatchString(c.name) })

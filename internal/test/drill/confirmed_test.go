@@ -72,7 +72,7 @@ func TestConfirmedCallsOutlastAKill(t *testing.T) {
 // TestConfirmedCost prints the rates of metered calls on three nodes, as ratios to those of another binary.
 func TestConfirmedCost(t *testing.T) {
 	if *other == "" {
-		t.Skip("run `make bench-confirmed OTHER=path/to/weir`")
+		t.Skip("run `make bench NAME=confirmed OTHER=path/to/weir`")
 	}
 	ours, theirs := startSales(t, *binary), startSales(t, *other)
 	for _, kind := range []string{"check", "keyed report", "reservation and settlement"} {

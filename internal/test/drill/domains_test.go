@@ -16,7 +16,7 @@ var soakTime = flag.Duration("soak", 0, "for how long TestInventedDomains goes o
 // TestInventedDomains has a client name ever new domains, while new customers of a domain with a document ask.
 func TestInventedDomains(t *testing.T) {
 	if *soakTime == 0 {
-		t.Skip("run `make soak-domains`")
+		t.Skip("run `make bench NAME=domains`")
 	}
 	nodes := newCluster(t, 3, "--bucket-memory", "16MiB", "--bootstrap-expect", "3")
 	start(nodes...)

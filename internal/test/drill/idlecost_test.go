@@ -25,7 +25,7 @@ var idleConnections = flag.Int("idle", 0, "connections of TestIdleConnectionCost
 // TestIdleConnectionCost prints the memory that a node holds for an HTTP connection which has had one check.
 func TestIdleConnectionCost(t *testing.T) {
 	if *idleConnections == 0 {
-		t.Skip("run `make bench-idle`")
+		t.Skip("run `make bench NAME=idle`")
 	}
 	for _, secure := range []bool{false, true} {
 		t.Run(fmt.Sprint("tls=", secure), func(t *testing.T) {

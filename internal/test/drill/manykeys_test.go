@@ -57,7 +57,7 @@ func (n *node) noneSilent(ended, seen map[string]uint64) error {
 // node is declared silent, and no ready node answers cold.
 func TestManyKeys(t *testing.T) {
 	if *manyKeys < 1000 {
-		t.Skip("run `make drill-keys`")
+		t.Skip("run `make bench NAME=keys`")
 	}
 	var nodes []*node
 	for _, n := range process.Cluster(t, t.TempDir(), 3, "--bootstrap-expect", "3", "--bucket-memory", "2GiB", "--forward-timeout", "2s", "--check-timeout", "10s") {

@@ -17,7 +17,7 @@ var meteredKeys = flag.Int("metered", 0, "keys of TestMeteredCost")
 // TestMeteredCost prints the rate of metered batches as a share of that of plain ones, and what the ledger then takes.
 func TestMeteredCost(t *testing.T) {
 	if *meteredKeys == 0 {
-		t.Skip("run `make bench-ledger`")
+		t.Skip("run `make bench NAME=ledger`")
 	}
 	var floods [2]*flood.Flood
 	var n *node

@@ -34,7 +34,7 @@ const bystanderKeys = 16 // each asks at about 60 % of 10/s
 // floodable starts nodes with the default timeouts, and returns their addresses by protocol.
 func floodable(t *testing.T, size int) ([]*node, map[flood.Protocol][]string) {
 	if *floodTime == 0 {
-		t.Skip("run `make bench-overload`")
+		t.Skip("run `make bench NAME=overload`")
 	}
 	nodes := newCluster(t, size, "--forward-timeout", "250ms", "--bootstrap-expect", fmt.Sprint(size))
 	addrs := map[flood.Protocol][]string{}
@@ -139,7 +139,7 @@ func TestOverload(t *testing.T) {
 // for the further calls counts against the nodes.
 func TestOverloadOnSeparateCores(t *testing.T) {
 	if _, err := exec.LookPath("taskset"); err != nil || *floodTime == 0 || runtime.NumCPU() < 2 {
-		t.Skip("run `make bench-overload` on a machine with taskset and two cores")
+		t.Skip("run `make bench NAME=overload` on a machine with taskset and two cores")
 	}
 	defer runOnCores(t, fmt.Sprint("0-", runtime.NumCPU()-1))
 	for _, size := range []int{1, 3} {

@@ -41,7 +41,7 @@ func subscribe(t *testing.T, n *node, days int) {
 // calendar months.
 func TestOwnMonthsCost(t *testing.T) {
 	if *meteredKeys == 0 {
-		t.Skip("run `make bench-ledger`")
+		t.Skip("run `make bench NAME=ledger`")
 	}
 	var rates [2]func() float64
 	var n *node
@@ -87,7 +87,7 @@ func TestOwnMonthsCost(t *testing.T) {
 // TestGrantCost prints how long it takes from sending a grant until each of three nodes answers with it.
 func TestGrantCost(t *testing.T) {
 	if *meteredKeys == 0 {
-		t.Skip("run `make bench-ledger`")
+		t.Skip("run `make bench NAME=ledger`")
 	}
 	nodes := newCluster(t, 3, "--bootstrap-expect", "3")
 	start(nodes...)

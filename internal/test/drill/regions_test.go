@@ -46,7 +46,7 @@ func regionIP(side, region, node int) netip.Addr {
 
 func newGlobe(t *testing.T, size int, document string) *globe {
 	if !*withRegions {
-		t.Skip("run `make drill-regions`")
+		t.Skip("run `make bench NAME=regions`")
 	}
 	g := &globe{t: t}
 	for r := range g.regions {

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- The libraries that Bench.java compares weir with, and those of the service of `make bench-defaults`. -->
+<!-- The libraries that Bench.java compares weir with, and those of the service of `make bench NAME=defaults`. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
 
