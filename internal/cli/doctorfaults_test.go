@@ -196,6 +196,7 @@ func testAllIsWellAfterARollingRestart(t *testing.T) {
 }
 
 func TestDoctorNamesANodeThatKeepsRestarting(t *testing.T) {
+	slow.Only(t)
 	bubble.Run(t, testDoctorNamesANodeThatKeepsRestarting)
 }
 
@@ -213,6 +214,7 @@ func testDoctorNamesANodeThatKeepsRestarting(t *testing.T) {
 }
 
 func TestDoctorNamesANodeThatRests(t *testing.T) {
+	slow.Only(t)
 	bubble.Run(t, testDoctorNamesANodeThatRests)
 }
 
@@ -237,7 +239,10 @@ func testDoctorNamesANodeThatRests(t *testing.T) {
 	}
 }
 
-func TestDoctorNamesBlockedGossip(t *testing.T) { bubble.Run(t, testDoctorNamesBlockedGossip) }
+func TestDoctorNamesBlockedGossip(t *testing.T) {
+	slow.Only(t)
+	bubble.Run(t, testDoctorNamesBlockedGossip)
+}
 
 func testDoctorNamesBlockedGossip(t *testing.T) {
 	c := nodetest.Start(t, 3)
