@@ -26,6 +26,16 @@ changed_packages() {
 	comm -12 <("$go" list ./... | sort) <(sed -n "s|^|$module/|; s|/[^/]*\.go$||p" <<<"$changed" | sort -u)
 }
 
+# fault_tests runs one seed of each. The swarm keeps only one core busy, so the others run beside it.
+fault_tests() {
+	local run=("$go" test -tags slow -timeout=30m) code=0
+	"${run[@]}" ./internal/test/swarm -run='^TestSwarm$' -args -swarm=1 &
+	GOGC=400 "${run[@]}" ./cluster/internal/sim -run='^TestSim$' -args -seeds=1 || code=$?
+	"${run[@]}" ./internal/test/fleet -run='^TestFleet(Stateless)?Swarm$' -args -fleets=1 || code=$?
+	wait $! || code=$?
+	return "$code"
+}
+
 step tests "$go" test -timeout=15m ./...
 step linter make lint-go LINTED=.
 ran="tests, linter"
@@ -37,9 +47,7 @@ if ((${#packages[@]} > 0)); then
 fi
 
 if grep -qE '^(cluster|bucket|policystore|node)/' <<<"$changed"; then
-	step simulator env GOGC=400 "$go" test -tags slow ./cluster/internal/sim -run='^TestSim$' -args -seeds=1
-	step swarm "$go" test -tags slow ./internal/test/swarm -run='^TestSwarm$' -timeout=30m -args -swarm=1
-	step fleet "$go" test -tags slow ./internal/test/fleet -run='^TestFleet(Stateless)?Swarm$' -timeout=30m -args -fleets=1
-	ran+=", simulator, swarm, fleet"
+	step "simulator, swarm and fleets" fault_tests
+	ran+=", simulator, swarm, fleets"
 fi
 printf '\nthe change since %.8s has passed after %d s: %s\n' "$since" "$SECONDS" "$ran"
