@@ -50,8 +50,13 @@ func TestOurContainersHaveValidSettings(t *testing.T) {
 	for _, file := range []string{"deploy/README.md", "deploy/compose/test.sh"} {
 		wantValid(t, file, 1, containerOf(runsTheImage.FindString(repoFile(t, file))))
 	}
+	// A node looks for a lock of git above its policies. In the clone, every command of git would void the cached result.
+	root := t.TempDir()
+	if err := os.CopyFS(filepath.Join(root, "deploy/compose"), os.DirFS("../../deploy/compose")); err != nil {
+		t.Fatal(err)
+	}
 	for _, file := range []string{"docker-compose.yml", "deploy/compose/regions.yml"} {
-		wantValid(t, file, 3, nodesOf(composeServices(t, filepath.Join("../..", filepath.Dir(file)), repoFile(t, file)))...)
+		wantValid(t, file, 3, nodesOf(composeServices(t, filepath.Join(root, filepath.Dir(file)), repoFile(t, file)))...)
 	}
 
 	dir := t.TempDir()
