@@ -1,6 +1,7 @@
 package overlay_test
 
 import (
+	"cmp"
 	"runtime"
 	"testing"
 	"time"
@@ -25,10 +26,15 @@ func fill(o *overlay.Overlay, r *bucket.Rule, day int32) (keys uint64) {
 func TestOverlayBorrowsHalfOfTheFreeMemory(t *testing.T) {
 	const own, ofStore = 100 << 10, 19 * 100 << 10
 	for _, algorithm := range []bucket.Algorithm{bucket.TokenBucket, bucket.SlidingWindow, bucket.Concurrency} {
-		store, r := bucket.NewStore(bucket.Config{Memory: ofStore}), ruleOf(algorithm, 100, time.Hour)
+		store := bucket.NewStore(bucket.Config{Memory: ofStore})
 		o := overlay.New(store, own)
 		o.UseFreeMemory()
-		keys := fill(o, r, 0)
+		var keys uint64
+		for domain := range uint64(3) { // each leaves a part to the others
+			r := ruleOf(algorithm, 100, time.Hour)
+			r.Domain, r.Hash.Hi = domain, domain<<32
+			keys += fill(o, r, 0)
+		}
 		if lent := store.Usage().Bytes; lent < ofStore*48/100 || lent > ofStore/2 || o.Usage().Bytes > own {
 			t.Errorf("%v: %d keys have borrowed %d of %d bytes, and have %+v of their own", algorithm, keys, lent, ofStore, o.Usage())
 		}
@@ -38,6 +44,29 @@ func TestOverlayBorrowsHalfOfTheFreeMemory(t *testing.T) {
 		}
 		if store.Usage().Bytes != 0 || o.Usage().Bytes > own/2 {
 			t.Errorf("%v: after the delivery, the store counts %+v and the overlay %+v", algorithm, store.Usage(), o.Usage())
+		}
+	}
+}
+
+func TestAFloodLeavesRoomForOtherDomains(t *testing.T) {
+	o, flooded, other := overlay.New(newStore(), 1<<20), ruleOf(bucket.FixedWindow, 100, time.Hour), ruleOf(bucket.FixedWindow, 100, time.Hour)
+	flooded.Domain, other.Domain, other.Hash.Hi = 10, 11, 1<<32
+	var first uint64
+	for outage := range 2 {
+		keys := fill(o, flooded, 1)
+		for key := range uint64(10_000) { // the denials of further keys are booked too
+			o.Defer(noon, &bucket.Charge{Hash: bucket.Hash{Hi: keys + key}, Rule: flooded, Day: 1}, 0, 1)
+		}
+		if first = cmp.Or(first, keys); keys != first || keys < 1700 {
+			t.Errorf("outage %d: the flood has room for %d keys, and had for %d at first", outage, keys, first)
+		}
+		if keys := fill(o, other, 1); keys < 100 {
+			t.Errorf("outage %d: another domain has room for %d keys", outage, keys)
+		}
+		for p := range bucket.Partitions {
+			for o.Close(noon, p) != nil {
+			}
+			o.Sweep(noon+int64(2*time.Hour), p)
 		}
 	}
 }

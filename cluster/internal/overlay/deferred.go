@@ -30,7 +30,7 @@ func deferralOf(t *bucket.Tally) deferral {
 }
 
 // deferredBytes is what a deferred tally takes without its name, with its places in the map and the list.
-const deferredBytes = 272
+const deferredBytes = 320
 
 // Defer keeps something for the owner of a charge's bucket: a booking of used and denied on the charge's day, or what
 // its Extra says. It reports whether the ledger wants the bucket's name, and whether memory has room.
@@ -46,7 +46,7 @@ func (o *Overlay) Defer(now int64, c *bucket.Charge, used, denied int64) (unname
 	defer p.mu.Unlock()
 	d := p.deferrals[key]
 	if d == nil {
-		if !o.budget.Reserve(deferredBytes) {
+		if !p.memory.reserve(accountOf(c.Rule), deferredBytes, deferredRatio) {
 			if extra == (bucket.Extra{}) && p.deferrals[deferral{}] == nil { // one such tally a partition needs no room
 				lost := &bucket.Deferred{LostSince: max(now, 1), LostCause: losscause.Memory}
 				o.addDeferred(deferral{}, bucket.Tally{Hash: c.Hash, Rule: c.Rule, Deferred: lost})
@@ -63,7 +63,7 @@ func (o *Overlay) Defer(now int64, c *bucket.Charge, used, denied int64) (unname
 		o.addDeferred(key, t)
 	}
 	d.Used, d.Denied = d.Used+used, d.Denied+denied
-	if d.Name == "" && o.budget.Reserve(int64(len(extra.Name))) {
+	if d.Name == "" && p.memory.reserve(accountOf(c.Rule), int64(len(extra.Name)), deferredRatio) {
 		d.Name = extra.Name
 	}
 	return d.Name == "" && c.Day != 0, true
@@ -94,7 +94,7 @@ func (o *Overlay) DeferReservation(c *bucket.Charge, hits int64, counted bool) {
 	if e := p.byName[c.Bucket()]; e != nil && counted {
 		t.Base = cmp.Or(e.generation, math.MaxUint32) // without a copy of the bucket, no reset makes the hits void
 	}
-	room := (hits < 0 || o.keepsReservation(c)) && o.budget.Reserve(deferredBytes)
+	room := (hits < 0 || o.keepsReservation(c)) && p.memory.reserve(accountOf(c.Rule), deferredBytes, deferredRatio)
 	if room {
 		o.addDeferred(deferralOf(&t), t)
 		o.reservations.Add(1)
@@ -136,7 +136,7 @@ func (o *Overlay) closeDeferred(p *partition, tallies []bucket.Tally) []bucket.T
 			o.reservations.Add(-1)
 		}
 		delete(p.deferrals, key)
-		p.heap.Budget.Release(deferredBytes + int64(len(t.Deferred.Name)))
+		p.memory.release(accountOf(t.Rule), deferredBytes+int64(len(t.Deferred.Name)))
 	}
 	tallies = append(tallies, p.deferred[:n]...)
 	if p.deferred = p.deferred[n:]; len(p.deferred) == 0 {

@@ -33,10 +33,12 @@ type Overlay struct {
 // reserve.
 func New(base *bucket.Store, memory int64) *Overlay {
 	o := &Overlay{OnDefer: func() {}, base: base, memory: memory, budget: limit.NewBudget(memory - memory/100)}
+	shared := &sharedBudget{budget: o.budget}
 	for i := range o.partitions {
-		o.partitions[i].heap.Budget = o.budget
+		o.partitions[i].heap.Budget, o.partitions[i].memory = o.budget, shared
 	}
 	o.reserve.heap.Budget = limit.NewBudget(memory / 100)
+	o.reserve.memory = &sharedBudget{budget: o.reserve.heap.Budget}
 	return o
 }
 

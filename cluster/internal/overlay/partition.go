@@ -21,6 +21,7 @@ type entry struct {
 	generation bucket.Generation // of its base
 	unsent     bool              // it is in its partition's list
 	wasReset   bool              // its receipts may be of several generations
+	account    account
 }
 
 // entryBytes is what an entry takes, with its places in the map and the two lists.
@@ -33,6 +34,7 @@ type partition struct {
 	entries []*entry
 	unsent  []*entry // with hits to close, oldest first
 	heap    limit.Heap
+	memory  *sharedBudget // of the heap's budget
 
 	deferred  []bucket.Tally                // oldest first
 	deferrals map[deferral]*bucket.Deferred // of those tallies
@@ -110,13 +112,13 @@ func (p *partition) copyOf(e *entry) (*entry, *limit.Heap) {
 
 // add returns a new entry, nil if memory has no room for it. mu is held.
 func (p *partition) add(name bucket.Hash, rule *bucket.Rule) *entry {
-	if !p.heap.Budget.Reserve(entryBytes) {
+	if !p.memory.reserve(accountOf(rule), entryBytes, entryRatio) {
 		return nil
 	}
 	if p.byName == nil {
 		p.byName = map[bucket.Hash]*entry{}
 	}
-	e := &entry{name: name, rule: rule}
+	e := &entry{name: name, rule: rule, account: accountOf(rule)}
 	p.byName[name], p.entries = e, append(p.entries, e)
 	return e
 }
@@ -134,7 +136,7 @@ func (p *partition) sweep(now, idle int64, short bool) {
 		e.rule.Limit.ClearShare(&e.share, &p.heap.Arena)
 		e.unsent = false
 		delete(p.byName, e.name)
-		p.heap.Budget.Release(entryBytes)
+		p.memory.release(e.account, entryBytes)
 		return true
 	})
 	p.unsent = slices.DeleteFunc(p.unsent, func(e *entry) bool { return !e.unsent })

@@ -83,7 +83,7 @@ func TestAReservationWithoutTheOwnerEndsOnce(t *testing.T) {
 
 // A node admits reservations without the owner, and all are cancelled after their delivery.
 func TestCancelsAfterACrowdedOverlay(t *testing.T) {
-	const memory = 100_000 // half of it holds 184 reservations
+	const memory = 117_600 // half of it holds 184 reservations
 	r := ruleOf(bucket.FixedWindow, 10_000, time.Hour)
 	r.Meter = bucket.Meter{Days: 62, Months: 13}
 	day := bucket.DayOf(time.Unix(0, noon))
