@@ -13,7 +13,6 @@ import (
 	"github.com/weir-io/weir/internal/attribute/credential"
 	"github.com/weir-io/weir/internal/attribute/reserved"
 	"github.com/weir-io/weir/internal/billing/terms"
-	"github.com/weir-io/weir/internal/limiter"
 	"github.com/weir-io/weir/internal/policy"
 	"github.com/weir-io/weir/internal/policy/document"
 	"github.com/weir-io/weir/internal/policy/patch"
@@ -163,13 +162,13 @@ func (a *Admin) followUp(ctx context.Context, before *records.Table, clients []r
 			warnings = append(warnings, "the client is still blocked: set its tier, or its access to none")
 		}
 		if c.Month != was.Month {
-			warnings = append(warnings, a.moveMonth(ctx, c)...)
+			warnings = append(warnings, a.moveMonth(ctx, was, c)...)
 		}
 		if c.Month != was.Month || started {
 			warnings = append(warnings, a.endedGrants(before, c)...)
 		}
 		if len(clients) == 1 && c.Month == was.Month && changesNumbers(was, c) { // a settlement may come before the next request
-			a.touch(ctx, c, "")
+			a.touch(ctx, was, c)
 		}
 		for _, w := range append(warnings, a.lastingGrants(after, was, c)...) {
 			if len(out.Warnings) < maxWarnings && !slices.Contains(out.Warnings, w) {
@@ -211,9 +210,9 @@ func (a *Admin) unknownTier(c *records.Client) []string {
 
 // moveMonth shows a client's monthly buckets their new day at once. Otherwise its next request would, and might carry
 // the usage into a later period. It warns if the month changes no limit.
-func (a *Admin) moveMonth(ctx context.Context, c *records.Client) []string {
+func (a *Admin) moveMonth(ctx context.Context, was, c *records.Client) []string {
 	snapshot, seen := a.cfg.Snapshot(), map[string]bool{}
-	touched := a.touch(ctx, c, "")
+	touched := a.touch(ctx, was, c)
 	for _, p := range snapshot.Policies {
 		monthly := slices.ContainsFunc(p.Limits, func(l policy.CompiledLimit) bool { return l.Rule.Limit.Calendar == bucket.Month })
 		if p.Domain != c.Domain || !p.OfOneClient() || !monthly && p.Spec().Meter == nil || seen[p.Spec().ID] {
@@ -221,7 +220,7 @@ func (a *Admin) moveMonth(ctx context.Context, c *records.Client) []string {
 		}
 		seen[p.Spec().ID] = true
 		if monthly && !touched[p.Spec().ID] {
-			a.touch(ctx, c, p.Name) // if p is another plan than the client's, only limits that keep their hits are converted
+			a.touchPolicy(ctx, c, p.Name)
 		}
 	}
 	if len(seen) > 0 || c.Month == (terms.Month{}) {
@@ -229,46 +228,6 @@ func (a *Admin) moveMonth(ctx context.Context, c *records.Client) []string {
 	}
 	return []string{fmt.Sprintf("the month has no effect: no policy of domain %s has %s in its key, and a meter or a rate for each month",
 		c.Domain, snapshot.ClientAttribute(c.Domain))}
-}
-
-// changesNumbers reports whether two records of a client with the same month may give its buckets different numbers.
-func changesNumbers(was, c *records.Client) bool {
-	numbers := func(c *records.Client) *records.Client {
-		return &records.Client{
-			Tier: c.Tier, TierUntil: c.TierUntil, NextTier: c.NextTier, Start: c.Start,
-			Limits: c.Limits, Overrides: c.Overrides, Grants: c.Grants,
-		}
-	}
-	return len(patch.Changes(numbers(was), numbers(c))) > 0
-}
-
-// touch gives a client's buckets the numbers of its record: those of one policy, or of all that need no other attribute
-// and no plan that requests name. It returns the ids of those policies.
-func (a *Admin) touch(ctx context.Context, c *records.Client, policyName string) (ids map[string]bool) {
-	if a.cfg.Limiter == nil || ctx.Err() != nil {
-		return nil
-	}
-	id := policy.Attribute{Key: a.cfg.Snapshot().ClientAttribute(c.Domain), Value: c.ID}
-	request := limiter.Request{Domain: c.Domain, Attributes: []policy.Attribute{id}}
-	ids = map[string]bool{}
-	choose := func(p *policy.CompiledPolicy) bool {
-		ids[p.Spec().ID] = policyName != "" || !p.Spec().Shares || a.namesPlan(c, p)
-		return ids[p.Spec().ID]
-	}
-	_ = a.cfg.Limiter.Convert(ctx, request, policyName, choose) // if it fails, the client's next request does it
-	return ids
-}
-
-// namesPlan reports whether a record has the tier and the labels that choose among the policies with the id of p.
-// Otherwise the client's requests may send them.
-func (a *Admin) namesPlan(c *records.Client, p *policy.CompiledPolicy) bool {
-	lacks := func(m document.Condition) bool {
-		label, isLabel := strings.CutPrefix(m.Attribute, reserved.LabelPrefix)
-		return (m.Attribute == reserved.Tier && c.Tier == "") || (isLabel && c.Labels[label] == "")
-	}
-	return !slices.ContainsFunc(a.cfg.Snapshot().Policies, func(plan *policy.CompiledPolicy) bool {
-		return plan.Domain == p.Domain && plan.Spec().ID == p.Spec().ID && slices.ContainsFunc(plan.Spec().Match, lacks)
-	})
 }
 
 // lastingGrants warns of the new grants of a client that outlast the period of their limit.

@@ -118,3 +118,49 @@ func testWhatConvertsABucketWithoutTakingHits(t *testing.T) {
 		}
 	}
 }
+
+// A record's change converts a bucket at once only if the record says which plan the key has, or has numbers for all plans.
+func TestWhichRecordsNameAPlan(t *testing.T) { bubble.Run(t, testWhichRecordsNameAPlan) }
+
+func testWhichRecordsNameAPlan(t *testing.T) {
+	const kept, converted = 0, 40 // hits that remain under pro, after all 60 were used
+	b := newBank(t, 1, twoPlans("algorithm: token_bucket, rate: %d/day"))
+	for i, tt := range []struct {
+		attribute string // whose value pro chooses that plan
+		records   []string
+		want      uint64
+	}{
+		{"client.tier", []string{`"tier":"pro"`, `"tier":null`, `"tier":"pro"`}, converted},
+		{"client.tier", []string{`"limits":{"plan":{"day":{"rate":"20/day"}}}`, `"limits":null`, `"tier":"pro"`}, converted},
+		{"client.label.plan", []string{`"labels":{"plan":"pro"}`, `"labels":{"plan":"free"}`, `"labels":{"plan":"pro"}`}, converted},
+		{"client.label.plan", []string{`"labels":{"team":"red"}`}, kept},
+		{"client.label.plan", []string{`"tier":"gold"`}, kept},
+	} {
+		b.Apply(b.Nodes[0], strings.Replace(twoPlans("algorithm: token_bucket, rate: %d/day"), "client.tier", tt.attribute, 1))
+		client := fmt.Sprint("client", i)
+		ask := func(hits uint32) uint64 {
+			return b.check(client, func(in *weirv1.CheckRequest) {
+				in.Hits, in.Attributes = hits, append(in.Attributes, &weirv1.Attribute{Key: tt.attribute, Value: "pro"})
+			}).GetRemaining()
+		}
+		ask(60)
+		for _, fields := range tt.records {
+			b.setFields(client, fields)
+		}
+		if got := ask(61); got != tt.want {
+			t.Errorf("plans by %s, after %s: %d hits remain, want %d", tt.attribute, tt.records, got, tt.want)
+		}
+	}
+}
+
+func TestASettlementMeetsAGrantOfARecordWithoutATier(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		b := newBank(t, 1, twoPlans("rate: %d/month"))
+		reserved := b.check("c", func(in *weirv1.CheckRequest) { in.Reserve = true })
+		b.setFields("c", `"grants":{"gift":{"limit":"plan/day","amount":500}}`)
+		got, err := b.Nodes[0].Limiter.Settle(t.Context(), &weirv1.SettleRequest{Reservation: reserved.GetReservation(), Hits: 200})
+		if err != nil || got.GetLimits()[0].GetRemaining() != 320 {
+			t.Errorf("got %v, %v; want 320 remaining", got, err)
+		}
+	})
+}
