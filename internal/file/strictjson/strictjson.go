@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"io"
 	"reflect"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -74,9 +75,13 @@ func explained(text []byte, err error) error {
 		return errorAt(e.JSONPointer.Parent(), "%.64q is given twice: keep one", e.JSONPointer.LastToken())
 	case jsontext.Value(text[:e.ByteOffset]).IsValid(options):
 		return errors.New("there is more behind the object: write one JSON object")
+	case trailingComma.Match(text[e.ByteOffset:]):
+		return errorAt(e.JSONPointer, "not valid JSON: a comma has no value behind it: remove it")
 	}
 	return errorAt(e.JSONPointer, "not valid JSON: %w", e.Err)
 }
+
+var trailingComma = regexp.MustCompile(`^,\s*[}\]]`)
 
 // errorAt returns an error that begins with the path of a value, such as grants.gift.amount.
 func errorAt(at jsontext.Pointer, format string, args ...any) error {

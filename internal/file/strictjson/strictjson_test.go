@@ -21,6 +21,7 @@ func TestDecode(t *testing.T) {
 		`{"NAME":"\ud800` + "\xff" + `"}`:         "<nil>",
 		`{"labels":{"a\n":true}}`:                 `labels.a\n: a JSON bool does not belong here`,
 		`{"labels":{"a":x}}`:                      "labels.a: not valid JSON: invalid character 'x'",
+		`{"name":"a", }`:                          "a comma has no value behind it: remove it",
 		`{"na_me":"a"}`:                           `unknown field "na_me"`,
 		` `:                                       "it is empty",
 		`{"name":`:                                "ends in the middle",
