@@ -226,7 +226,7 @@ func KeptFractions(old, new *Document) (warnings []string) {
 			l := &p.Limits[j]
 			if was, there := before.find(p, l); there && l.Numbers.KeepsFraction(was.numbers) {
 				warnings = append(warnings, fmt.Sprintf("policy %s/%s: limit %q gets another algorithm and a shorter period, "+
-					"so each key keeps the fraction that it has used, and not the hits", new.Domain, p.Name, l.Name))
+					"so each key keeps the fraction that it has used, and not the hits: to undo that, go back with --usage proportional", new.Domain, p.Name, l.Name))
 			}
 		}
 	}

@@ -43,3 +43,15 @@ func testAnEditOfTheAlgorithmKeepsWhatWasUsed(t *testing.T) {
 		b.hasLeft(tt.from+" becomes "+tt.to, client, tt.want)
 	}
 }
+
+func TestAProportionalEditUndoesAKeptFraction(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		const document = "{domain: pay, policies: [{name: plan, key: [client], limits: [{rate: %s}]}]}"
+		b := newBank(t, 1, fmt.Sprintf(document, "30000/month"))
+		b.spend("c", 15_000)
+		b.apply(fmt.Sprintf(document, "1000/day"), new(weirv1.ApplyPoliciesRequest))
+		b.spend("c", 1) // converts the bucket
+		b.apply(fmt.Sprintf(document, "30000/month"), &weirv1.ApplyPoliciesRequest{Usage: "proportional"})
+		b.hasLeft("after the way back", "c", 14_970)
+	})
+}
