@@ -18,10 +18,8 @@ type Charge struct {
 	Leave  uint8 // the percent of the limit that must remain after hits that are asked for
 	// OwnerOnly has a node that is not the owner refuse the charge, whatever its rights and the fail mode.
 	OwnerOnly bool
-	// Converts has a peek convert the bucket to Rule, as a take does. Other peeks convert a copy.
-	Converts bool
-	Day      int32  // on which the ledger books it, as DayOf counts; 0 = it is not metered
-	Extra    *Extra // nil for most
+	Day       int32  // on which the ledger books it, as DayOf counts; 0 = it is not metered
+	Extra     *Extra // nil for most
 	// CheckID, unless it is 0, is the same in all attempts of one check and in its late report. The owner counts them once.
 	CheckID uint64
 	// CheckAge is how long ago the first attempt of that check was sent. It is 0 in the first attempt.
@@ -33,6 +31,8 @@ type Charge struct {
 	Eventual bool
 	// Estimated is set in the report of hits that the asked node has admitted by itself. Only that node reads it.
 	Estimated bool
+	// Converts has a peek convert the bucket to Rule, as a take does. Other peeks convert a copy.
+	Converts bool
 }
 
 // Bucket returns the name of the bucket that c charges.
