@@ -286,7 +286,7 @@ tidy: ## Source: tidy all module files
 	for dir in $(MODULES); do (cd $$dir && $(GO) mod tidy) || exit; done
 
 .PHONY: check
-check: ## Tests: check a change in about ten minutes: all tests, the linter, and the race detector and fault tests that the change needs
+check: ## Tests: check a change: all tests, the linter, and the race detector and fault tests that the change needs
 	@GO='$(GO)' tools/check.sh
 
 TRIMPATH ?= -trimpath
