@@ -39,10 +39,11 @@ type Client struct {
 	link     *inprocess.Link
 	fallback inprocess.Fallback
 
-	rates   rateCache
-	outbox  outbox
-	memory  *memory
-	peeks   *memory // has the verdicts on peeks; its mu is taken after that of memory
+	rates  rateCache
+	outbox outbox
+	memory *memory
+	// peeks has the verdicts on peeks. Its mu is taken after that of memory.
+	peeks   *memory
 	backlog backlog
 	// unreported and overflowed warn of requests that nodes refused to count later, and that the backlog had no room for.
 	unreported, overflowed warning

@@ -94,7 +94,8 @@ func testWhatConvertsABucketWithoutTakingHits(t *testing.T) {
 	for i, tt := range []struct {
 		name   string
 		events []string // the fields of records, or "" for a peek with reserve
-		want   uint64   // is what remains under the plan pro; a bucket that was converted to free has forgotten 40 hits
+		// want is what remains under the plan pro. A bucket that was converted to free has forgotten 40 hits.
+		want uint64
 	}{
 		{"a note", []string{`"note":"asked for help"`}, 0},
 		{"numbers of a record that names no plan", []string{`"limits":{"free":{"day":{"burst":10}}}`}, 0},

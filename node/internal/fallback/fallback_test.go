@@ -215,7 +215,8 @@ func TestLimiterHasAsMuchMemoryAsItsNode(t *testing.T) {
 func TestALargerBucketMemoryHoldsMoreKeysWithoutAVerdict(t *testing.T) {
 	slow.Only(t)
 	own := compile(t, twoPerMinute, 1)
-	p := &program{Limiter: New(Config{Own: func() *policy.Snapshot { return own }, BucketMemory: 256 << 20, Clock: chargetest.New(0), Denials: new(denial.Table)})}
+	cfg := Config{Own: func() *policy.Snapshot { return own }, BucketMemory: 256 << 20, Clock: chargetest.New(0), Denials: new(denial.Table)}
+	p := &program{Limiter: New(cfg)}
 	for user := range 600_000 {
 		if got := p.check(strconv.Itoa(user)); !got.GetAllowed() {
 			t.Fatalf("the first check of user %d: %v", user, got)
