@@ -118,6 +118,18 @@ func (s *Store) SuspectLoss(now, since int64) {
 	}
 }
 
+// RecordUnreported records in the ledgers of all partitions that serve that a client cannot report the hits of a domain from
+// a span of time. It returns the number of those partitions.
+func (s *Store) RecordUnreported(now int64, domain uint64, from, to int64) (partitions int) {
+	for i := range s.partitions {
+		s.ifServing(now, i, func(p *partition, at int64) {
+			p.books.Unreported(domain, from+at-now, to+at-now, at)
+			partitions++
+		})
+	}
+	return partitions
+}
+
 // AcceptLosses records that an operator accepts what the ledger of a partition has lost so far. It reports false if the
 // partition does not serve, or if memory has no room.
 func (s *Store) AcceptLosses(now int64, number int) (recorded bool) {

@@ -19,6 +19,7 @@ import (
 	"github.com/weir-io/weir/internal/api/openapi"
 	"github.com/weir-io/weir/internal/api/ownerhint"
 	"github.com/weir-io/weir/internal/api/resp"
+	"github.com/weir-io/weir/internal/attribute/credential"
 	"github.com/weir-io/weir/internal/base/clock"
 	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/internal/dashboard"
@@ -97,7 +98,7 @@ func (n *instance) makeLimiter() {
 		Decider: m.Cluster.Forwarder(), Keys: m.Cluster.Forwarder(), Distance: m.Cluster.CheckTime,
 		CheckTimeout: c.CheckTimeout, InlineLimits: c.InlineLimits, Recorder: n.security.Recorder, Regions: n.regions.Links,
 		Clock: c.Clock, Metrics: n.metrics, Logger: n.log, Shed: &n.shed,
-		EditedSince: n.editedSince,
+		EditedSince: n.editedSince, Secrets: credential.NewWords(c.WatchSecrets), Unreported: m.AnnounceUnreported,
 	}))
 }
 

@@ -52,6 +52,8 @@ type Request struct {
 	Reserve bool
 	// Describe has the verdict on a check or a peek carry a Description.
 	Describe bool
+	// Rules is the tag of the rules that the client has for the domain, or 0.
+	Rules uint64
 	// Requests, unless it is 0, is the number of requests that a report or a refund stands for. Hits is their sum then.
 	Requests uint32
 	// Age, unless it is 0, makes the request a late report of hits that happened so many seconds ago. In a refund, it
@@ -175,6 +177,9 @@ type Verdict struct {
 // it takes to get from one to the other. The zero Batch is ready; Reset makes it
 // ready again.
 type Batch struct {
+	// Rules, unless it is empty, stands for [Request.Rules] of all requests: the tags of the rules that the client has.
+	Rules []uint64
+
 	Requests []Request
 	// Together has the requests, at most MaxTogether, decided as one: hits are taken for
 	// all of them or for none. Each verdict still says whether its own request found
@@ -248,7 +253,7 @@ func (b *Batch) Reset() {
 	}
 	b.Requests, b.Verdicts, b.Version, b.Together = b.Requests[:0], b.Verdicts[:0], 0, false
 	b.At, b.Lenient, b.MaxLimits, b.AnswerBytes, b.Memory, b.Partial = 0, false, 0, nil, nil, false
-	b.TooLarge, b.Shed = false, nil
+	b.TooLarge, b.Shed, b.Rules = false, nil, b.Rules[:0]
 }
 
 // begin makes room for the verdicts of the requests.

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/attribute/credential"
 	"github.com/weir-io/weir/internal/attribute/urlpath"
 	"github.com/weir-io/weir/internal/base/clock"
 	"github.com/weir-io/weir/internal/base/shed"
@@ -44,10 +45,12 @@ type Config struct {
 	Records func() policy.Records
 	// Geography says where clients are; nil = requests say so themselves.
 	Geography policy.Geography
-	Decider   Decider
-	Keys      Keys
-	Signals   Signals // nil = no limit adapts
-	Regions   Regions // nil = there are none
+	// Secrets is as in [policy.Facts].
+	Secrets credential.Words
+	Decider Decider
+	Keys    Keys
+	Signals Signals // nil = no limit adapts
+	Regions Regions // nil = there are none
 	// CheckTimeout is the deadline of a check whose caller set none. Too low, and
 	// checks fail that a slow owner would have answered; too high, and they hang on one
 	// that died. 0 = none.
@@ -70,6 +73,8 @@ type Config struct {
 	Observer Observer
 	// Reported is shown the hits that were counted outside of batches, as by a settlement; nil = nothing is.
 	Reported func([]bucket.Charge)
+	// Unreported marks the rows of a domain in the ledger that lack hits from between two ages; nil = there is no ledger.
+	Unreported func(ctx context.Context, domain string, first, last time.Duration) error
 	// Tracer adds verdicts to the spans of calls; nil = there are none.
 	Tracer Tracer
 	// Shed counts the checks that find the queue to their owner full; nil = nothing does.
@@ -81,6 +86,7 @@ type Limiter struct {
 	policies func() *policy.Snapshot
 	records  func() policy.Records
 	geo      policy.Geography
+	secrets  credential.Words
 	decider  Decider
 	keys     Keys
 	recorder Recorder
@@ -97,6 +103,7 @@ type Limiter struct {
 	now      func() int64 // clock.Now, bound once
 
 	namer       Namer
+	unreported  func(ctx context.Context, domain string, first, last time.Duration) error
 	editedSince func(domain string, since int64) bool
 	limitNames  atomic.Pointer[limitNames]
 
@@ -112,13 +119,13 @@ func New(cfg Config) *Limiter {
 		policies: cfg.Policies, records: cfg.Records, geo: cfg.Geography, decider: cfg.Decider, keys: cfg.Keys, timeout: cfg.CheckTimeout,
 		distance: cfg.Distance, recorder: cfg.Recorder, observer: cfg.Observer, reported: cfg.Reported, tracer: cfg.Tracer,
 		clock: cfg.Clock, metrics: newMetrics(cfg.Metrics, cfg.Policies), inlineAllowed: cfg.InlineLimits, signals: cfg.Signals,
-		regions: cfg.Regions,
+		regions: cfg.Regions, secrets: cfg.Secrets,
 	}
 	if l.clock == nil {
 		l.clock = clock.NewSystem()
 	}
 	l.metrics.shed, l.namer = cfg.Shed, cfg.Namer
-	l.editedSince = cfg.EditedSince
+	l.editedSince, l.unreported = cfg.EditedSince, cfg.Unreported
 	l.now = l.clock.Now
 	l.unknownLog.log, l.overriddenLog.log = cfg.Logger, cfg.Logger
 	return l
@@ -139,7 +146,7 @@ func (l *Limiter) operatorFacts(now int64) policy.Facts {
 
 // facts returns what a choice at some time depends on besides policies.
 func (l *Limiter) facts(now int64) policy.Facts {
-	f := policy.Facts{Now: now, Geography: l.geo}
+	f := policy.Facts{Now: now, Geography: l.geo, Secrets: l.secrets}
 	if l.records != nil {
 		f.Records = l.records()
 	}
@@ -298,7 +305,7 @@ func (b *Batch) choose(l *Limiter, snapshot *policy.Snapshot, i int, join bool) 
 			b.noteTrials(i)
 		}
 		if r.Describe && r.Intent == bucket.Ask {
-			v.Description = snapshot.Describe(&b.described, r.Domain, r.Attributes, &b.choice)
+			b.describe(snapshot, r, v)
 		}
 		if b.choice.PathReadings {
 			v.PathReadings, v.Err = true, b.ambiguousBill(r)

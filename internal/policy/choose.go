@@ -105,7 +105,7 @@ func (s *Snapshot) chooseForPath(domain string, attributes []Attribute, c *Choic
 			s.global.choose(c, &sc.memo[1])
 		}
 	}
-	c.Failed, c.Overridden = sc.failed, sc.overridden
+	c.Failed, c.Overridden, c.client = sc.failed, sc.overridden, sc.client
 	sc.answered()
 }
 

@@ -150,5 +150,7 @@ type Choice struct {
 	// Stopwatch, which the caller may set, returns nanoseconds for timing the arms of rollouts.
 	Stopwatch func() int64
 
+	// client is the record of the request's client, or nil.
+	client  *Client
 	scratch choiceScratch
 }

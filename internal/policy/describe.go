@@ -6,17 +6,22 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"unicode/utf8"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/attribute/credential"
 	"github.com/weir-io/weir/internal/attribute/httpattr"
 	"github.com/weir-io/weir/internal/attribute/reserved"
 	"github.com/weir-io/weir/internal/policy/applied"
 	"github.com/weir-io/weir/internal/policy/document"
+	"github.com/weir-io/weir/internal/policy/pattern"
 )
 
 // A described holds a policy's description without its limits. It is made at its first use.
 type described struct {
 	rank uint32
+	// place is the policy's position in its document.
+	place int
 	// These are the entries of the policy's group, from its own best-ranked one on.
 	entries []entry
 	once    sync.Once
@@ -38,15 +43,21 @@ func (d *domainPolicies) prepareDescriptions() {
 	all := make([]described, len(d.policies))
 	for i := range d.policies {
 		best := d.place[i]
-		all[i].rank, all[i].entries = uint32(best), d.entries[best:d.entries[best].groupEnd]
+		all[i].rank, all[i].place, all[i].entries = uint32(best), i, d.entries[best:d.entries[best].groupEnd]
 		d.policies[i].described = &all[i]
 	}
+	d.cachedRules = new(rulesCache)
 }
 
-// Describe returns what a client needs in order to apply the last choice of c to further requests of a domain. The
-// place of a limit is its position among the limits of all winners. The result is valid until buffer is reset.
-func (s *Snapshot) Describe(buffer *applied.Buffer, domain string, attributes []Attribute, c *Choice) *applied.Description {
-	client, now := s.domains[domain].clientAttribute(), c.scratch.facts.Now
+// Describe returns what a client needs in order to apply the last choice of c to further requests of a domain. tags are those
+// of the rules that the client has. It returns nil if those leave nothing to describe. The place of a limit is its position
+// among the limits of all winners. The result is valid until buffer is reset.
+func (s *Snapshot) Describe(buffer *applied.Buffer, domain string, attributes []Attribute, c *Choice, tags ...uint64) *applied.Description {
+	facts, d := &c.scratch.facts, s.own(domain, &c.scratch.memo[0])
+	client, own, global := d.clientAttribute(), d.rules(facts), s.global.rules(facts)
+	tag := s.rulesTag(domain, own, global)
+	current := slices.Contains(tags, tag)
+	byNames := current && len(c.Trials) == 0 && !c.PathReadings
 	policies := make([]applied.Policy, 0, 8) // on the stack
 	if c.Access != NoAccess {
 		policies = append(policies, applied.Policy{Shared: &applied.Shared{Scope: applied.Scope{
@@ -54,24 +65,59 @@ func (s *Snapshot) Describe(buffer *applied.Buffer, domain string, attributes []
 		}}})
 	}
 	for _, p := range c.Unlimited {
-		policies = append(policies, applied.Policy{Shared: p.describe(client, attributes)})
+		policies = append(policies, applied.Policy{Shared: p.describe(client, attributes, facts.Secrets)})
 	}
 	place := 0
 	for i := range c.Winners {
-		if w := &c.Winners[i]; !w.Shadow && !w.hasOtherSegments() {
-			limits := buffer.Limits(len(w.Limits))
-			for j := range w.Limits { // an import has only some of the policy's limits
-				stated := 0
-				for w.Policy.Limits[stated].Name != w.Limits[j].Name {
-					stated++
-				}
-				limits[j] = w.Policy.Limits[stated].describe(place+j, now)
-			}
-			policies = append(policies, applied.Policy{Shared: w.Policy.describe(client, attributes), Limits: limits})
+		w := &c.Winners[i]
+		if !w.Shadow && !(byNames && d.findsByName(w.Policy, own, global)) && !w.hasOtherSegments() {
+			limits := w.describeLimits(buffer, place, facts.Now)
+			policies = append(policies, applied.Policy{Shared: w.Policy.describe(client, attributes, facts.Secrets), Limits: limits})
 		}
-		place += len(c.Winners[i].Limits)
+		place += len(w.Limits)
 	}
-	return buffer.Add(policies)
+	hasTiers := own.hasTiers || global.hasTiers
+	tellsTier := hasTiers && c.client != nil && (c.client.tier != "" || c.client.tierEnded)
+	if current && len(policies) == 0 && !tellsTier {
+		return nil
+	}
+	description := buffer.Add(policies)
+	description.Rules = tag
+	if hasTiers {
+		description.ClientAttribute = client
+	}
+	if tellsTier {
+		description.Tier = &c.client.tier
+	}
+	return description
+}
+
+// findsByName reports whether the name of a policy leads a client to it in the rules of a domain. d may be nil.
+func (d *domainPolicies) findsByName(p *CompiledPolicy, own, global *documentRules) bool {
+	if p.Domain != document.Global {
+		return own.included[p.described.place]
+	}
+	if d != nil {
+		if _, taken := d.named[p.Name]; taken {
+			return false
+		}
+	}
+	return global.included[p.described.place]
+}
+
+// describeLimits describes a winner's limits with the numbers that its policy states. first is the place of the first one.
+func (w *Winner) describeLimits(buffer *applied.Buffer, first int, now int64) []applied.Limit {
+	limits := buffer.Limits(len(w.Limits))
+	for i := range w.Limits {
+		l := &w.Limits[i]
+		// An import has only some of the policy's limits, and a rollout may give it those of the other arm.
+		if at := slices.IndexFunc(w.Policy.Limits, func(stated CompiledLimit) bool { return stated.Name == l.Name }); at >= 0 {
+			l = &w.Policy.Limits[at]
+		}
+		limits[i] = describeLimit(&l.Rule.Limit, &l.Cost, now)
+		limits[i].Place, limits[i].Metered = uint32(first+i), l.Rule.Meter.Days != 0
+	}
+	return limits
 }
 
 // hasOtherSegments reports whether a winner's key has segments of another reading than the attribute path. A client knows
@@ -81,10 +127,10 @@ func (w *Winner) hasOtherSegments() bool {
 }
 
 // describe returns the description of a policy without its limits. client is the attribute that names the client.
-func (p *CompiledPolicy) describe(client string, attributes []Attribute) *applied.Shared {
+func (p *CompiledPolicy) describe(client string, attributes []Attribute, secrets credential.Words) *applied.Shared {
 	d := p.described
 	d.once.Do(func() {
-		d.scope = new(describeSpec(p.spec))
+		d.scope = new(describeSpec(p.spec, secrets))
 		d.scope.Group, d.scope.Rank = p.Domain+"/"+p.spec.Group, d.rank
 		if p.spec.Routes != nil {
 			describeRoutes(d.scope, d.entries)
@@ -129,7 +175,39 @@ func (s *Snapshot) KeySources(domain string, p *CompiledPolicy, attributes []Att
 }
 
 // describeSpec describes the key and the conditions of a policy. Derived attributes keep their names.
-func describeSpec(spec *document.Policy) applied.Scope {
+func describeSpec(spec *document.Policy, secrets credential.Words) applied.Scope {
+	p := describeKey(spec)
+	for _, part := range spec.Key {
+		if part.Canon.Templates() != nil { // the policy applies only if a template fits
+			p.DependsOn = append(p.DependsOn, part.Attribute)
+		}
+	}
+	for i := range spec.Match {
+		c := &spec.Match[i]
+		if expr, ok := publicRegexp(c, secrets); ok && !reserved.Name(c.Attribute) {
+			p.Match[c.Attribute] = expr
+		} else {
+			p.DependsOn = append(p.DependsOn, c.Attribute)
+		}
+	}
+	if spec.When != nil {
+		p.DependsOn = append(p.DependsOn, spec.When.Names()...)
+	}
+	p.Partial = len(p.DependsOn) > 0 || spec.When != nil || len(spec.Schedules) > 0
+	return p
+}
+
+// publicRegexp returns the expression for a condition, unless it has none or would show a credential.
+func publicRegexp(c *document.Condition, secrets credential.Words) (expr string, ok bool) {
+	if c.Kind != pattern.Any && (credential.KnownByName(c.Attribute) || secrets.Match(c.Attribute)) {
+		return "", false
+	}
+	expr, ok = c.Regexp()
+	return expr, ok && utf8.ValidString(expr)
+}
+
+// describeKey describes a policy without its conditions. DependsOn has the derived attributes of its key.
+func describeKey(spec *document.Policy) applied.Scope {
 	p := applied.Scope{Name: spec.Name, Match: map[string]string{}, Steps: map[string]string{}}
 	var segments []string
 	for _, part := range spec.Key {
@@ -152,18 +230,6 @@ func describeSpec(spec *document.Policy) applied.Scope {
 	if segments != nil && !slices.Contains(p.Key, httpattr.NamePath) { // the whole path has its segments
 		p.Key, p.Steps[httpattr.NamePath] = append(p.Key, httpattr.NamePath), "lower, "+strings.Join(segments, ", ")
 	}
-	for i := range spec.Match {
-		c := &spec.Match[i]
-		if expr, ok := c.Regexp(); ok && !reserved.Name(c.Attribute) {
-			p.Match[c.Attribute] = expr
-		} else {
-			p.DependsOn = append(p.DependsOn, c.Attribute)
-		}
-	}
-	if spec.When != nil {
-		p.DependsOn = append(p.DependsOn, spec.When.Names()...)
-	}
-	p.Partial = len(p.DependsOn) > 0 || spec.When != nil || len(spec.Schedules) > 0
 	switch spec.FailMode { // partition_mode: strict implies closed
 	case bucket.FailOpen:
 		p.FailMode = "open"
@@ -202,22 +268,19 @@ func addName(names []string, name string) []string {
 	return append(names, name)
 }
 
-func (l *CompiledLimit) describe(place int, now int64) applied.Limit {
-	numbers := &l.Rule.Limit
-	out := applied.Limit{
-		Place: uint32(place), Limit: uint64(numbers.Most()), Window: numbers.Window(now).Seconds(), Prepaid: numbers.IsBalance(),
-		Metered: l.Rule.Meter.Days != 0,
-	}
+// describeLimit describes the numbers of a limit as they are at a time, and its cost.
+func describeLimit(numbers *bucket.Limit, cost *document.Cost, now int64) applied.Limit {
+	out := applied.Limit{Limit: uint64(numbers.Most()), Window: numbers.Window(now).Seconds(), Prepaid: numbers.IsBalance()}
 	switch {
-	case l.Cost.Fixed:
-		out.FixedCost = new(uint64(l.Cost.Hits))
-	case l.Cost.Weights != nil:
+	case cost.Fixed:
+		out.FixedCost = new(uint64(cost.Hits))
+	case cost.Weights != nil:
 		out.Weights = map[string]float64{}
-		for _, w := range *l.Cost.Weights {
+		for _, w := range *cost.Weights {
 			out.Weights[w.Attribute] = float64(w.Price) / float64(document.One)
 		}
-	case l.Cost.Attribute != "":
-		out.Weights = map[string]float64{l.Cost.Attribute: 1}
+	case cost.Attribute != "":
+		out.Weights = map[string]float64{cost.Attribute: 1}
 	}
 	return out
 }

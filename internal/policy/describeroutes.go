@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 
 	"github.com/weir-io/weir/internal/attribute/httpattr"
 	"github.com/weir-io/weir/internal/attribute/route"
@@ -39,7 +40,7 @@ func describeRoutes(p *applied.Scope, entries []entry) {
 			coversMore = coversMore || anyOf(own) != all
 		}
 	}
-	described = described && len(all) <= maxRoutesRegexp
+	described = described && len(all) <= maxRoutesRegexp && utf8.ValidString(all)
 	if described {
 		p.Match[httpattr.NamePath] = all
 	} else {

@@ -5,6 +5,7 @@ import (
 	"unique"
 	"unsafe"
 
+	"github.com/weir-io/weir/internal/attribute/credential"
 	"github.com/weir-io/weir/internal/attribute/httpattr"
 	"github.com/weir-io/weir/internal/attribute/reserved"
 	"github.com/weir-io/weir/internal/attribute/urlpath"
@@ -25,6 +26,8 @@ type Facts struct {
 	// Geography says where addresses are; nil = requests say so themselves. Like Records it is
 	// asked on the way of checks, but only if policies name it.
 	Geography Geography
+	// Secrets mark attributes as credentials, beside the default words. Clients are not told the conditions on those.
+	Secrets credential.Words
 }
 
 func (f *Facts) ignores(a Access) bool { return f.Ignores != NoAccess && a >= f.Ignores }

@@ -59,6 +59,8 @@ type domainPolicies struct {
 	policies []CompiledPolicy // in document order
 	named    map[string]int32 // place in policies by name
 	first    int              // Ordinal of policies[0]
+
+	cachedRules *rulesCache
 }
 
 // Compile turns documents, one a domain, as [document.Parse] returns them, into a Snapshot. prev may
@@ -185,6 +187,12 @@ func (s *Snapshot) SamePolicies(other *Snapshot) bool {
 
 // Metered reports whether a policy of any domain is metered.
 func (s *Snapshot) Metered() bool { return s.metered }
+
+// Meters reports whether a policy of one domain is metered.
+func (s *Snapshot) Meters(domain string) bool {
+	d, candidate := s.domain(domain), s.candidate(domain)
+	return (d != nil && d.metered) || (candidate != nil && candidate.metered)
+}
 
 // Has reports whether a domain has policies of its own.
 func (s *Snapshot) Has(domain string) bool { return s.domains[domain] != nil }

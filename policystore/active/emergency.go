@@ -125,7 +125,7 @@ func overlay(docs []*document.Document, active []*weirv1.StoredEmergency) ([]*do
 	}
 	docs = slices.Clone(docs)
 	for _, e := range active {
-		name := e.GetEmergency().GetName()
+		name, until := e.GetEmergency().GetName(), e.GetEmergency().GetUntilNanos()
 		for _, stored := range e.GetDocuments() {
 			text, err := state.TextOf(stored).Unpack()
 			if err != nil {
@@ -137,7 +137,7 @@ func overlay(docs []*document.Document, active []*weirv1.StoredEmergency) ([]*do
 			}
 			for i := range extra.Policies {
 				p := &extra.Policies[i]
-				p.By = "emergency:" + name
+				p.By, p.EndsAt = "emergency:"+name, until
 				p.Name, p.Group, p.ID = emergencyPolicy(name, p.Name), emergencyPolicy(name, p.Group), emergencyPolicy(name, p.ID)
 			}
 			docs = replaced(docs, extra.Domain, e, func(d *document.Document) { d.Policies = append(d.Policies, extra.Policies...) })
@@ -154,6 +154,9 @@ func overlay(docs []*document.Document, active []*weirv1.StoredEmergency) ([]*do
 					// Another plan would deny by the same count.
 					if p := &d.Policies[i]; p.Name == policy || p.Shares && p.ID == id {
 						found = true
+						if p.Mode == document.Enforce || p.ResumesAt != 0 {
+							p.ResumesAt = max(p.ResumesAt, until)
+						}
 						if mode := bypassed(p); mode != document.Shadow || p.Mode != document.Shadow { // a metered shadow stays as it is
 							p.Mode, p.By = mode, "emergency:"+name
 						}

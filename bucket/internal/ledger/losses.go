@@ -181,6 +181,12 @@ func (b *Books) lose(now int64, k *Booking, ofStrangers bool) {
 	b.unrecorded = b.unrecorded || !recorded
 }
 
+// Unreported records that a client cannot report the requests that it admitted for a domain during a span of time.
+func (b *Books) Unreported(domain uint64, from, to, now int64) {
+	loss := record.UnreportedOf(b.table, domain, to)
+	b.unrecorded = !loss.Extend(from-lossMargin, to, now) || b.unrecorded
+}
+
 // Accept records that an operator accepts the losses so far, and reports whether memory has room for that.
 func (b *Books) Accept(now int64) bool {
 	acceptance := record.AcceptanceOf(b.table)
@@ -234,10 +240,14 @@ func (b *Books) lossOf(r record.Any, domain uint64, now int64) (Loss, bool) {
 	if recorded, ok := r.Loss(); ok {
 		from, to := recorded.Span()
 		of, day, ofStrangers := recorded.Scope()
-		return Loss{
+		loss := Loss{
 			From: from, To: to + lossMargin, Day: day, Strangers: ofStrangers, Cause: recorded.Cause(),
 			Accepted: b.accepted(recorded.Recorded()),
-		}, day == 0 || of == domain
+		}
+		if loss.Cause == losscause.Client { // its span says which days it concerns in each zone
+			loss.Day = 0
+		}
+		return loss, day == 0 || of == domain
 	}
 	if tenure, ok := b.openTenure(r); ok {
 		loss := b.lossAfter(&tenure, now)

@@ -68,6 +68,7 @@ func LossOf(t *slots.Table, at int64, cause losscause.Cause, number int) Loss {
 const (
 	dropped = 1 << (32 + iota)
 	ofStrangers
+	atClient
 )
 
 // DroppedOf returns the loss of the bookings that were dropped for a day of a domain, those of strangers or the others.
@@ -78,6 +79,14 @@ func DroppedOf(t *slots.Table, domain uint64, day int32, strangers bool) Loss {
 		of.Lo |= ofStrangers
 	}
 	return Loss{record{t, &kinds[lossKind], of, 0}}
+}
+
+// UnreportedOf returns the loss of the requests of a domain that clients could not report, and that ends on the day of a time.
+// Release v0.11.0 reads it like DroppedOf.
+func UnreportedOf(t *slots.Table, domain uint64, at int64) Loss {
+	loss := DroppedOf(t, domain, int32(at/Day), false)
+	loss.of.Lo |= atClient
+	return loss
 }
 
 // Scope returns what DroppedOf was given. The day is 0 for any other loss.
@@ -99,7 +108,10 @@ func (l *Loss) Span() (from, to int64) {
 
 // Cause returns the reason of the loss.
 func (l *Loss) Cause() losscause.Cause {
-	if l.of.Lo&dropped != 0 {
+	switch {
+	case l.of.Lo&atClient != 0:
+		return losscause.Client
+	case l.of.Lo&dropped != 0:
 		return losscause.Memory
 	}
 	return losscause.Cause(l.of.Hi >> causeShift)

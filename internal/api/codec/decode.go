@@ -39,6 +39,7 @@ const (
 	double5  = 5<<3 | uint64(protowire.Fixed64Type)
 	double17 = 17<<3 | uint64(protowire.Fixed64Type)
 	fixed19  = 19<<3 | uint64(protowire.Fixed64Type)
+	fixed22  = 22<<3 | uint64(protowire.Fixed64Type)
 	double20 = 20<<3 | uint64(protowire.Fixed64Type)
 	bytes9   = 9<<3 | uint64(protowire.BytesType)
 	bytes12  = 12<<3 | uint64(protowire.BytesType)
@@ -196,6 +197,12 @@ func (f *Frame) decodeRequest(b []byte, r *limiter.Request) bool {
 				return false
 			}
 			r.CheckID, b = v, rest[n:]
+		case fixed22:
+			v, n := protowire.ConsumeFixed64(rest)
+			if n < 0 {
+				return false
+			}
+			r.Rules, b = v, rest[n:]
 		case double20:
 			v, n := protowire.ConsumeFixed64(rest)
 			if n < 0 {

@@ -24,18 +24,18 @@ const (
 	tagAppliedWeights   = 6<<3 | byte(protowire.BytesType)
 	tagAppliedMetered   = 7<<3 | byte(protowire.VarintType)
 
+	tagRules           = 2<<3 | byte(protowire.Fixed64Type) // these three are of Description
+	tagClientAttribute = 3<<3 | byte(protowire.BytesType)
+	tagTier            = 4<<3 | byte(protowire.BytesType)
+
 	tagWeight = 2<<3 | byte(protowire.Fixed64Type) // of an entry of weights
 )
 
 // appendDescription appends the description of a verdict. The scope of a policy is encoded once, and then copied.
 func appendDescription(b []byte, d *applied.Description) []byte {
-	before := len(b)
 	b, all := open(append(b, tagDescription), tag16)
 	for _, p := range d.Policies {
 		scope := p.Proto.Get(func() []byte { return encodeScope(&p.Scope) })
-		if scope == nil { // the client gets no description
-			return b[:before]
-		}
 		var at int
 		b, at = open(b, byte(bytes1))
 		b = append(b, scope...)
@@ -44,15 +44,19 @@ func appendDescription(b []byte, d *applied.Description) []byte {
 		}
 		b = closed(b, at)
 	}
+	b = binary.LittleEndian.AppendUint64(append(b, tagRules), d.Rules)
+	if d.ClientAttribute != "" {
+		b = protowire.AppendString(append(b, tagClientAttribute), d.ClientAttribute)
+	}
+	if d.Tier != nil {
+		b = protowire.AppendString(append(b, tagTier), *d.Tier)
+	}
 	return closed(b, all)
 }
 
-// encodeScope returns an AppliedPolicy without limits, or nil if a pattern is not UTF-8.
+// encodeScope returns an AppliedPolicy without limits.
 func encodeScope(s *applied.Scope) []byte {
-	raw, err := proto.Marshal(scopeMessage(s))
-	if err != nil {
-		return nil
-	}
+	raw, _ := proto.Marshal(scopeMessage(s)) // its texts are UTF-8
 	return raw
 }
 
@@ -76,16 +80,27 @@ func appendAppliedLimit(b []byte, l *applied.Limit) []byte {
 
 // descriptionMessage converts a description. The message shares its slices and maps, so it must not be changed.
 func descriptionMessage(d *applied.Description) *weirv1.Description {
-	out := &weirv1.Description{}
-	for _, p := range d.Policies {
+	return &weirv1.Description{Policies: policyMessages(d.Policies), Rules: d.Rules, ClientAttribute: d.ClientAttribute, Tier: d.Tier}
+}
+
+// RulesMessage converts rules. The message shares their slices and maps, so it must not be changed.
+func RulesMessage(r *applied.Rules) *weirv1.GetRulesResponse {
+	return &weirv1.GetRulesResponse{
+		Domain: r.Domain, Tag: r.Tag, Unchanged: r.Unchanged, Policies: policyMessages(r.Policies), ClientAttribute: r.ClientAttribute,
+		Sources: r.Sources, ReportBy: r.ReportBy, Omitted: r.Omitted,
+	}
+}
+
+func policyMessages(policies []applied.Policy) (out []*weirv1.AppliedPolicy) {
+	for _, p := range policies {
 		policy := scopeMessage(&p.Scope)
 		for _, l := range p.Limits {
 			policy.Limits = append(policy.Limits, &weirv1.AppliedLimit{
 				Place: l.Place, Limit: l.Limit, Window: l.Window, Prepaid: l.Prepaid, FixedCost: l.FixedCost, Weights: l.Weights,
-				Metered: l.Metered,
+				Metered: l.Metered, Name: l.Name, Algorithm: l.Algorithm, Ttl: l.TTL,
 			})
 		}
-		out.Policies = append(out.Policies, policy)
+		out = append(out, policy)
 	}
 	return out
 }
@@ -94,6 +109,10 @@ func scopeMessage(s *applied.Scope) *weirv1.AppliedPolicy {
 	policy := &weirv1.AppliedPolicy{
 		Name: s.Name, Group: s.Group, Rank: s.Rank, Key: s.Key, Normalized: s.Normalized, Match: s.Match,
 		Partial: s.Partial, DependsOn: s.DependsOn, Access: s.Access, Steps: s.Steps, Exact: s.Exact, FailMode: s.FailMode,
+		Assume: s.Assume, AssumeIf: s.AssumeIf, Preference: s.Preference, From: s.From, Until: s.Until, Shadow: s.Shadow, Templates: s.Templates,
+	}
+	if r := s.Response; r != nil {
+		policy.Response = &weirv1.Response{Status: r.Status, ContentType: r.ContentType, Body: r.Body, Headers: r.Headers}
 	}
 	for _, r := range s.Routes {
 		policy.Routes = append(policy.Routes, &weirv1.AppliedRoute{Method: r.Method, Path: r.Path, Rank: r.Rank})

@@ -20,7 +20,7 @@ func (f *Frame) AddRequest(in *weirv1.CheckRequest) {
 	f.Batch.Requests = append(f.Batch.Requests, limiter.Request{
 		Domain: in.GetDomain(), Attributes: f.attributes[first:len(f.attributes):len(f.attributes)], Hits: int64(in.GetHits()),
 		Peek: in.GetPeek(), Reserve: in.GetReserve(), Describe: in.GetDescribe(), Quiet: in.GetQuiet(), Imported: in.GetImported(),
-		Requests: in.GetRequests(), Age: in.GetAge(), CheckID: in.GetCheckId(), CheckAge: in.GetCheckAge(),
+		Requests: in.GetRequests(), Age: in.GetAge(), CheckID: in.GetCheckId(), CheckAge: in.GetCheckAge(), Rules: in.GetRules(),
 		IdempotencyKey: in.GetIdempotencyKey(), ReservationID: in.GetReservationId(),
 		Elsewhere: limiter.Elsewhere{Allowed: in.GetAllowedLocally(), Denied: in.GetDeniedLocally()},
 	})

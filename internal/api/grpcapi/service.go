@@ -32,6 +32,8 @@ func limiterService() *grpc.ServiceDesc {
 		{MethodName: "Pause", Handler: handlePause},
 		{MethodName: "Settle", Handler: handleSettle},
 		{MethodName: "ReportSignal", Handler: handleReportSignal},
+		{MethodName: "GetRules", Handler: handleGetRules},
+		{MethodName: "ReportLoss", Handler: handleReportLoss},
 	}}
 	return &grpc.ServiceDesc{
 		ServiceName: weirv1.Limiter_ServiceDesc.ServiceName,

@@ -70,6 +70,7 @@ func (s *Server) answerBatch(w http.ResponseWriter, r *http.Request, body []byte
 	x.hold = admission.OfHTTP(r).Hold()
 	defer x.hold.Release()
 	x.batch.MaxLimits, x.batch.Memory = bounds.MaxAnswer/leastLimit, &x.hold
+	x.batch.Rules = appendTags(x.batch.Rules, r.Header)
 	s.cfg.Limiter.Check(r.Context(), &x.batch)
 	if x.batch.TooLarge {
 		problem.Write(w, problem.TooManyLimits())

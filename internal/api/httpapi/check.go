@@ -106,7 +106,7 @@ func (s *Server) check(w http.ResponseWriter, r *http.Request) {
 		problem.Write(w, err)
 		return
 	}
-	x.batch.Requests = append(x.batch.Requests, request)
+	x.batch.Requests, x.batch.Rules = append(x.batch.Requests, request), appendTags(x.batch.Rules, r.Header)
 	s.cfg.Limiter.Check(r.Context(), &x.batch)
 	turn.Leave()
 	v := &x.batch.Verdicts[0]

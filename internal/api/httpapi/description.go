@@ -28,7 +28,14 @@ func appendDescription(b []byte, d *applied.Description) []byte {
 		}
 		b = append(b, '}')
 	}
-	return append(b, "]}"...)
+	b = strconv.AppendUint(append(b, `],"rules":`...), d.Rules, 10)
+	if d.ClientAttribute != "" {
+		b = appendString(append(b, `,"client_attribute":`...), d.ClientAttribute)
+	}
+	if d.Tier != nil {
+		b = appendString(append(b, `,"tier":`...), *d.Tier)
+	}
+	return append(b, '}')
 }
 
 func appendAppliedLimit(b []byte, l *applied.Limit) []byte {

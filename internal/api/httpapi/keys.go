@@ -13,11 +13,13 @@ import (
 	"github.com/weir-io/weir/internal/limiter"
 )
 
-// routeKeys adds the paths that change buckets without a check.
+// routeKeys adds the paths that clients call beside checks.
 func (s *Server) routeKeys() {
 	s.route("/v1/release", map[string]http.HandlerFunc{http.MethodPost: s.release}, bounds.MaxMessage)
 	s.route("/v1/renew", map[string]http.HandlerFunc{http.MethodPost: s.renew}, bounds.MaxMessage)
 	s.route("/v1/pause", map[string]http.HandlerFunc{http.MethodPost: s.pause}, body.MaxKey)
+	s.route("/v1/rules", map[string]http.HandlerFunc{http.MethodGet: s.rules}, 0)
+	s.route("/v1/loss", map[string]http.HandlerFunc{http.MethodPost: s.reportLoss}, maxReport)
 	s.route("/v1/keys/reset", map[string]http.HandlerFunc{http.MethodPost: s.reset}, body.MaxKey)
 }
 

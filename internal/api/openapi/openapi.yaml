@@ -74,6 +74,28 @@ paths:
         "200": {description: The state of the pause., content: {application/json: {schema: {$ref: "#/components/schemas/Paused"}}}}
         default: {$ref: "#/components/responses/Problem"}
 
+  /v1/rules:
+    get:
+      operationId: getRules
+      tags: [checks]
+      summary: Get the policies that a client applies while no node responds
+      parameters:
+        - {name: domain, in: query, schema: {type: string}, description: It may be left out if the credential has one domain.}
+        - {name: tag, in: query, schema: {type: integer, format: int64, minimum: 0}, description: The tag of the rules that the client has.}
+      responses:
+        "200": {description: The rules., content: {application/json: {schema: {$ref: "#/components/schemas/Rules"}}}}
+        default: {$ref: "#/components/responses/Problem"}
+
+  /v1/loss:
+    post:
+      operationId: reportLoss
+      tags: [checks]
+      summary: Mark a domain's rows in the ledger, because a client cannot report some metered requests
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/ClientLoss"}}}}
+      responses:
+        "200": {description: An empty object., content: {application/json: {schema: {type: object}}}}
+        default: {$ref: "#/components/responses/Problem"}
+
   /v1/keys/inspect:
     post:
       operationId: inspectKey
@@ -1011,8 +1033,31 @@ components:
       required: [policies]
       properties:
         policies: {type: array, items: {$ref: "#/components/schemas/AppliedPolicy"}}
+        rules: {type: integer, format: int64, minimum: 1, description: "The tag of the domain's rules. If the header Weir-Rules lists it, only what they lack is described."}
+        client_attribute: {type: string, description: As in the rules.}
+        tier: {type: string, description: "The tier that the client's record gives, if a policy matches tiers. It is empty if that tier has ended."}
+    Rules:
+      description: The policies of a domain, in the form that a client applies while no node responds.
+      type: object
+      required: [domain, tag]
+      properties:
+        domain: {type: string}
+        tag: {type: integer, format: int64, minimum: 1, description: "A hash of the content, below 2^53."}
+        unchanged: {type: boolean, description: "The request has this tag, so the other fields are left out."}
+        policies: {type: array, items: {$ref: "#/components/schemas/AppliedPolicy"}}
+        client_attribute: {type: string, description: "The attribute that names a client's record, if a policy matches tiers."}
+        sources: {type: object, additionalProperties: {type: string}, description: For each derived attribute of a key the one that counts if it is not sent.}
+        report_by: {type: array, items: {type: string}, description: Requests may share a late report only if these attributes are equal.}
+        omitted: {type: integer, format: int64, minimum: 0, description: The number of policies beyond the bounds of rules.}
+    ClientLoss:
+      description: When a client admitted metered requests that it will not report.
+      type: object
+      properties:
+        domain: {type: string}
+        first_age: {type: number, minimum: 0, description: Seconds since the first of them.}
+        last_age: {type: number, minimum: 0, description: Seconds since the last of them.}
     AppliedPolicy:
-      description: "An enforcing policy that applied, or the record or list that decided."
+      description: "A policy of rules or of a verdict, or the record or list that decided. Only rules have the fields from response on."
       type: object
       required: [name]
       properties:
@@ -1033,6 +1078,21 @@ components:
           description: A request must also match one of them. The first that it matches gives the policy its rank.
         exact: {type: boolean, description: A client that evaluates routes ignores partial.}
         fail_mode: {type: string, enum: [open, closed], description: "While no node responds, a client admits or denies. Without it, the client counts."}
+        response:
+          type: object
+          description: The HTTP response to its denials.
+          properties:
+            status: {type: integer, description: It is absent for 429.}
+            content_type: {type: string}
+            body: {type: string}
+            headers: {type: object, additionalProperties: {type: string}}
+        assume: {type: boolean, description: A partial policy applies to a caller of whom no verdict has shown whether it does.}
+        assume_if: {type: object, additionalProperties: {type: boolean}, description: The attributes that such a request must have or lack.}
+        preference: {type: integer, format: int64, minimum: 0, description: A caller whose tier is not known gets the highest of a group.}
+        from: {type: integer, format: int64, description: The policy applies from this Unix time on.}
+        until: {type: integer, format: int64, description: The policy applies only before this Unix time.}
+        shadow: {type: boolean, description: The policy denies nothing.}
+        templates: {type: object, additionalProperties: {type: string}, description: For attributes of the key a regular expression with one group for each template.}
     AppliedRoute:
       description: The routes of a described policy that share a method and a rank.
       type: object
@@ -1053,6 +1113,9 @@ components:
         metered: {type: boolean}
         fixed_cost: {type: integer, format: int64, minimum: 0}
         weights: {type: object, additionalProperties: {type: number}, description: The price of each attribute of the cost.}
+        name: {type: string, description: Only in rules.}
+        algorithm: {type: string, description: Only in rules.}
+        ttl: {type: number, description: "Only in rules: the seconds for which a permit lasts."}
     LimitStatus:
       description: The answer of a limit other than the deciding one.
       type: object

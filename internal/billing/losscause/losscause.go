@@ -26,11 +26,13 @@ const (
 	Unnamed
 	// Pending means that a member may still have hits. It is never stored.
 	Pending
+	// Client means that a client has admitted requests in an outage, and had no room for their reports. It is stored as a flag.
+	Client
 )
 
 var names = [...]string{
 	Unknown: "unknown", Failover: "failover", Restore: "restore", Crash: "crash", Recovery: "recovery", Removal: "removal",
-	Memory: "memory", NoCopy: "no-copy", Unnamed: "unnamed", Pending: "pending",
+	Memory: "memory", NoCopy: "no-copy", Unnamed: "unnamed", Pending: "pending", Client: "client",
 }
 
 // String returns the word that exports show. A cause of a later release is unknown.

@@ -1,12 +1,28 @@
-// Package applied describes the policies that applied to a request, so that a client can go on counting by itself.
-// The types are those of Description in weir/v1/limiter.proto, which explains each field. The package is pure.
+// Package applied describes a domain's policies, and those that applied to a request, so that a client can go on counting by
+// itself. The types are those of GetRulesResponse and Description in weir/v1/limiter.proto, which explains each field.
+// The package is pure.
 package applied
 
 import "sync"
 
 // A Description lists the enforcing policies of one verdict.
 type Description struct {
-	Policies []Policy `json:"policies"`
+	Policies        []Policy `json:"policies"`
+	Rules           uint64   `json:"rules,omitempty"`
+	ClientAttribute string   `json:"client_attribute,omitempty"`
+	Tier            *string  `json:"tier,omitempty"`
+}
+
+// Rules are all policies that apply in one domain. They must not be changed.
+type Rules struct {
+	Domain          string            `json:"domain"`
+	Tag             uint64            `json:"tag"`
+	Unchanged       bool              `json:"unchanged,omitempty"`
+	Policies        []Policy          `json:"policies,omitempty"`
+	ClientAttribute string            `json:"client_attribute,omitempty"`
+	Sources         map[string]string `json:"sources,omitempty"`
+	ReportBy        []string          `json:"report_by,omitempty"`
+	Omitted         uint32            `json:"omitted,omitempty"`
 }
 
 // A Policy is one policy, or the record or list that allowed or blocked the request.
@@ -49,6 +65,22 @@ type Scope struct {
 	Routes     []Route           `json:"routes,omitempty"`
 	Exact      bool              `json:"exact,omitempty"`
 	FailMode   string            `json:"fail_mode,omitempty"`
+	Response   *Response         `json:"response,omitempty"`
+	Assume     bool              `json:"assume,omitempty"`
+	AssumeIf   map[string]bool   `json:"assume_if,omitempty"`
+	Preference uint32            `json:"preference,omitempty"`
+	From       int64             `json:"from,omitempty"`
+	Until      int64             `json:"until,omitempty"`
+	Shadow     bool              `json:"shadow,omitempty"`
+	Templates  map[string]string `json:"templates,omitempty"`
+}
+
+// A Response is the HTTP response to a policy's denials.
+type Response struct {
+	Status      uint32            `json:"status,omitempty"`
+	ContentType string            `json:"content_type,omitempty"`
+	Body        string            `json:"body,omitempty"`
+	Headers     map[string]string `json:"headers,omitempty"`
 }
 
 // A Route stands for the routes of a policy that share a method and a rank.
@@ -67,6 +99,9 @@ type Limit struct {
 	FixedCost *uint64            `json:"fixed_cost,omitempty"`
 	Weights   map[string]float64 `json:"weights,omitempty"`
 	Metered   bool               `json:"metered,omitempty"`
+	Name      string             `json:"name,omitempty"`
+	Algorithm string             `json:"algorithm,omitempty"`
+	TTL       float64            `json:"ttl,omitempty"`
 }
 
 // A Buffer holds the descriptions of a batch of verdicts, so that they need no allocation. The zero Buffer is ready.
@@ -91,7 +126,7 @@ func (b *Buffer) Reset() {
 func (b *Buffer) Add(policies []Policy) *Description {
 	first := len(b.policies)
 	b.policies = append(b.policies, policies...)
-	b.descriptions = append(b.descriptions, Description{b.policies[first:len(b.policies):len(b.policies)]})
+	b.descriptions = append(b.descriptions, Description{Policies: b.policies[first:len(b.policies):len(b.policies)]})
 	return &b.descriptions[len(b.descriptions)-1]
 }
 

@@ -23,7 +23,7 @@ func (r *Repeats) Earlier(d *Description, place int) int {
 			r.distinct[i], r.places[i] = d, place
 			break
 		}
-		if slices.EqualFunc(other.Policies, d.Policies, samePolicy) {
+		if other.Rules == d.Rules && same(other.Tier, d.Tier) && slices.EqualFunc(other.Policies, d.Policies, samePolicy) {
 			return r.places[i]
 		}
 	}
@@ -36,7 +36,9 @@ func samePolicy(a, b Policy) bool {
 }
 
 func sameLimit(a, b Limit) bool {
-	sameCost := a.FixedCost == b.FixedCost || (a.FixedCost != nil && b.FixedCost != nil && *a.FixedCost == *b.FixedCost)
 	return a.Place == b.Place && a.Limit == b.Limit && a.Window == b.Window && a.Prepaid == b.Prepaid &&
-		a.Metered == b.Metered && sameCost && maps.Equal(a.Weights, b.Weights)
+		a.Metered == b.Metered && same(a.FixedCost, b.FixedCost) && maps.Equal(a.Weights, b.Weights)
 }
+
+// same reports whether two optional values are equal.
+func same[T comparable](a, b *T) bool { return a == b || (a != nil && b != nil && *a == *b) }

@@ -3,7 +3,9 @@ package canon
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/weir-io/weir/internal/attribute/urlpath"
 )
@@ -92,6 +94,35 @@ func (t *Templates) add(text, segments string) error {
 
 // Texts returns the templates in order.
 func (t *Templates) Texts() []string { return t.texts }
+
+// maxRegexp bounds the bytes of the expression that [Templates.Regexp] returns.
+const maxRegexp = 16 << 10
+
+// Regexp returns a regular expression with one group for each template, in their order. With folded, it is for paths in lower
+// case, which may have a final slash. ok is false if it would be too long.
+func (t *Templates) Regexp(folded bool) (expr string, ok bool) {
+	groups := make([]string, len(t.texts))
+	for i, text := range t.texts {
+		end := ""
+		if folded {
+			text, end = urlpath.Fold(text), "/?"
+		}
+		if parent, hasRest := strings.CutSuffix(text, "/**"); hasRest {
+			text, end = parent, "(?:/.*)?"
+		} else if text == "**" {
+			text, end = "", ".*"
+		}
+		segments := strings.Split(text, "/")
+		for j, s := range segments {
+			if segments[j] = regexp.QuoteMeta(s); strings.HasPrefix(s, "{") {
+				segments[j] = "[^/]+"
+			}
+		}
+		groups[i] = "(" + strings.Join(segments, "/") + end + ")"
+	}
+	expr = strings.Join(groups, "|")
+	return expr, len(expr) <= maxRegexp && utf8.ValidString(expr)
+}
 
 // Find returns the first template that fits a value, "" for none.
 func (t *Templates) Find(value []byte) string {

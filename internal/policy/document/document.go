@@ -96,6 +96,9 @@ type Policy struct {
 	Eventual      bool           // consistency: eventual
 	// By is what its denials say in by: "emergency:NAME" for a policy of an emergency, else nothing.
 	By string
+	// EndsAt is when the emergency that has added it ends. ResumesAt is when it enforces again, if an emergency bypasses it.
+	// Both are nanoseconds since the Unix epoch, or 0.
+	EndsAt, ResumesAt int64
 
 	// Widened is set if match has a parameter in a path, or a method or host in another letter case than requests have.
 	Widened bool

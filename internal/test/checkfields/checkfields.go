@@ -51,7 +51,7 @@ func Compare(t testing.TB, got *limiter.Request, m *weirv1.CheckRequest) {
 		"report": got.Intent == bucket.Report, "refund": got.Intent == bucket.Return,
 		"allowed_locally": got.Elsewhere.Allowed, "denied_locally": got.Elsewhere.Denied,
 		"idempotency_key": got.IdempotencyKey, "reservation_id": got.ReservationID, "check_id": got.CheckID, "check_age": got.CheckAge,
-		"age": got.Age, "requests": got.Requests, "quiet": got.Quiet, "imported": got.Imported,
+		"age": got.Age, "requests": got.Requests, "quiet": got.Quiet, "imported": got.Imported, "rules": got.Rules,
 	}
 	if refused {
 		read["limit"], want["limit"] = nil, nil // the limit of a refused request is not used

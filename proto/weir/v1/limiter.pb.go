@@ -405,7 +405,10 @@ type CheckRequest struct {
 	CheckAge float64 `protobuf:"fixed64,20,opt,name=check_age,json=checkAge,proto3" json:"check_age,omitempty"`
 	// With an idempotency_key: reports what one client has used in its period before weir counted. Only its longest quota or
 	// balance in each unit counts that. With peek: shows those limits.
-	Imported      bool `protobuf:"varint,21,opt,name=imported,proto3" json:"imported,omitempty"`
+	Imported bool `protobuf:"varint,21,opt,name=imported,proto3" json:"imported,omitempty"`
+	// With describe: the tag of the rules that the client has. If they are current, the verdict describes only what they lack.
+	// Over HTTP, the header Weir-Rules has the tags.
+	Rules         uint64 `protobuf:"fixed64,22,opt,name=rules,proto3" json:"rules,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -580,6 +583,13 @@ func (x *CheckRequest) GetImported() bool {
 	return false
 }
 
+func (x *CheckRequest) GetRules() uint64 {
+	if x != nil {
+		return x.Rules
+	}
+	return 0
+}
+
 // A limit that a request brings along. Its bucket is told apart by domain, name and key.
 // If the numbers change, the newest request's decide, and what was used stays used.
 type InlineLimit struct {
@@ -729,7 +739,7 @@ type CheckResponse struct {
 	By string `protobuf:"bytes,19,opt,name=by,proto3" json:"by,omitempty"`
 	// The HTTP response that the denying policy sets; unset for the usual one.
 	Response *Response `protobuf:"bytes,20,opt,name=response,proto3" json:"response,omitempty"`
-	// Set if the request has describe and no inline limit.
+	// Set if the request has describe and no inline limit, unless the client's rules leave nothing to describe.
 	Description *Description `protobuf:"bytes,21,opt,name=description,proto3" json:"description,omitempty"`
 	// Set if the request had max_wait and took hits. If the caller does not use its turn, it settles this in place of a
 	// reservation, with 0 hits. Opaque, at most 2 KiB.
@@ -972,8 +982,15 @@ func (x *CheckResponse) GetEstimated() bool {
 // What a client needs in order to go on counting by itself.
 type Description struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The enforcing policies that applied, unlimited ones too, or else the record or list that decided.
-	Policies      []*AppliedPolicy `protobuf:"bytes,1,rep,name=policies,proto3" json:"policies,omitempty"`
+	// The enforcing policies that applied, unlimited ones too, or else the record or list that decided. If the client's rules
+	// are current, those that it finds there by the names in the verdict are left out.
+	Policies []*AppliedPolicy `protobuf:"bytes,1,rep,name=policies,proto3" json:"policies,omitempty"`
+	// The tag of the domain's rules at this node.
+	Rules uint64 `protobuf:"fixed64,2,opt,name=rules,proto3" json:"rules,omitempty"`
+	// As in GetRulesResponse.
+	ClientAttribute string `protobuf:"bytes,3,opt,name=client_attribute,json=clientAttribute,proto3" json:"client_attribute,omitempty"`
+	// Set if client_attribute is, and the client's record gives its tier. It is empty if that tier has ended.
+	Tier          *string `protobuf:"bytes,4,opt,name=tier,proto3,oneof" json:"tier,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1015,7 +1032,294 @@ func (x *Description) GetPolicies() []*AppliedPolicy {
 	return nil
 }
 
-// One policy of a description. An attribute that nodes derive is replaced by the one that they derive it from.
+func (x *Description) GetRules() uint64 {
+	if x != nil {
+		return x.Rules
+	}
+	return 0
+}
+
+func (x *Description) GetClientAttribute() string {
+	if x != nil {
+		return x.ClientAttribute
+	}
+	return ""
+}
+
+func (x *Description) GetTier() string {
+	if x != nil && x.Tier != nil {
+		return *x.Tier
+	}
+	return ""
+}
+
+// Which rules to return.
+type GetRulesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in CheckRequest.
+	Domain string `protobuf:"bytes,1,opt,name=domain,proto3" json:"domain,omitempty"`
+	// The tag of the rules that the client has, or 0.
+	Tag           uint64 `protobuf:"fixed64,2,opt,name=tag,proto3" json:"tag,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetRulesRequest) Reset() {
+	*x = GetRulesRequest{}
+	mi := &file_weir_v1_limiter_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetRulesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetRulesRequest) ProtoMessage() {}
+
+func (x *GetRulesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_limiter_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetRulesRequest.ProtoReflect.Descriptor instead.
+func (*GetRulesRequest) Descriptor() ([]byte, []int) {
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *GetRulesRequest) GetDomain() string {
+	if x != nil {
+		return x.Domain
+	}
+	return ""
+}
+
+func (x *GetRulesRequest) GetTag() uint64 {
+	if x != nil {
+		return x.Tag
+	}
+	return 0
+}
+
+// The rules of a domain.
+type GetRulesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Name of the domain.
+	Domain string `protobuf:"bytes,1,opt,name=domain,proto3" json:"domain,omitempty"`
+	// A hash of the content, from 1 to 2^53 - 1. Tags have no order.
+	Tag uint64 `protobuf:"fixed64,2,opt,name=tag,proto3" json:"tag,omitempty"`
+	// The request has this tag, so the fields below are left out.
+	Unchanged bool `protobuf:"varint,3,opt,name=unchanged,proto3" json:"unchanged,omitempty"`
+	// The policies of the domain, and then those of domain *.
+	Policies []*AppliedPolicy `protobuf:"bytes,4,rep,name=policies,proto3" json:"policies,omitempty"`
+	// The attribute that names a client's record. It is set only if a policy matches client.tier.
+	ClientAttribute string `protobuf:"bytes,5,opt,name=client_attribute,json=clientAttribute,proto3" json:"client_attribute,omitempty"`
+	// For each derived attribute in a key: the attribute whose value counts if the request does not have it.
+	Sources map[string]string `protobuf:"bytes,6,rep,name=sources,proto3" json:"sources,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Requests may share a late report only if these attributes are equal, beside those that their policies read.
+	ReportBy []string `protobuf:"bytes,7,rep,name=report_by,json=reportBy,proto3" json:"report_by,omitempty"`
+	// The number of policies that are beyond the bounds of rules. Verdicts describe them.
+	Omitted       uint32 `protobuf:"varint,8,opt,name=omitted,proto3" json:"omitted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetRulesResponse) Reset() {
+	*x = GetRulesResponse{}
+	mi := &file_weir_v1_limiter_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetRulesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetRulesResponse) ProtoMessage() {}
+
+func (x *GetRulesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_limiter_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetRulesResponse.ProtoReflect.Descriptor instead.
+func (*GetRulesResponse) Descriptor() ([]byte, []int) {
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *GetRulesResponse) GetDomain() string {
+	if x != nil {
+		return x.Domain
+	}
+	return ""
+}
+
+func (x *GetRulesResponse) GetTag() uint64 {
+	if x != nil {
+		return x.Tag
+	}
+	return 0
+}
+
+func (x *GetRulesResponse) GetUnchanged() bool {
+	if x != nil {
+		return x.Unchanged
+	}
+	return false
+}
+
+func (x *GetRulesResponse) GetPolicies() []*AppliedPolicy {
+	if x != nil {
+		return x.Policies
+	}
+	return nil
+}
+
+func (x *GetRulesResponse) GetClientAttribute() string {
+	if x != nil {
+		return x.ClientAttribute
+	}
+	return ""
+}
+
+func (x *GetRulesResponse) GetSources() map[string]string {
+	if x != nil {
+		return x.Sources
+	}
+	return nil
+}
+
+func (x *GetRulesResponse) GetReportBy() []string {
+	if x != nil {
+		return x.ReportBy
+	}
+	return nil
+}
+
+func (x *GetRulesResponse) GetOmitted() uint32 {
+	if x != nil {
+		return x.Omitted
+	}
+	return 0
+}
+
+// When a client admitted metered requests that it will not report.
+type ReportLossRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As in CheckRequest.
+	Domain string `protobuf:"bytes,1,opt,name=domain,proto3" json:"domain,omitempty"`
+	// Seconds since the first of them. More than 7 days count as 7 days.
+	FirstAge float64 `protobuf:"fixed64,2,opt,name=first_age,json=firstAge,proto3" json:"first_age,omitempty"`
+	// Seconds since the last of them.
+	LastAge       float64 `protobuf:"fixed64,3,opt,name=last_age,json=lastAge,proto3" json:"last_age,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportLossRequest) Reset() {
+	*x = ReportLossRequest{}
+	mi := &file_weir_v1_limiter_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportLossRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportLossRequest) ProtoMessage() {}
+
+func (x *ReportLossRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_limiter_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportLossRequest.ProtoReflect.Descriptor instead.
+func (*ReportLossRequest) Descriptor() ([]byte, []int) {
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *ReportLossRequest) GetDomain() string {
+	if x != nil {
+		return x.Domain
+	}
+	return ""
+}
+
+func (x *ReportLossRequest) GetFirstAge() float64 {
+	if x != nil {
+		return x.FirstAge
+	}
+	return 0
+}
+
+func (x *ReportLossRequest) GetLastAge() float64 {
+	if x != nil {
+		return x.LastAge
+	}
+	return 0
+}
+
+// The loss is recorded.
+type ReportLossResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportLossResponse) Reset() {
+	*x = ReportLossResponse{}
+	mi := &file_weir_v1_limiter_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportLossResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportLossResponse) ProtoMessage() {}
+
+func (x *ReportLossResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_weir_v1_limiter_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportLossResponse.ProtoReflect.Descriptor instead.
+func (*ReportLossResponse) Descriptor() ([]byte, []int) {
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{8}
+}
+
+// One policy of a description or of rules. In a description, an attribute of the key that nodes derive is replaced by its
+// source. Only rules have the fields from response on.
 type AppliedPolicy struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Name of the policy, or the verdict's field by.
@@ -1047,14 +1351,31 @@ type AppliedPolicy struct {
 	Exact bool `protobuf:"varint,13,opt,name=exact,proto3" json:"exact,omitempty"`
 	// What a client does with the policy's requests while no node responds: closed denies them, and open admits them.
 	// If it is empty, the client counts them. It is closed for partition_mode: strict.
-	FailMode      string `protobuf:"bytes,14,opt,name=fail_mode,json=failMode,proto3" json:"fail_mode,omitempty"`
+	FailMode string `protobuf:"bytes,14,opt,name=fail_mode,json=failMode,proto3" json:"fail_mode,omitempty"`
+	// The HTTP response to its denials; unset for the usual one.
+	Response *Response `protobuf:"bytes,15,opt,name=response,proto3" json:"response,omitempty"`
+	// A partial policy applies to a caller of whom no verdict has shown whether it does.
+	Assume bool `protobuf:"varint,16,opt,name=assume,proto3" json:"assume,omitempty"`
+	// With assume: only if the request has the attributes that are true here, and lacks those that are false.
+	AssumeIf map[string]bool `protobuf:"bytes,17,rep,name=assume_if,json=assumeIf,proto3" json:"assume_if,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// A caller whose tier is not known gets the policy of its group that has the highest preference above 0.
+	Preference uint32 `protobuf:"varint,18,opt,name=preference,proto3" json:"preference,omitempty"`
+	// The policy applies from this Unix time on, in seconds.
+	From int64 `protobuf:"varint,19,opt,name=from,proto3" json:"from,omitempty"`
+	// Unless it is 0, the policy applies only before this time.
+	Until int64 `protobuf:"varint,20,opt,name=until,proto3" json:"until,omitempty"`
+	// The policy denies nothing. It matters only for which requests share a late report.
+	Shadow bool `protobuf:"varint,21,opt,name=shadow,proto3" json:"shadow,omitempty"`
+	// For attributes of the key that have the step template: a regular expression with one group for each template. The
+	// number of the group that matches is the value. If none does, the request lacks the attribute.
+	Templates     map[string]string `protobuf:"bytes,22,rep,name=templates,proto3" json:"templates,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AppliedPolicy) Reset() {
 	*x = AppliedPolicy{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[5]
+	mi := &file_weir_v1_limiter_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1066,7 +1387,7 @@ func (x *AppliedPolicy) String() string {
 func (*AppliedPolicy) ProtoMessage() {}
 
 func (x *AppliedPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[5]
+	mi := &file_weir_v1_limiter_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1079,7 +1400,7 @@ func (x *AppliedPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppliedPolicy.ProtoReflect.Descriptor instead.
 func (*AppliedPolicy) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{5}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *AppliedPolicy) GetName() string {
@@ -1180,6 +1501,62 @@ func (x *AppliedPolicy) GetFailMode() string {
 	return ""
 }
 
+func (x *AppliedPolicy) GetResponse() *Response {
+	if x != nil {
+		return x.Response
+	}
+	return nil
+}
+
+func (x *AppliedPolicy) GetAssume() bool {
+	if x != nil {
+		return x.Assume
+	}
+	return false
+}
+
+func (x *AppliedPolicy) GetAssumeIf() map[string]bool {
+	if x != nil {
+		return x.AssumeIf
+	}
+	return nil
+}
+
+func (x *AppliedPolicy) GetPreference() uint32 {
+	if x != nil {
+		return x.Preference
+	}
+	return 0
+}
+
+func (x *AppliedPolicy) GetFrom() int64 {
+	if x != nil {
+		return x.From
+	}
+	return 0
+}
+
+func (x *AppliedPolicy) GetUntil() int64 {
+	if x != nil {
+		return x.Until
+	}
+	return 0
+}
+
+func (x *AppliedPolicy) GetShadow() bool {
+	if x != nil {
+		return x.Shadow
+	}
+	return false
+}
+
+func (x *AppliedPolicy) GetTemplates() map[string]string {
+	if x != nil {
+		return x.Templates
+	}
+	return nil
+}
+
 // The routes of a described policy that share a method and a rank.
 type AppliedRoute struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1195,7 +1572,7 @@ type AppliedRoute struct {
 
 func (x *AppliedRoute) Reset() {
 	*x = AppliedRoute{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[6]
+	mi := &file_weir_v1_limiter_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1207,7 +1584,7 @@ func (x *AppliedRoute) String() string {
 func (*AppliedRoute) ProtoMessage() {}
 
 func (x *AppliedRoute) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[6]
+	mi := &file_weir_v1_limiter_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1220,7 +1597,7 @@ func (x *AppliedRoute) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppliedRoute.ProtoReflect.Descriptor instead.
 func (*AppliedRoute) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{6}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *AppliedRoute) GetMethod() string {
@@ -1260,14 +1637,20 @@ type AppliedLimit struct {
 	// A request that has one of these attributes costs their weighted sum, rounded up, in place of its hits.
 	Weights map[string]float64 `protobuf:"bytes,6,rep,name=weights,proto3" json:"weights,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"fixed64,2,opt,name=value"`
 	// The ledger keeps its hits.
-	Metered       bool `protobuf:"varint,7,opt,name=metered,proto3" json:"metered,omitempty"`
+	Metered bool `protobuf:"varint,7,opt,name=metered,proto3" json:"metered,omitempty"`
+	// Only in rules: the name of the limit.
+	Name string `protobuf:"bytes,8,opt,name=name,proto3" json:"name,omitempty"`
+	// Only in rules: how it counts, as token_bucket.
+	Algorithm string `protobuf:"bytes,9,opt,name=algorithm,proto3" json:"algorithm,omitempty"`
+	// Only in rules: the seconds for which a permit lasts.
+	Ttl           float64 `protobuf:"fixed64,10,opt,name=ttl,proto3" json:"ttl,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AppliedLimit) Reset() {
 	*x = AppliedLimit{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[7]
+	mi := &file_weir_v1_limiter_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1279,7 +1662,7 @@ func (x *AppliedLimit) String() string {
 func (*AppliedLimit) ProtoMessage() {}
 
 func (x *AppliedLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[7]
+	mi := &file_weir_v1_limiter_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1292,7 +1675,7 @@ func (x *AppliedLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppliedLimit.ProtoReflect.Descriptor instead.
 func (*AppliedLimit) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{7}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *AppliedLimit) GetPlace() uint32 {
@@ -1344,6 +1727,27 @@ func (x *AppliedLimit) GetMetered() bool {
 	return false
 }
 
+func (x *AppliedLimit) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *AppliedLimit) GetAlgorithm() string {
+	if x != nil {
+		return x.Algorithm
+	}
+	return ""
+}
+
+func (x *AppliedLimit) GetTtl() float64 {
+	if x != nil {
+		return x.Ttl
+	}
+	return 0
+}
+
 // An answer to a denied request over HTTP. Unset fields are as in the usual answer.
 type Response struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1361,7 +1765,7 @@ type Response struct {
 
 func (x *Response) Reset() {
 	*x = Response{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[8]
+	mi := &file_weir_v1_limiter_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1373,7 +1777,7 @@ func (x *Response) String() string {
 func (*Response) ProtoMessage() {}
 
 func (x *Response) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[8]
+	mi := &file_weir_v1_limiter_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1386,7 +1790,7 @@ func (x *Response) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Response.ProtoReflect.Descriptor instead.
 func (*Response) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{8}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Response) GetStatus() uint32 {
@@ -1455,7 +1859,7 @@ type LimitStatus struct {
 
 func (x *LimitStatus) Reset() {
 	*x = LimitStatus{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[9]
+	mi := &file_weir_v1_limiter_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1467,7 +1871,7 @@ func (x *LimitStatus) String() string {
 func (*LimitStatus) ProtoMessage() {}
 
 func (x *LimitStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[9]
+	mi := &file_weir_v1_limiter_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1480,7 +1884,7 @@ func (x *LimitStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitStatus.ProtoReflect.Descriptor instead.
 func (*LimitStatus) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{9}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *LimitStatus) GetAllowed() bool {
@@ -1600,7 +2004,7 @@ type ItemError struct {
 
 func (x *ItemError) Reset() {
 	*x = ItemError{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[10]
+	mi := &file_weir_v1_limiter_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1612,7 +2016,7 @@ func (x *ItemError) String() string {
 func (*ItemError) ProtoMessage() {}
 
 func (x *ItemError) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[10]
+	mi := &file_weir_v1_limiter_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1625,7 +2029,7 @@ func (x *ItemError) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ItemError.ProtoReflect.Descriptor instead.
 func (*ItemError) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{10}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ItemError) GetCode() int32 {
@@ -1670,7 +2074,7 @@ type CheckBatchRequest struct {
 
 func (x *CheckBatchRequest) Reset() {
 	*x = CheckBatchRequest{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[11]
+	mi := &file_weir_v1_limiter_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1682,7 +2086,7 @@ func (x *CheckBatchRequest) String() string {
 func (*CheckBatchRequest) ProtoMessage() {}
 
 func (x *CheckBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[11]
+	mi := &file_weir_v1_limiter_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1695,7 +2099,7 @@ func (x *CheckBatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckBatchRequest.ProtoReflect.Descriptor instead.
 func (*CheckBatchRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{11}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *CheckBatchRequest) GetRequests() []*CheckRequest {
@@ -1723,7 +2127,7 @@ type CheckBatchResponse struct {
 
 func (x *CheckBatchResponse) Reset() {
 	*x = CheckBatchResponse{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[12]
+	mi := &file_weir_v1_limiter_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1735,7 +2139,7 @@ func (x *CheckBatchResponse) String() string {
 func (*CheckBatchResponse) ProtoMessage() {}
 
 func (x *CheckBatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[12]
+	mi := &file_weir_v1_limiter_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1748,7 +2152,7 @@ func (x *CheckBatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckBatchResponse.ProtoReflect.Descriptor instead.
 func (*CheckBatchResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{12}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *CheckBatchResponse) GetResponses() []*CheckResponse {
@@ -1777,7 +2181,7 @@ type CheckStreamRequest struct {
 
 func (x *CheckStreamRequest) Reset() {
 	*x = CheckStreamRequest{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[13]
+	mi := &file_weir_v1_limiter_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1789,7 +2193,7 @@ func (x *CheckStreamRequest) String() string {
 func (*CheckStreamRequest) ProtoMessage() {}
 
 func (x *CheckStreamRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[13]
+	mi := &file_weir_v1_limiter_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1802,7 +2206,7 @@ func (x *CheckStreamRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStreamRequest.ProtoReflect.Descriptor instead.
 func (*CheckStreamRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{13}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *CheckStreamRequest) GetId() uint64 {
@@ -1862,7 +2266,7 @@ type CheckStreamResponse struct {
 
 func (x *CheckStreamResponse) Reset() {
 	*x = CheckStreamResponse{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[14]
+	mi := &file_weir_v1_limiter_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1874,7 +2278,7 @@ func (x *CheckStreamResponse) String() string {
 func (*CheckStreamResponse) ProtoMessage() {}
 
 func (x *CheckStreamResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[14]
+	mi := &file_weir_v1_limiter_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1887,7 +2291,7 @@ func (x *CheckStreamResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStreamResponse.ProtoReflect.Descriptor instead.
 func (*CheckStreamResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{14}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *CheckStreamResponse) GetId() uint64 {
@@ -1948,7 +2352,7 @@ type OwnerHint struct {
 
 func (x *OwnerHint) Reset() {
 	*x = OwnerHint{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[15]
+	mi := &file_weir_v1_limiter_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1960,7 +2364,7 @@ func (x *OwnerHint) String() string {
 func (*OwnerHint) ProtoMessage() {}
 
 func (x *OwnerHint) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[15]
+	mi := &file_weir_v1_limiter_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1973,7 +2377,7 @@ func (x *OwnerHint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwnerHint.ProtoReflect.Descriptor instead.
 func (*OwnerHint) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{15}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *OwnerHint) GetPlace() uint32 {
@@ -2015,7 +2419,7 @@ type ResetRequest struct {
 
 func (x *ResetRequest) Reset() {
 	*x = ResetRequest{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[16]
+	mi := &file_weir_v1_limiter_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2027,7 +2431,7 @@ func (x *ResetRequest) String() string {
 func (*ResetRequest) ProtoMessage() {}
 
 func (x *ResetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[16]
+	mi := &file_weir_v1_limiter_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2040,7 +2444,7 @@ func (x *ResetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRequest.ProtoReflect.Descriptor instead.
 func (*ResetRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{16}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ResetRequest) GetDomain() string {
@@ -2084,7 +2488,7 @@ type ResetResponse struct {
 
 func (x *ResetResponse) Reset() {
 	*x = ResetResponse{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[17]
+	mi := &file_weir_v1_limiter_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2096,7 +2500,7 @@ func (x *ResetResponse) String() string {
 func (*ResetResponse) ProtoMessage() {}
 
 func (x *ResetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[17]
+	mi := &file_weir_v1_limiter_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2109,7 +2513,7 @@ func (x *ResetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetResponse.ProtoReflect.Descriptor instead.
 func (*ResetResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{17}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ResetResponse) GetLimits() []*LimitName {
@@ -2139,7 +2543,7 @@ type LimitName struct {
 
 func (x *LimitName) Reset() {
 	*x = LimitName{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[18]
+	mi := &file_weir_v1_limiter_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2151,7 +2555,7 @@ func (x *LimitName) String() string {
 func (*LimitName) ProtoMessage() {}
 
 func (x *LimitName) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[18]
+	mi := &file_weir_v1_limiter_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2164,7 +2568,7 @@ func (x *LimitName) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitName.ProtoReflect.Descriptor instead.
 func (*LimitName) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{18}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *LimitName) GetPolicy() string {
@@ -2192,7 +2596,7 @@ type ReleaseRequest struct {
 
 func (x *ReleaseRequest) Reset() {
 	*x = ReleaseRequest{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[19]
+	mi := &file_weir_v1_limiter_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2204,7 +2608,7 @@ func (x *ReleaseRequest) String() string {
 func (*ReleaseRequest) ProtoMessage() {}
 
 func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[19]
+	mi := &file_weir_v1_limiter_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2217,7 +2621,7 @@ func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{19}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ReleaseRequest) GetPermits() [][]byte {
@@ -2239,7 +2643,7 @@ type ReleaseResponse struct {
 
 func (x *ReleaseResponse) Reset() {
 	*x = ReleaseResponse{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[20]
+	mi := &file_weir_v1_limiter_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2251,7 +2655,7 @@ func (x *ReleaseResponse) String() string {
 func (*ReleaseResponse) ProtoMessage() {}
 
 func (x *ReleaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[20]
+	mi := &file_weir_v1_limiter_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2264,7 +2668,7 @@ func (x *ReleaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{20}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ReleaseResponse) GetReleased() uint32 {
@@ -2285,7 +2689,7 @@ type RenewRequest struct {
 
 func (x *RenewRequest) Reset() {
 	*x = RenewRequest{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[21]
+	mi := &file_weir_v1_limiter_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2297,7 +2701,7 @@ func (x *RenewRequest) String() string {
 func (*RenewRequest) ProtoMessage() {}
 
 func (x *RenewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[21]
+	mi := &file_weir_v1_limiter_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2310,7 +2714,7 @@ func (x *RenewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRequest.ProtoReflect.Descriptor instead.
 func (*RenewRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{21}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RenewRequest) GetPermits() [][]byte {
@@ -2331,7 +2735,7 @@ type RenewResponse struct {
 
 func (x *RenewResponse) Reset() {
 	*x = RenewResponse{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[22]
+	mi := &file_weir_v1_limiter_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2343,7 +2747,7 @@ func (x *RenewResponse) String() string {
 func (*RenewResponse) ProtoMessage() {}
 
 func (x *RenewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[22]
+	mi := &file_weir_v1_limiter_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2356,7 +2760,7 @@ func (x *RenewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewResponse.ProtoReflect.Descriptor instead.
 func (*RenewResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{22}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *RenewResponse) GetTtl() float64 {
@@ -2383,7 +2787,7 @@ type PauseRequest struct {
 
 func (x *PauseRequest) Reset() {
 	*x = PauseRequest{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[23]
+	mi := &file_weir_v1_limiter_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2395,7 +2799,7 @@ func (x *PauseRequest) String() string {
 func (*PauseRequest) ProtoMessage() {}
 
 func (x *PauseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[23]
+	mi := &file_weir_v1_limiter_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2408,7 +2812,7 @@ func (x *PauseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseRequest.ProtoReflect.Descriptor instead.
 func (*PauseRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{23}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *PauseRequest) GetDomain() string {
@@ -2450,7 +2854,7 @@ type PauseResponse struct {
 
 func (x *PauseResponse) Reset() {
 	*x = PauseResponse{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[24]
+	mi := &file_weir_v1_limiter_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2462,7 +2866,7 @@ func (x *PauseResponse) String() string {
 func (*PauseResponse) ProtoMessage() {}
 
 func (x *PauseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[24]
+	mi := &file_weir_v1_limiter_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2475,7 +2879,7 @@ func (x *PauseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseResponse.ProtoReflect.Descriptor instead.
 func (*PauseResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{24}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *PauseResponse) GetPaused() float64 {
@@ -2504,7 +2908,7 @@ type SettleRequest struct {
 
 func (x *SettleRequest) Reset() {
 	*x = SettleRequest{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[25]
+	mi := &file_weir_v1_limiter_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2516,7 +2920,7 @@ func (x *SettleRequest) String() string {
 func (*SettleRequest) ProtoMessage() {}
 
 func (x *SettleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[25]
+	mi := &file_weir_v1_limiter_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2529,7 +2933,7 @@ func (x *SettleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleRequest.ProtoReflect.Descriptor instead.
 func (*SettleRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{25}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *SettleRequest) GetReservation() []byte {
@@ -2579,7 +2983,7 @@ type SettleCosts struct {
 
 func (x *SettleCosts) Reset() {
 	*x = SettleCosts{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[26]
+	mi := &file_weir_v1_limiter_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2591,7 +2995,7 @@ func (x *SettleCosts) String() string {
 func (*SettleCosts) ProtoMessage() {}
 
 func (x *SettleCosts) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[26]
+	mi := &file_weir_v1_limiter_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2604,7 +3008,7 @@ func (x *SettleCosts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleCosts.ProtoReflect.Descriptor instead.
 func (*SettleCosts) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{26}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *SettleCosts) GetReservation() []byte {
@@ -2639,7 +3043,7 @@ type SettleResponse struct {
 
 func (x *SettleResponse) Reset() {
 	*x = SettleResponse{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[27]
+	mi := &file_weir_v1_limiter_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2651,7 +3055,7 @@ func (x *SettleResponse) String() string {
 func (*SettleResponse) ProtoMessage() {}
 
 func (x *SettleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[27]
+	mi := &file_weir_v1_limiter_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2664,7 +3068,7 @@ func (x *SettleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleResponse.ProtoReflect.Descriptor instead.
 func (*SettleResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{27}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *SettleResponse) GetLimits() []*SettledLimit {
@@ -2695,7 +3099,7 @@ type SettledLimit struct {
 
 func (x *SettledLimit) Reset() {
 	*x = SettledLimit{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[28]
+	mi := &file_weir_v1_limiter_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2707,7 +3111,7 @@ func (x *SettledLimit) String() string {
 func (*SettledLimit) ProtoMessage() {}
 
 func (x *SettledLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[28]
+	mi := &file_weir_v1_limiter_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2720,7 +3124,7 @@ func (x *SettledLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettledLimit.ProtoReflect.Descriptor instead.
 func (*SettledLimit) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{28}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *SettledLimit) GetPolicy() string {
@@ -2786,7 +3190,7 @@ type ReportSignalRequest struct {
 
 func (x *ReportSignalRequest) Reset() {
 	*x = ReportSignalRequest{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[29]
+	mi := &file_weir_v1_limiter_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2798,7 +3202,7 @@ func (x *ReportSignalRequest) String() string {
 func (*ReportSignalRequest) ProtoMessage() {}
 
 func (x *ReportSignalRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[29]
+	mi := &file_weir_v1_limiter_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2811,7 +3215,7 @@ func (x *ReportSignalRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSignalRequest.ProtoReflect.Descriptor instead.
 func (*ReportSignalRequest) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{29}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ReportSignalRequest) GetDomain() string {
@@ -2867,7 +3271,7 @@ type ReportSignalResponse struct {
 
 func (x *ReportSignalResponse) Reset() {
 	*x = ReportSignalResponse{}
-	mi := &file_weir_v1_limiter_proto_msgTypes[30]
+	mi := &file_weir_v1_limiter_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2879,7 +3283,7 @@ func (x *ReportSignalResponse) String() string {
 func (*ReportSignalResponse) ProtoMessage() {}
 
 func (x *ReportSignalResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_weir_v1_limiter_proto_msgTypes[30]
+	mi := &file_weir_v1_limiter_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2892,7 +3296,7 @@ func (x *ReportSignalResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportSignalResponse.ProtoReflect.Descriptor instead.
 func (*ReportSignalResponse) Descriptor() ([]byte, []int) {
-	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{30}
+	return file_weir_v1_limiter_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ReportSignalResponse) GetFactor() float64 {
@@ -2909,7 +3313,7 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\x15weir/v1/limiter.proto\x12\aweir.v1\"3\n" +
 	"\tAttribute\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value\"\xe7\x04\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\"\xfd\x04\n" +
 	"\fCheckRequest\x12\x16\n" +
 	"\x06domain\x18\x01 \x01(\tR\x06domain\x122\n" +
 	"\n" +
@@ -2933,7 +3337,8 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\x05quiet\x18\x12 \x01(\bR\x05quiet\x12\x19\n" +
 	"\bcheck_id\x18\x13 \x01(\x06R\acheckId\x12\x1b\n" +
 	"\tcheck_age\x18\x14 \x01(\x01R\bcheckAge\x12\x1a\n" +
-	"\bimported\x18\x15 \x01(\bR\bimported\"\xc1\x01\n" +
+	"\bimported\x18\x15 \x01(\bR\bimported\x12\x14\n" +
+	"\x05rules\x18\x16 \x01(\x06R\x05rules\"\xc1\x01\n" +
 	"\vInlineLimit\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x120\n" +
@@ -2972,9 +3377,33 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\rpath_readings\x18( \x01(\bR\fpathReadings\x12\x1a\n" +
 	"\brepeated\x18) \x01(\bR\brepeated\x12\x18\n" +
 	"\ametered\x18* \x01(\bR\ametered\x12\x1c\n" +
-	"\testimated\x18+ \x01(\bR\testimated\"A\n" +
+	"\testimated\x18+ \x01(\bR\testimated\"\xa4\x01\n" +
 	"\vDescription\x122\n" +
-	"\bpolicies\x18\x01 \x03(\v2\x16.weir.v1.AppliedPolicyR\bpolicies\"\xc7\x04\n" +
+	"\bpolicies\x18\x01 \x03(\v2\x16.weir.v1.AppliedPolicyR\bpolicies\x12\x14\n" +
+	"\x05rules\x18\x02 \x01(\x06R\x05rules\x12)\n" +
+	"\x10client_attribute\x18\x03 \x01(\tR\x0fclientAttribute\x12\x17\n" +
+	"\x04tier\x18\x04 \x01(\tH\x00R\x04tier\x88\x01\x01B\a\n" +
+	"\x05_tier\";\n" +
+	"\x0fGetRulesRequest\x12\x16\n" +
+	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x10\n" +
+	"\x03tag\x18\x02 \x01(\x06R\x03tag\"\xee\x02\n" +
+	"\x10GetRulesResponse\x12\x16\n" +
+	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x10\n" +
+	"\x03tag\x18\x02 \x01(\x06R\x03tag\x12\x1c\n" +
+	"\tunchanged\x18\x03 \x01(\bR\tunchanged\x122\n" +
+	"\bpolicies\x18\x04 \x03(\v2\x16.weir.v1.AppliedPolicyR\bpolicies\x12)\n" +
+	"\x10client_attribute\x18\x05 \x01(\tR\x0fclientAttribute\x12@\n" +
+	"\asources\x18\x06 \x03(\v2&.weir.v1.GetRulesResponse.SourcesEntryR\asources\x12\x1b\n" +
+	"\treport_by\x18\a \x03(\tR\breportBy\x12\x18\n" +
+	"\aomitted\x18\b \x01(\rR\aomitted\x1a:\n" +
+	"\fSourcesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"c\n" +
+	"\x11ReportLossRequest\x12\x16\n" +
+	"\x06domain\x18\x01 \x01(\tR\x06domain\x12\x1b\n" +
+	"\tfirst_age\x18\x02 \x01(\x01R\bfirstAge\x12\x19\n" +
+	"\blast_age\x18\x03 \x01(\x01R\alastAge\"\x14\n" +
+	"\x12ReportLossResponse\"\xf3\a\n" +
 	"\rAppliedPolicy\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x12\n" +
@@ -2993,7 +3422,17 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\x05steps\x18\v \x03(\v2!.weir.v1.AppliedPolicy.StepsEntryR\x05steps\x12-\n" +
 	"\x06routes\x18\f \x03(\v2\x15.weir.v1.AppliedRouteR\x06routes\x12\x14\n" +
 	"\x05exact\x18\r \x01(\bR\x05exact\x12\x1b\n" +
-	"\tfail_mode\x18\x0e \x01(\tR\bfailMode\x1a8\n" +
+	"\tfail_mode\x18\x0e \x01(\tR\bfailMode\x12-\n" +
+	"\bresponse\x18\x0f \x01(\v2\x11.weir.v1.ResponseR\bresponse\x12\x16\n" +
+	"\x06assume\x18\x10 \x01(\bR\x06assume\x12A\n" +
+	"\tassume_if\x18\x11 \x03(\v2$.weir.v1.AppliedPolicy.AssumeIfEntryR\bassumeIf\x12\x1e\n" +
+	"\n" +
+	"preference\x18\x12 \x01(\rR\n" +
+	"preference\x12\x12\n" +
+	"\x04from\x18\x13 \x01(\x03R\x04from\x12\x14\n" +
+	"\x05until\x18\x14 \x01(\x03R\x05until\x12\x16\n" +
+	"\x06shadow\x18\x15 \x01(\bR\x06shadow\x12C\n" +
+	"\ttemplates\x18\x16 \x03(\v2%.weir.v1.AppliedPolicy.TemplatesEntryR\ttemplates\x1a8\n" +
 	"\n" +
 	"MatchEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
@@ -3001,11 +3440,17 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\n" +
 	"StepsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a;\n" +
+	"\rAssumeIfEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\bR\x05value:\x028\x01\x1a<\n" +
+	"\x0eTemplatesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"N\n" +
 	"\fAppliedRoute\x12\x16\n" +
 	"\x06method\x18\x01 \x01(\tR\x06method\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x12\n" +
-	"\x04rank\x18\x03 \x01(\rR\x04rank\"\xb3\x02\n" +
+	"\x04rank\x18\x03 \x01(\rR\x04rank\"\xf7\x02\n" +
 	"\fAppliedLimit\x12\x14\n" +
 	"\x05place\x18\x01 \x01(\rR\x05place\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\x04R\x05limit\x12\x16\n" +
@@ -3014,7 +3459,11 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\n" +
 	"fixed_cost\x18\x05 \x01(\x04H\x00R\tfixedCost\x88\x01\x01\x12<\n" +
 	"\aweights\x18\x06 \x03(\v2\".weir.v1.AppliedLimit.WeightsEntryR\aweights\x12\x18\n" +
-	"\ametered\x18\a \x01(\bR\ametered\x1a:\n" +
+	"\ametered\x18\a \x01(\bR\ametered\x12\x12\n" +
+	"\x04name\x18\b \x01(\tR\x04name\x12\x1c\n" +
+	"\talgorithm\x18\t \x01(\tR\talgorithm\x12\x10\n" +
+	"\x03ttl\x18\n" +
+	" \x01(\x01R\x03ttl\x1a:\n" +
 	"\fWeightsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\x01R\x05value:\x028\x01B\r\n" +
@@ -3170,7 +3619,7 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\x10MODE_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fMODE_ENFORCE\x10\x01\x12\x0f\n" +
 	"\vMODE_SHADOW\x10\x02\x12\f\n" +
-	"\bMODE_OFF\x10\x032\xc4\x04\n" +
+	"\bMODE_OFF\x10\x032\xcc\x05\n" +
 	"\aLimiter\x126\n" +
 	"\x05Check\x12\x15.weir.v1.CheckRequest\x1a\x16.weir.v1.CheckResponse\x12E\n" +
 	"\n" +
@@ -3181,7 +3630,10 @@ const file_weir_v1_limiter_proto_rawDesc = "" +
 	"\x05Renew\x12\x15.weir.v1.RenewRequest\x1a\x16.weir.v1.RenewResponse\x126\n" +
 	"\x05Pause\x12\x15.weir.v1.PauseRequest\x1a\x16.weir.v1.PauseResponse\x129\n" +
 	"\x06Settle\x12\x16.weir.v1.SettleRequest\x1a\x17.weir.v1.SettleResponse\x12K\n" +
-	"\fReportSignal\x12\x1c.weir.v1.ReportSignalRequest\x1a\x1d.weir.v1.ReportSignalResponseB.Z,github.com/weir-io/weir/proto/weir/v1;weirv1b\x06proto3"
+	"\fReportSignal\x12\x1c.weir.v1.ReportSignalRequest\x1a\x1d.weir.v1.ReportSignalResponse\x12?\n" +
+	"\bGetRules\x12\x18.weir.v1.GetRulesRequest\x1a\x19.weir.v1.GetRulesResponse\x12E\n" +
+	"\n" +
+	"ReportLoss\x12\x1a.weir.v1.ReportLossRequest\x1a\x1b.weir.v1.ReportLossResponseB.Z,github.com/weir-io/weir/proto/weir/v1;weirv1b\x06proto3"
 
 var (
 	file_weir_v1_limiter_proto_rawDescOnce sync.Once
@@ -3196,7 +3648,7 @@ func file_weir_v1_limiter_proto_rawDescGZIP() []byte {
 }
 
 var file_weir_v1_limiter_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_weir_v1_limiter_proto_msgTypes = make([]protoimpl.MessageInfo, 37)
+var file_weir_v1_limiter_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
 var file_weir_v1_limiter_proto_goTypes = []any{
 	(Reason)(0),                  // 0: weir.v1.Reason
 	(Algorithm)(0),               // 1: weir.v1.Algorithm
@@ -3207,38 +3659,45 @@ var file_weir_v1_limiter_proto_goTypes = []any{
 	(*InlineLimit)(nil),          // 6: weir.v1.InlineLimit
 	(*CheckResponse)(nil),        // 7: weir.v1.CheckResponse
 	(*Description)(nil),          // 8: weir.v1.Description
-	(*AppliedPolicy)(nil),        // 9: weir.v1.AppliedPolicy
-	(*AppliedRoute)(nil),         // 10: weir.v1.AppliedRoute
-	(*AppliedLimit)(nil),         // 11: weir.v1.AppliedLimit
-	(*Response)(nil),             // 12: weir.v1.Response
-	(*LimitStatus)(nil),          // 13: weir.v1.LimitStatus
-	(*ItemError)(nil),            // 14: weir.v1.ItemError
-	(*CheckBatchRequest)(nil),    // 15: weir.v1.CheckBatchRequest
-	(*CheckBatchResponse)(nil),   // 16: weir.v1.CheckBatchResponse
-	(*CheckStreamRequest)(nil),   // 17: weir.v1.CheckStreamRequest
-	(*CheckStreamResponse)(nil),  // 18: weir.v1.CheckStreamResponse
-	(*OwnerHint)(nil),            // 19: weir.v1.OwnerHint
-	(*ResetRequest)(nil),         // 20: weir.v1.ResetRequest
-	(*ResetResponse)(nil),        // 21: weir.v1.ResetResponse
-	(*LimitName)(nil),            // 22: weir.v1.LimitName
-	(*ReleaseRequest)(nil),       // 23: weir.v1.ReleaseRequest
-	(*ReleaseResponse)(nil),      // 24: weir.v1.ReleaseResponse
-	(*RenewRequest)(nil),         // 25: weir.v1.RenewRequest
-	(*RenewResponse)(nil),        // 26: weir.v1.RenewResponse
-	(*PauseRequest)(nil),         // 27: weir.v1.PauseRequest
-	(*PauseResponse)(nil),        // 28: weir.v1.PauseResponse
-	(*SettleRequest)(nil),        // 29: weir.v1.SettleRequest
-	(*SettleCosts)(nil),          // 30: weir.v1.SettleCosts
-	(*SettleResponse)(nil),       // 31: weir.v1.SettleResponse
-	(*SettledLimit)(nil),         // 32: weir.v1.SettledLimit
-	(*ReportSignalRequest)(nil),  // 33: weir.v1.ReportSignalRequest
-	(*ReportSignalResponse)(nil), // 34: weir.v1.ReportSignalResponse
-	nil,                          // 35: weir.v1.AppliedPolicy.MatchEntry
-	nil,                          // 36: weir.v1.AppliedPolicy.StepsEntry
-	nil,                          // 37: weir.v1.AppliedLimit.WeightsEntry
-	nil,                          // 38: weir.v1.Response.HeadersEntry
-	nil,                          // 39: weir.v1.SettleCosts.HitsEntry
-	nil,                          // 40: weir.v1.SettleCosts.DecimalsEntry
+	(*GetRulesRequest)(nil),      // 9: weir.v1.GetRulesRequest
+	(*GetRulesResponse)(nil),     // 10: weir.v1.GetRulesResponse
+	(*ReportLossRequest)(nil),    // 11: weir.v1.ReportLossRequest
+	(*ReportLossResponse)(nil),   // 12: weir.v1.ReportLossResponse
+	(*AppliedPolicy)(nil),        // 13: weir.v1.AppliedPolicy
+	(*AppliedRoute)(nil),         // 14: weir.v1.AppliedRoute
+	(*AppliedLimit)(nil),         // 15: weir.v1.AppliedLimit
+	(*Response)(nil),             // 16: weir.v1.Response
+	(*LimitStatus)(nil),          // 17: weir.v1.LimitStatus
+	(*ItemError)(nil),            // 18: weir.v1.ItemError
+	(*CheckBatchRequest)(nil),    // 19: weir.v1.CheckBatchRequest
+	(*CheckBatchResponse)(nil),   // 20: weir.v1.CheckBatchResponse
+	(*CheckStreamRequest)(nil),   // 21: weir.v1.CheckStreamRequest
+	(*CheckStreamResponse)(nil),  // 22: weir.v1.CheckStreamResponse
+	(*OwnerHint)(nil),            // 23: weir.v1.OwnerHint
+	(*ResetRequest)(nil),         // 24: weir.v1.ResetRequest
+	(*ResetResponse)(nil),        // 25: weir.v1.ResetResponse
+	(*LimitName)(nil),            // 26: weir.v1.LimitName
+	(*ReleaseRequest)(nil),       // 27: weir.v1.ReleaseRequest
+	(*ReleaseResponse)(nil),      // 28: weir.v1.ReleaseResponse
+	(*RenewRequest)(nil),         // 29: weir.v1.RenewRequest
+	(*RenewResponse)(nil),        // 30: weir.v1.RenewResponse
+	(*PauseRequest)(nil),         // 31: weir.v1.PauseRequest
+	(*PauseResponse)(nil),        // 32: weir.v1.PauseResponse
+	(*SettleRequest)(nil),        // 33: weir.v1.SettleRequest
+	(*SettleCosts)(nil),          // 34: weir.v1.SettleCosts
+	(*SettleResponse)(nil),       // 35: weir.v1.SettleResponse
+	(*SettledLimit)(nil),         // 36: weir.v1.SettledLimit
+	(*ReportSignalRequest)(nil),  // 37: weir.v1.ReportSignalRequest
+	(*ReportSignalResponse)(nil), // 38: weir.v1.ReportSignalResponse
+	nil,                          // 39: weir.v1.GetRulesResponse.SourcesEntry
+	nil,                          // 40: weir.v1.AppliedPolicy.MatchEntry
+	nil,                          // 41: weir.v1.AppliedPolicy.StepsEntry
+	nil,                          // 42: weir.v1.AppliedPolicy.AssumeIfEntry
+	nil,                          // 43: weir.v1.AppliedPolicy.TemplatesEntry
+	nil,                          // 44: weir.v1.AppliedLimit.WeightsEntry
+	nil,                          // 45: weir.v1.Response.HeadersEntry
+	nil,                          // 46: weir.v1.SettleCosts.HitsEntry
+	nil,                          // 47: weir.v1.SettleCosts.DecimalsEntry
 }
 var file_weir_v1_limiter_proto_depIdxs = []int32{
 	4,  // 0: weir.v1.CheckRequest.attributes:type_name -> weir.v1.Attribute
@@ -3246,58 +3705,67 @@ var file_weir_v1_limiter_proto_depIdxs = []int32{
 	1,  // 2: weir.v1.InlineLimit.algorithm:type_name -> weir.v1.Algorithm
 	0,  // 3: weir.v1.CheckResponse.reason:type_name -> weir.v1.Reason
 	1,  // 4: weir.v1.CheckResponse.algorithm:type_name -> weir.v1.Algorithm
-	13, // 5: weir.v1.CheckResponse.others:type_name -> weir.v1.LimitStatus
+	17, // 5: weir.v1.CheckResponse.others:type_name -> weir.v1.LimitStatus
 	2,  // 6: weir.v1.CheckResponse.degraded_reason:type_name -> weir.v1.DegradedReason
-	14, // 7: weir.v1.CheckResponse.error:type_name -> weir.v1.ItemError
-	12, // 8: weir.v1.CheckResponse.response:type_name -> weir.v1.Response
+	18, // 7: weir.v1.CheckResponse.error:type_name -> weir.v1.ItemError
+	16, // 8: weir.v1.CheckResponse.response:type_name -> weir.v1.Response
 	8,  // 9: weir.v1.CheckResponse.description:type_name -> weir.v1.Description
-	9,  // 10: weir.v1.Description.policies:type_name -> weir.v1.AppliedPolicy
-	35, // 11: weir.v1.AppliedPolicy.match:type_name -> weir.v1.AppliedPolicy.MatchEntry
-	11, // 12: weir.v1.AppliedPolicy.limits:type_name -> weir.v1.AppliedLimit
-	36, // 13: weir.v1.AppliedPolicy.steps:type_name -> weir.v1.AppliedPolicy.StepsEntry
-	10, // 14: weir.v1.AppliedPolicy.routes:type_name -> weir.v1.AppliedRoute
-	37, // 15: weir.v1.AppliedLimit.weights:type_name -> weir.v1.AppliedLimit.WeightsEntry
-	38, // 16: weir.v1.Response.headers:type_name -> weir.v1.Response.HeadersEntry
-	1,  // 17: weir.v1.LimitStatus.algorithm:type_name -> weir.v1.Algorithm
-	2,  // 18: weir.v1.LimitStatus.degraded_reason:type_name -> weir.v1.DegradedReason
-	3,  // 19: weir.v1.LimitStatus.mode:type_name -> weir.v1.Mode
-	5,  // 20: weir.v1.CheckBatchRequest.requests:type_name -> weir.v1.CheckRequest
-	7,  // 21: weir.v1.CheckBatchResponse.responses:type_name -> weir.v1.CheckResponse
-	5,  // 22: weir.v1.CheckStreamRequest.requests:type_name -> weir.v1.CheckRequest
-	7,  // 23: weir.v1.CheckStreamResponse.responses:type_name -> weir.v1.CheckResponse
-	14, // 24: weir.v1.CheckStreamResponse.error:type_name -> weir.v1.ItemError
-	19, // 25: weir.v1.CheckStreamResponse.hints:type_name -> weir.v1.OwnerHint
-	4,  // 26: weir.v1.ResetRequest.attributes:type_name -> weir.v1.Attribute
-	22, // 27: weir.v1.ResetResponse.limits:type_name -> weir.v1.LimitName
-	4,  // 28: weir.v1.PauseRequest.attributes:type_name -> weir.v1.Attribute
-	30, // 29: weir.v1.SettleRequest.costs:type_name -> weir.v1.SettleCosts
-	30, // 30: weir.v1.SettleRequest.repeat:type_name -> weir.v1.SettleCosts
-	39, // 31: weir.v1.SettleCosts.hits:type_name -> weir.v1.SettleCosts.HitsEntry
-	40, // 32: weir.v1.SettleCosts.decimals:type_name -> weir.v1.SettleCosts.DecimalsEntry
-	32, // 33: weir.v1.SettleResponse.limits:type_name -> weir.v1.SettledLimit
-	5,  // 34: weir.v1.Limiter.Check:input_type -> weir.v1.CheckRequest
-	15, // 35: weir.v1.Limiter.CheckBatch:input_type -> weir.v1.CheckBatchRequest
-	17, // 36: weir.v1.Limiter.CheckStream:input_type -> weir.v1.CheckStreamRequest
-	20, // 37: weir.v1.Limiter.Reset:input_type -> weir.v1.ResetRequest
-	23, // 38: weir.v1.Limiter.Release:input_type -> weir.v1.ReleaseRequest
-	25, // 39: weir.v1.Limiter.Renew:input_type -> weir.v1.RenewRequest
-	27, // 40: weir.v1.Limiter.Pause:input_type -> weir.v1.PauseRequest
-	29, // 41: weir.v1.Limiter.Settle:input_type -> weir.v1.SettleRequest
-	33, // 42: weir.v1.Limiter.ReportSignal:input_type -> weir.v1.ReportSignalRequest
-	7,  // 43: weir.v1.Limiter.Check:output_type -> weir.v1.CheckResponse
-	16, // 44: weir.v1.Limiter.CheckBatch:output_type -> weir.v1.CheckBatchResponse
-	18, // 45: weir.v1.Limiter.CheckStream:output_type -> weir.v1.CheckStreamResponse
-	21, // 46: weir.v1.Limiter.Reset:output_type -> weir.v1.ResetResponse
-	24, // 47: weir.v1.Limiter.Release:output_type -> weir.v1.ReleaseResponse
-	26, // 48: weir.v1.Limiter.Renew:output_type -> weir.v1.RenewResponse
-	28, // 49: weir.v1.Limiter.Pause:output_type -> weir.v1.PauseResponse
-	31, // 50: weir.v1.Limiter.Settle:output_type -> weir.v1.SettleResponse
-	34, // 51: weir.v1.Limiter.ReportSignal:output_type -> weir.v1.ReportSignalResponse
-	43, // [43:52] is the sub-list for method output_type
-	34, // [34:43] is the sub-list for method input_type
-	34, // [34:34] is the sub-list for extension type_name
-	34, // [34:34] is the sub-list for extension extendee
-	0,  // [0:34] is the sub-list for field type_name
+	13, // 10: weir.v1.Description.policies:type_name -> weir.v1.AppliedPolicy
+	13, // 11: weir.v1.GetRulesResponse.policies:type_name -> weir.v1.AppliedPolicy
+	39, // 12: weir.v1.GetRulesResponse.sources:type_name -> weir.v1.GetRulesResponse.SourcesEntry
+	40, // 13: weir.v1.AppliedPolicy.match:type_name -> weir.v1.AppliedPolicy.MatchEntry
+	15, // 14: weir.v1.AppliedPolicy.limits:type_name -> weir.v1.AppliedLimit
+	41, // 15: weir.v1.AppliedPolicy.steps:type_name -> weir.v1.AppliedPolicy.StepsEntry
+	14, // 16: weir.v1.AppliedPolicy.routes:type_name -> weir.v1.AppliedRoute
+	16, // 17: weir.v1.AppliedPolicy.response:type_name -> weir.v1.Response
+	42, // 18: weir.v1.AppliedPolicy.assume_if:type_name -> weir.v1.AppliedPolicy.AssumeIfEntry
+	43, // 19: weir.v1.AppliedPolicy.templates:type_name -> weir.v1.AppliedPolicy.TemplatesEntry
+	44, // 20: weir.v1.AppliedLimit.weights:type_name -> weir.v1.AppliedLimit.WeightsEntry
+	45, // 21: weir.v1.Response.headers:type_name -> weir.v1.Response.HeadersEntry
+	1,  // 22: weir.v1.LimitStatus.algorithm:type_name -> weir.v1.Algorithm
+	2,  // 23: weir.v1.LimitStatus.degraded_reason:type_name -> weir.v1.DegradedReason
+	3,  // 24: weir.v1.LimitStatus.mode:type_name -> weir.v1.Mode
+	5,  // 25: weir.v1.CheckBatchRequest.requests:type_name -> weir.v1.CheckRequest
+	7,  // 26: weir.v1.CheckBatchResponse.responses:type_name -> weir.v1.CheckResponse
+	5,  // 27: weir.v1.CheckStreamRequest.requests:type_name -> weir.v1.CheckRequest
+	7,  // 28: weir.v1.CheckStreamResponse.responses:type_name -> weir.v1.CheckResponse
+	18, // 29: weir.v1.CheckStreamResponse.error:type_name -> weir.v1.ItemError
+	23, // 30: weir.v1.CheckStreamResponse.hints:type_name -> weir.v1.OwnerHint
+	4,  // 31: weir.v1.ResetRequest.attributes:type_name -> weir.v1.Attribute
+	26, // 32: weir.v1.ResetResponse.limits:type_name -> weir.v1.LimitName
+	4,  // 33: weir.v1.PauseRequest.attributes:type_name -> weir.v1.Attribute
+	34, // 34: weir.v1.SettleRequest.costs:type_name -> weir.v1.SettleCosts
+	34, // 35: weir.v1.SettleRequest.repeat:type_name -> weir.v1.SettleCosts
+	46, // 36: weir.v1.SettleCosts.hits:type_name -> weir.v1.SettleCosts.HitsEntry
+	47, // 37: weir.v1.SettleCosts.decimals:type_name -> weir.v1.SettleCosts.DecimalsEntry
+	36, // 38: weir.v1.SettleResponse.limits:type_name -> weir.v1.SettledLimit
+	5,  // 39: weir.v1.Limiter.Check:input_type -> weir.v1.CheckRequest
+	19, // 40: weir.v1.Limiter.CheckBatch:input_type -> weir.v1.CheckBatchRequest
+	21, // 41: weir.v1.Limiter.CheckStream:input_type -> weir.v1.CheckStreamRequest
+	24, // 42: weir.v1.Limiter.Reset:input_type -> weir.v1.ResetRequest
+	27, // 43: weir.v1.Limiter.Release:input_type -> weir.v1.ReleaseRequest
+	29, // 44: weir.v1.Limiter.Renew:input_type -> weir.v1.RenewRequest
+	31, // 45: weir.v1.Limiter.Pause:input_type -> weir.v1.PauseRequest
+	33, // 46: weir.v1.Limiter.Settle:input_type -> weir.v1.SettleRequest
+	37, // 47: weir.v1.Limiter.ReportSignal:input_type -> weir.v1.ReportSignalRequest
+	9,  // 48: weir.v1.Limiter.GetRules:input_type -> weir.v1.GetRulesRequest
+	11, // 49: weir.v1.Limiter.ReportLoss:input_type -> weir.v1.ReportLossRequest
+	7,  // 50: weir.v1.Limiter.Check:output_type -> weir.v1.CheckResponse
+	20, // 51: weir.v1.Limiter.CheckBatch:output_type -> weir.v1.CheckBatchResponse
+	22, // 52: weir.v1.Limiter.CheckStream:output_type -> weir.v1.CheckStreamResponse
+	25, // 53: weir.v1.Limiter.Reset:output_type -> weir.v1.ResetResponse
+	28, // 54: weir.v1.Limiter.Release:output_type -> weir.v1.ReleaseResponse
+	30, // 55: weir.v1.Limiter.Renew:output_type -> weir.v1.RenewResponse
+	32, // 56: weir.v1.Limiter.Pause:output_type -> weir.v1.PauseResponse
+	35, // 57: weir.v1.Limiter.Settle:output_type -> weir.v1.SettleResponse
+	38, // 58: weir.v1.Limiter.ReportSignal:output_type -> weir.v1.ReportSignalResponse
+	10, // 59: weir.v1.Limiter.GetRules:output_type -> weir.v1.GetRulesResponse
+	12, // 60: weir.v1.Limiter.ReportLoss:output_type -> weir.v1.ReportLossResponse
+	50, // [50:61] is the sub-list for method output_type
+	39, // [39:50] is the sub-list for method input_type
+	39, // [39:39] is the sub-list for extension type_name
+	39, // [39:39] is the sub-list for extension extendee
+	0,  // [0:39] is the sub-list for field type_name
 }
 
 func init() { file_weir_v1_limiter_proto_init() }
@@ -3305,14 +3773,15 @@ func file_weir_v1_limiter_proto_init() {
 	if File_weir_v1_limiter_proto != nil {
 		return
 	}
-	file_weir_v1_limiter_proto_msgTypes[7].OneofWrappers = []any{}
+	file_weir_v1_limiter_proto_msgTypes[4].OneofWrappers = []any{}
+	file_weir_v1_limiter_proto_msgTypes[11].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_weir_v1_limiter_proto_rawDesc), len(file_weir_v1_limiter_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   37,
+			NumMessages:   44,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

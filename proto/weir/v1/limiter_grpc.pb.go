@@ -30,6 +30,8 @@ const (
 	Limiter_Pause_FullMethodName        = "/weir.v1.Limiter/Pause"
 	Limiter_Settle_FullMethodName       = "/weir.v1.Limiter/Settle"
 	Limiter_ReportSignal_FullMethodName = "/weir.v1.Limiter/ReportSignal"
+	Limiter_GetRules_FullMethodName     = "/weir.v1.Limiter/GetRules"
+	Limiter_ReportLoss_FullMethodName   = "/weir.v1.Limiter/ReportLoss"
 )
 
 // LimiterClient is the client API for Limiter service.
@@ -61,6 +63,10 @@ type LimiterClient interface {
 	// ReportSignal feeds the policies that adapt to a signal. It fails with NOT_FOUND if
 	// there is none.
 	ReportSignal(ctx context.Context, in *ReportSignalRequest, opts ...grpc.CallOption) (*ReportSignalResponse, error)
+	// GetRules returns the policies of a domain in the form that a client applies while no node responds.
+	GetRules(ctx context.Context, in *GetRulesRequest, opts ...grpc.CallOption) (*GetRulesResponse, error)
+	// ReportLoss marks a domain's rows in the ledger as lost, because a client has admitted metered requests that it cannot report.
+	ReportLoss(ctx context.Context, in *ReportLossRequest, opts ...grpc.CallOption) (*ReportLossResponse, error)
 }
 
 type limiterClient struct {
@@ -164,6 +170,26 @@ func (c *limiterClient) ReportSignal(ctx context.Context, in *ReportSignalReques
 	return out, nil
 }
 
+func (c *limiterClient) GetRules(ctx context.Context, in *GetRulesRequest, opts ...grpc.CallOption) (*GetRulesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetRulesResponse)
+	err := c.cc.Invoke(ctx, Limiter_GetRules_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *limiterClient) ReportLoss(ctx context.Context, in *ReportLossRequest, opts ...grpc.CallOption) (*ReportLossResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReportLossResponse)
+	err := c.cc.Invoke(ctx, Limiter_ReportLoss_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // LimiterServer is the server API for Limiter service.
 // All implementations must embed UnimplementedLimiterServer
 // for forward compatibility.
@@ -193,6 +219,10 @@ type LimiterServer interface {
 	// ReportSignal feeds the policies that adapt to a signal. It fails with NOT_FOUND if
 	// there is none.
 	ReportSignal(context.Context, *ReportSignalRequest) (*ReportSignalResponse, error)
+	// GetRules returns the policies of a domain in the form that a client applies while no node responds.
+	GetRules(context.Context, *GetRulesRequest) (*GetRulesResponse, error)
+	// ReportLoss marks a domain's rows in the ledger as lost, because a client has admitted metered requests that it cannot report.
+	ReportLoss(context.Context, *ReportLossRequest) (*ReportLossResponse, error)
 	mustEmbedUnimplementedLimiterServer()
 }
 
@@ -229,6 +259,12 @@ func (UnimplementedLimiterServer) Settle(context.Context, *SettleRequest) (*Sett
 }
 func (UnimplementedLimiterServer) ReportSignal(context.Context, *ReportSignalRequest) (*ReportSignalResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReportSignal not implemented")
+}
+func (UnimplementedLimiterServer) GetRules(context.Context, *GetRulesRequest) (*GetRulesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetRules not implemented")
+}
+func (UnimplementedLimiterServer) ReportLoss(context.Context, *ReportLossRequest) (*ReportLossResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReportLoss not implemented")
 }
 func (UnimplementedLimiterServer) mustEmbedUnimplementedLimiterServer() {}
 func (UnimplementedLimiterServer) testEmbeddedByValue()                 {}
@@ -402,6 +438,42 @@ func _Limiter_ReportSignal_Handler(srv interface{}, ctx context.Context, dec fun
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Limiter_GetRules_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetRulesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LimiterServer).GetRules(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Limiter_GetRules_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LimiterServer).GetRules(ctx, req.(*GetRulesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Limiter_ReportLoss_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReportLossRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(LimiterServer).ReportLoss(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Limiter_ReportLoss_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(LimiterServer).ReportLoss(ctx, req.(*ReportLossRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Limiter_ServiceDesc is the grpc.ServiceDesc for Limiter service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -440,6 +512,14 @@ var Limiter_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ReportSignal",
 			Handler:    _Limiter_ReportSignal_Handler,
+		},
+		{
+			MethodName: "GetRules",
+			Handler:    _Limiter_GetRules_Handler,
+		},
+		{
+			MethodName: "ReportLoss",
+			Handler:    _Limiter_ReportLoss_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

@@ -104,6 +104,7 @@ func Open(cfg Config) (*Member, error) {
 	m.replacer.open(m)
 	writableTopic.Handle(m.Cluster, m.answerWritable)
 	lossTopic.Handle(m.Cluster, m.recordLoss)
+	unreportedTopic.Handle(m.Cluster, m.recordUnreported)
 	id := cfg.Cluster.Identity
 	id.ClusterID, id.Refuse, id.Member, id.Met = m.Store.ClusterName, m.Cluster.Refuse, m.Cluster.IsMember, m.met
 	id.Required = m.Store.Protocol
