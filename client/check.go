@@ -26,7 +26,7 @@ func (c *Client) Check(ctx context.Context, r Request) (Verdict, error) {
 	}
 	r.fallsBack = c.fallsBackFor(&r) && r.intent != report
 	r.remembered = r.remembered || (r.fallsBack && c.remembers())
-	asked := c.memory.now()
+	asked := c.prepare(&r)
 	var v Verdict
 	described, err := c.ask(ctx, &r, &v)
 	if r.reservationID != "" && errors.Is(err, ErrUnknownOutcome) {
@@ -62,6 +62,14 @@ func (c *Client) Check(ctx context.Context, r Request) (Verdict, error) {
 		v.from = c
 	}
 	return v, nil
+}
+
+// prepare gives a remembered request the tag of its domain's rules, and returns the time on the clock of the memory.
+func (c *Client) prepare(r *Request) (now float64) {
+	if r.remembered && r.Limit == nil {
+		r.rules = c.memory.tagOf(r.Domain)
+	}
+	return c.memory.now()
 }
 
 // checked returns a verdict, or its Err as the error of a check.
@@ -165,6 +173,7 @@ func (c *Client) batch(ctx context.Context, requests []Request, together bool) (
 			verdicts[i].Err = err
 			continue
 		}
+		c.prepare(&requests[i])
 		batch.Requests, places = append(batch.Requests, requests[i].proto()), append(places, i)
 	}
 	if len(places) == 0 {

@@ -42,11 +42,13 @@ type Client struct {
 	rates  rateCache
 	outbox outbox
 	memory *memory
-	// peeks has the verdicts on peeks. Its mu is taken after that of memory.
+	// peeks has the verdicts on peeks. It shares the knowledge of memory.
 	peeks   *memory
 	backlog backlog
 	// unreported and overflowed warn of requests that nodes refused to count later, and that the backlog had no room for.
 	unreported, overflowed warning
+	// unlimited reports the requests that pass because the client knows no policies.
+	unlimited warning
 }
 
 // A life is the time between New and Close, and owns the client's goroutines.
@@ -89,6 +91,7 @@ type settings struct {
 	askOwner   bool
 	noAnswer   FailMode
 	atStart    FailMode // of WithBeforeFirstVerdict
+	rulesFile  *string  // nil: the default
 	lookUp     func(ctx context.Context, host string) ([]string, error)
 
 	tls          func() *tls.Config                    // nil: plaintext
@@ -143,18 +146,19 @@ func WithAskOwner() Option {
 // degraded by "no_answer", and nothing is counted. Reserve and Report also return such a
 // verdict in place of [ErrUnknownOutcome]; their hits may have been counted then.
 //
-// With [FailLocal], the client goes on limiting by its last verdicts, and reports later what it has admitted.
-// Report returns its error then. Middlewares and interceptors have that mode without this option too.
+// With [FailLocal], the client goes on limiting by the domain's rules and its last counts, and reports later what it has
+// admitted. Report returns its error then. Middlewares and interceptors have that mode without this option too.
 //
 // The mode also decides if nodes refuse the client's credential or TLS fails. Waiting does not
-// mend that, so it is logged to [log/slog.Default], at most once a minute.
+// mend that, so it is logged to [log/slog.Default], at most once a minute. With [FailLocal], a credential that is refused before
+// the client has rules or a verdict is an error.
 func WithNoAnswer(mode FailMode) Option {
 	return func(s *settings) { s.noAnswer = cmp.Or(mode, FailLocal) }
 }
 
-// WithBeforeFirstVerdict says what [FailLocal] does with the requests of a domain for which the client has not had a
-// verdict yet, and so knows no policy. They pass by default. With [FailClosed] they are denied with the reason
-// unavailable. A request with its own [Limit] is decided by that in either case.
+// WithBeforeFirstVerdict says what [FailLocal] does with the requests of a domain for which the client has neither rules
+// nor had a verdict, and so knows no policy. By default they pass, and an error is logged. With [FailClosed] they are denied with
+// the reason unavailable. A request with its own [Limit] is decided by that in either case.
 func WithBeforeFirstVerdict(mode FailMode) Option {
 	return func(s *settings) { s.atStart = mode }
 }
@@ -196,11 +200,11 @@ func New(addrs []string, opts ...Option) (*Client, error) {
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	c := &Client{timeout: s.timeout, noAnswer: s.noAnswer, life: &life{ctx: ctx, stop: stop}}
-	c.late, c.memory, c.backlog.latest = c.cancelLate, newMemory(), map[string]*lateReport{}
+	known := newKnowledge()
+	known.startsClosed, known.startFetching = s.atStart == FailClosed, sync.OnceFunc(func() { c.life.run(c.fetchRules) })
+	c.late, c.memory, c.peeks = c.cancelLate, newMemory(known), newMemory(known)
+	c.backlog.latest, c.backlog.unbilled = map[joinID]*lateReport{}, map[string]span{}
 	c.readsContexts = len(s.grpc) > 0 || s.keyIsFunc
-	c.memory.startsClosed = s.atStart == FailClosed
-	c.peeks = newMemory()
-	c.peeks.start = c.memory.start
 	var err error
 	c.nodes, err = transport.New(transport.Config{
 		Addrs: addrs, LookUp: s.lookUp, Timeout: s.timeout, RoundRobin: s.roundRobin, GRPC: s.grpc, Unary: unary, AskOwner: s.askOwner,
@@ -213,6 +217,11 @@ func New(addrs []string, opts ...Option) (*Client, error) {
 	}
 	if c.link = c.nodes.Link(); c.link != nil {
 		c.fallback = c.link.Fallback
+	}
+	if s.rulesFile != nil {
+		known.files.pattern = *s.rulesFile
+	} else if c.link == nil {
+		known.files.pattern, known.files.isDefault = defaultRulesPath(addrs), true
 	}
 	return c, nil
 }

@@ -55,7 +55,7 @@ func (c *Client) decideByFallback(requests []Request, together bool, err error) 
 // peekAtTold returns what the counts that nodes gave say to a request, and those counts. It adds the request's costs to
 // earlier. mu is held.
 func (m *memory) peekAtTold(r *Request, earlier map[*count]float64, now float64) (Verdict, []charge) {
-	policies := slices.DeleteFunc(m.choose(r), func(p *knownPolicy) bool { return m.told[p.keyID(r)] == nil })
+	policies := slices.DeleteFunc(m.choose(r), func(p choice) bool { return m.told[p.keyID(r)] == nil })
 	charges, peek := m.charges(policies, r, now), *r
 	peek.Peek = true
 	v := m.localVerdict(policies, charges, &peek, earlier, now)

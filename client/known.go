@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/weir-io/weir/internal/attribute/httpattr"
 	"github.com/weir-io/weir/internal/attribute/urlpath"
@@ -19,34 +20,58 @@ import (
 // inlinePolicy is the policy's name in verdicts on a [Limit].
 const inlinePolicy = "_inline"
 
-// A knownPolicy is a policy as a verdict has described it. It may also be the record or list that allowed or blocked a
+// A knownPolicy is a policy of rules or of a description. It may also be the record or list that allowed or blocked a
 // request, or a [Limit].
 type knownPolicy struct {
 	*weirv1.AppliedPolicy
 	// id tells it from all others, and begins the ids of its keys.
-	id      string
-	match   map[string]*regexp.Regexp
-	paths   []*regexp.Regexp // of its routes
-	limits  []knownLimit
-	version uint64
-	seenAt  float64
+	id    string
+	match map[string]*expression
+	// tier is the condition on the caller's tier, or nil. match lacks it.
+	tier      *expression
+	paths     []expression // of its routes
+	templates map[string]*expression
+	limits    []knownLimit
 	// steps are those of the key's attributes that the client follows.
 	steps map[string]keySteps
-	// undescribed is set if the verdict had no description, so that the key is taken to be all attributes.
-	undescribed bool
-	// optional is set once a verdict on a request that fits it has had no policy of its group.
-	optional bool
-	// callers counts those that have had the policy, and planless those that fitted it and had neither a plan nor a
-	// policy of its group.
-	callers, planless int
-	response          *Response // of its last denial
+	// sources has the attributes that stand for the derived ones of a key, if a request lacks those.
+	sources  map[string]string
+	response *Response
+	seenAt   float64
+	// isNewer is set in a described policy that replaces its rule, because the rules are outdated.
+	isNewer bool
+}
+
+// An expression is a regular expression for whole values, which is compiled at its first use.
+type expression struct {
+	text     string
+	compiled *regexp.Regexp
+}
+
+// matchesNothing stands for an invalid expression.
+var matchesNothing = regexp.MustCompile(`[^\s\S]`)
+
+func (e *expression) regexp() *regexp.Regexp {
+	if e.compiled == nil {
+		compiled, _ := regexp.Compile(`(?s)^(?:` + e.text + `)$`) // it is nil if the text is invalid
+		e.compiled = cmp.Or(compiled, matchesNothing)
+	}
+	return e.compiled
+}
+
+func expressionsOf(texts map[string]string) map[string]*expression {
+	all := make(map[string]*expression, len(texts))
+	for name, text := range texts {
+		all[name] = &expression{text: text}
+	}
+	return all
 }
 
 // A knownLimit is a limit with the numbers that it has for a key without overrides.
 type knownLimit struct {
 	*weirv1.AppliedLimit
 	name, algorithm string
-	// ttl is the longest time for which verdicts have shown a permit to last, in seconds.
+	// ttl is the seconds for which a permit lasts. Without rules, it is the longest time that verdicts have shown.
 	ttl float64
 }
 
@@ -58,51 +83,45 @@ func (v *Verdict) statusAt(place uint32) *LimitStatus {
 	return &v.Others[place-1]
 }
 
+// policyID leaves out the name of the group, so that an edit of that keeps the counts.
 func policyID(domain string, p *weirv1.AppliedPolicy) string {
-	return domain + " " + p.GetGroup() + " " + p.GetName() + " " + p.GetAccess() + " "
+	document, _, _ := strings.Cut(p.GetGroup(), "/")
+	return domain + " " + document + " " + p.GetName() + " " + p.GetAccess() + " "
 }
 
-// newKnownPolicy returns a policy of a verdict. earlier is what was known of it, or nil.
-func newKnownPolicy(id string, described *weirv1.AppliedPolicy, v *Verdict, earlier *knownPolicy) *knownPolicy {
-	p := &knownPolicy{AppliedPolicy: described, id: id, version: v.PolicyVersion}
-	if earlier == nil {
-		earlier = &knownPolicy{}
+func newKnownPolicy(domain string, message *weirv1.AppliedPolicy, sources map[string]string) *knownPolicy {
+	p := &knownPolicy{
+		AppliedPolicy: message, id: policyID(domain, message), sources: sources, response: responseOf(message.GetResponse()),
+		match: expressionsOf(message.GetMatch()), templates: expressionsOf(message.GetTemplates()), steps: parseSteps(message.GetSteps()),
 	}
-	p.response, p.optional = earlier.response, earlier.optional
-	p.callers, p.planless = earlier.callers, earlier.planless
-	p.steps = parseSteps(described.GetSteps())
-	p.match = compileAll(described.GetMatch(), earlier.GetMatch(), earlier.match)
-	if slices.EqualFunc(described.GetRoutes(), earlier.GetRoutes(), sameRoute) {
-		p.paths = earlier.paths
-	} else {
-		for _, route := range described.GetRoutes() {
-			p.paths = append(p.paths, compileWhole(route.GetPath()))
-		}
+	p.tier = p.match[tierAttribute]
+	delete(p.match, tierAttribute)
+	for _, route := range message.GetRoutes() {
+		p.paths = append(p.paths, expression{text: route.GetPath()})
 	}
-	for _, l := range described.GetLimits() {
-		s := v.statusAt(l.GetPlace())
-		p.limits = append(p.limits, knownLimit{l, s.LimitName, s.Algorithm, 0})
+	for _, l := range message.GetLimits() {
+		p.limits = append(p.limits, knownLimit{l, l.GetName(), l.GetAlgorithm(), l.GetTtl()})
 	}
 	return p
 }
 
-// compileAll compiles expressions for whole values. It reuses the compiled form of those that equal the earlier ones.
-func compileAll(exprs, earlier map[string]string, compiled map[string]*regexp.Regexp) map[string]*regexp.Regexp {
-	all := make(map[string]*regexp.Regexp, len(exprs))
-	for name, expr := range exprs {
-		if earlier[name] == expr {
-			all[name] = compiled[name]
-		} else {
-			all[name] = compileWhole(expr)
-		}
-	}
-	return all
+// placeOfLimit returns the position of a limit in the policy, or -1.
+func (p *knownPolicy) placeOfLimit(name string) int {
+	return slices.IndexFunc(p.limits, func(l knownLimit) bool { return l.name == name })
 }
 
-// compileWhole compiles an expression for whole values. It returns nil for an invalid one, which matches nothing.
-func compileWhole(expr string) *regexp.Regexp {
-	compiled, _ := regexp.Compile(`(?s)^(?:` + expr + `)$`)
-	return compiled
+// isOn reports whether the policy's schedule or emergency lets it apply now.
+func (p *knownPolicy) isOn() bool {
+	if p.GetFrom() == 0 && p.GetUntil() == 0 {
+		return true
+	}
+	now := time.Now().Unix()
+	return now >= p.GetFrom() && (p.GetUntil() == 0 || now < p.GetUntil())
+}
+
+// fitsTier reports whether the policy may apply to a caller with a tier, which is "" for none.
+func (p *knownPolicy) fitsTier(tier string) bool {
+	return p.tier == nil || (tier != "" && p.tier.regexp().MatchString(tier))
 }
 
 func sameRoute(a, b *weirv1.AppliedRoute) bool {
@@ -112,13 +131,12 @@ func sameRoute(a, b *weirv1.AppliedRoute) bool {
 // isPartial reports whether the policy has conditions that this client cannot evaluate.
 func (p *knownPolicy) isPartial() bool { return p.GetPartial() && !p.GetExact() }
 
-// isCurrent reports whether a verdict describes the policy as it is known. An equal version does not show that, because
-// a stateless cluster that starts over numbers its versions from 1 again. It does not allocate, unlike proto.Equal.
+// isCurrent reports whether a verdict describes the policy as it is known. It does not allocate, unlike proto.Equal.
 func (p *knownPolicy) isCurrent(d *weirv1.AppliedPolicy, v *Verdict) bool {
 	sameLimit := func(known knownLimit, l *weirv1.AppliedLimit) bool {
 		return known.isCurrent(l, v.statusAt(l.GetPlace()))
 	}
-	return p.version == v.PolicyVersion && p.GetRank() == d.GetRank() && p.GetFailMode() == d.GetFailMode() &&
+	return p.GetGroup() == d.GetGroup() && p.GetRank() == d.GetRank() && p.GetFailMode() == d.GetFailMode() &&
 		slices.Equal(p.GetKey(), d.GetKey()) && p.GetNormalized() == d.GetNormalized() && maps.Equal(p.GetSteps(), d.GetSteps()) &&
 		maps.Equal(p.GetMatch(), d.GetMatch()) && p.GetPartial() == d.GetPartial() && slices.Equal(p.GetDependsOn(), d.GetDependsOn()) &&
 		slices.EqualFunc(p.GetRoutes(), d.GetRoutes(), sameRoute) && p.GetExact() == d.GetExact() &&
@@ -152,27 +170,6 @@ func policyOfLimit(r *Request) *knownPolicy {
 	}
 }
 
-// describeByItself stands in for a description that the node has omitted. Each limit is a policy that holds for
-// exactly the request's attributes.
-func describeByItself(r *Request, v *Verdict) (policies []*weirv1.AppliedPolicy) {
-	var names []string
-	for _, a := range r.Attributes {
-		if a.Value != "" {
-			names = append(names, a.Key)
-		}
-	}
-	for place := range uint32(len(v.Others) + 1) {
-		if s := v.statusAt(place); s.Policy != "" && !s.Shadow {
-			prepaid := s.Algorithm == "fixed_window" && s.Window == 0 && s.Limit > 0
-			policies = append(policies, &weirv1.AppliedPolicy{
-				Name: s.Policy, Group: s.Policy + "/" + s.LimitName, Key: names, Partial: true, DependsOn: names,
-				Limits: []*weirv1.AppliedLimit{{Place: place, Limit: s.Limit, Window: s.Window.Seconds(), Prepaid: prepaid}},
-			})
-		}
-	}
-	return policies
-}
-
 // value returns the value of an attribute, "" if it is absent.
 func (r *Request) value(name string) string {
 	for _, a := range r.Attributes {
@@ -183,15 +180,18 @@ func (r *Request) value(name string) string {
 	return ""
 }
 
-// fits reports whether a request has the policy's key and meets the conditions that the client can evaluate.
+// fits reports whether a request has the policy's key and meets the conditions that the client can evaluate, apart from
+// its tier and the time.
 func (p *knownPolicy) fits(r *Request) bool {
 	for name, expr := range p.match {
-		if value := r.value(name); value == "" || expr == nil || !p.matches(expr, name, value) {
+		if value := r.value(name); value == "" || !p.matches(expr.regexp(), name, value) {
 			return false
 		}
 	}
-	hasRoute := len(p.paths) == 0 || p.routeOf(r) != nil
-	return hasRoute && !slices.ContainsFunc(p.GetKey(), func(name string) bool { return r.value(name) == "" })
+	lacks := func(name string) bool {
+		return p.sentKeyValue(name, r) == "" || (p.templates[name] != nil && p.keyValue(name, r) == "")
+	}
+	return (len(p.paths) == 0 || p.routeOf(r) != nil) && !slices.ContainsFunc(p.GetKey(), lacks)
 }
 
 // routeOf returns the first of the described routes that a request matches, or nil.
@@ -199,7 +199,7 @@ func (p *knownPolicy) routeOf(r *Request) *weirv1.AppliedRoute {
 	for i, route := range p.GetRoutes() {
 		method := r.value(httpattr.NameMethod)
 		hasMethod := route.GetMethod() == "" || strings.EqualFold(route.GetMethod(), method) || (method == "" && len(p.limits) > 0)
-		if hasMethod && p.paths[i] != nil && p.matches(p.paths[i], httpattr.NamePath, r.value(httpattr.NamePath)) {
+		if hasMethod && p.matches(p.paths[i].regexp(), httpattr.NamePath, r.value(httpattr.NamePath)) {
 			return route
 		}
 	}
@@ -235,60 +235,68 @@ func (p *knownPolicy) matches(expr *regexp.Regexp, name, value string) bool {
 	return asSent && (stripped || namesSemicolon)
 }
 
-// idBy returns an id of at most 128 bytes for the policy and some attributes of a request. A path counts without
-// its parameters if the policy has limits.
-func (p *knownPolicy) idBy(names []string, r *Request) string {
-	return p.makeID(names, r, len(p.limits) > 0, nil)
-}
-
-// keyID is idBy for the policy's key, whose attributes it normalises.
-func (p *knownPolicy) keyID(r *Request) string {
-	return p.makeID(p.GetKey(), r, len(p.limits) > 0, p.steps)
-}
-
-// makeID is idBy with a choice of whether a path loses its parameters, and with steps for the attributes.
-func (p *knownPolicy) makeID(names []string, r *Request, stripPath bool, steps map[string]keySteps) string {
-	const longest = 128
-	var room [longest]byte
-	id := append(room[:0], p.id...)
-	for _, name := range names {
-		value := r.value(name)
-		if stripPath && name == httpattr.NamePath {
-			value = urlpath.WithoutParameters(value)
-		}
-		value = steps[name].apply(value)
-		id = append(binary.AppendUvarint(id, uint64(len(value))), value...)
+// sentKeyValue returns an attribute of the policy's key as the request has it, or else its source.
+func (p *knownPolicy) sentKeyValue(name string, r *Request) string {
+	if value := r.value(name); value != "" || p.sources[name] == "" {
+		return value
 	}
-	if len(id) > longest {
+	return r.value(p.sources[name])
+}
+
+// keyValue returns an attribute of the policy's key, normalised. It is "" if no template fits.
+func (p *knownPolicy) keyValue(name string, r *Request) string {
+	value := p.sentKeyValue(name, r)
+	if name == httpattr.NamePath {
+		value = urlpath.WithoutParameters(value)
+	}
+	value = p.steps[name].apply(value)
+	if p.templates[name] == nil {
+		return value
+	}
+	groups := p.templates[name].regexp().FindStringSubmatchIndex(value)
+	for i := 2; i < len(groups); i += 2 {
+		if groups[i] >= 0 {
+			return strconv.Itoa(i / 2)
+		}
+	}
+	return ""
+}
+
+// longestID bounds the bytes of an id. A longer one is replaced by its hash.
+const longestID = 128
+
+func appendPart(id []byte, part string) []byte {
+	return append(binary.AppendUvarint(id, uint64(len(part))), part...)
+}
+
+func boundedID(id []byte) string {
+	if len(id) > longestID {
 		sum := sha256.Sum256(id)
 		return string(sum[:])
 	}
 	return string(id)
 }
 
-// generosity returns the lowest rate of the policy's limits, in hits a second. It is 0 if the policy has a balance or
-// fails closed.
-func (p *knownPolicy) generosity() float64 {
-	if p.GetFailMode() == "closed" {
-		return 0
+// keyID returns the id of a request's key under the policy.
+func (p *knownPolicy) keyID(r *Request) string {
+	id := append(make([]byte, 0, longestID), p.id...)
+	for _, name := range p.GetKey() {
+		id = appendPart(id, p.keyValue(name, r))
 	}
-	lowest := math.Inf(1)
-	for _, l := range p.limits {
-		if l.GetWindow() > 0 {
-			lowest = min(lowest, float64(l.GetLimit())/l.GetWindow())
-		} else if l.algorithm != "concurrency" {
-			return 0
-		}
-	}
-	return lowest
+	return boundedID(id)
 }
 
-// isPlan reports whether the policy depends on the caller's tier.
-func (p *knownPolicy) isPlan() bool { return slices.Contains(p.GetDependsOn(), "client.tier") }
-
-// admitsNothing reports whether one of the policy's limits is 0. A balance is not: it depends on the caller's grants.
-func (p *knownPolicy) admitsNothing() bool {
-	return slices.ContainsFunc(p.limits, func(l knownLimit) bool { return l.GetLimit() == 0 && !l.GetPrepaid() })
+// callerID returns the id of some attributes of a request, perhaps without the parameters of its path.
+func (d *domain) callerID(names []string, r *Request, stripPath bool) string {
+	id := appendPart(make([]byte, 0, longestID), d.name)
+	for _, name := range names {
+		value := r.value(name)
+		if stripPath && name == httpattr.NamePath {
+			value = urlpath.WithoutParameters(value)
+		}
+		id = appendPart(appendPart(id, name), value)
+	}
+	return boundedID(id)
 }
 
 // ownCost returns what one request costs the limit, and false if that is the request's hits. A cost that nodes would

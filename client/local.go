@@ -1,6 +1,8 @@
 package client
 
 import (
+	"fmt"
+	"log/slog"
 	"maps"
 	"math"
 	"slices"
@@ -23,7 +25,8 @@ type localAdmission struct {
 	report *lateReport
 }
 
-// decideLocally decides a request by the last verdicts, and reports it later if it is allowed. err is why no node has decided.
+// decideLocally decides a request by the rules and the last counts, and reports it later if it is allowed. err is why no node
+// has decided.
 func (c *Client) decideLocally(r *Request, err error) Verdict {
 	c.logRefusal(err)
 	if c.fallback != nil {
@@ -41,12 +44,27 @@ func (c *Client) logRefusal(err error) {
 	}
 }
 
+// refusedFromStart returns an error if err refuses a credential with which the client has neither rules nor had a verdict.
+// mu is held.
+func (m *memory) refusedFromStart(r *Request, err error) error {
+	if d := m.domain(r.Domain); d.rules != nil || d.accepted || !transport.Refuses(status.Code(err)) {
+		return nil
+	}
+	return fmt.Errorf("%w: %w", errNeverAccepted, err)
+}
+
 // decideLocked is decideLocally while the memory's mu is held.
 func (c *Client) decideLocked(r *Request, err error) Verdict {
+	if mistake := c.memory.refusedFromStart(r, err); mistake != nil {
+		return Verdict{Err: mistake}
+	}
+	if c.memory.lacksPolicies(r) && !c.memory.startsClosed && c.unlimited.due() {
+		slog.Error("weir: requests pass without a limit, because no node responds and the client has no rules", "domain", r.Domain, "error", err)
+	}
 	hits, now := max(r.Hits, 1), c.memory.now()
 	v, charges := c.memory.decide(r, now)
 	if r.Peek {
-		v = c.withEarlierPeeks(r, v, now)
+		v = c.withEarlierPeeks(r, v, charges, now)
 	}
 	v.refusal, v.from = err, c
 	if v.Allowed && !r.Peek {
@@ -68,12 +86,11 @@ func (c *Client) memoryOf(r *Request) *memory {
 
 // withEarlierPeeks returns the verdict on a peek by those on earlier peeks, if they deny it or if checks have told nothing.
 // Otherwise it returns v. The memory's mu is held.
-func (c *Client) withEarlierPeeks(r *Request, v Verdict, now float64) Verdict {
-	c.peeks.mu.Lock()
-	defer c.peeks.mu.Unlock()
-	_, knowsDomain := c.peeks.policies[r.Domain]
-	unknown := v.Reason == NoPolicy || c.memory.awaitsFirstVerdict(r)
-	if peeked, _ := c.peeks.decide(r, now); (v.Allowed && !peeked.Allowed) || (unknown && knowsDomain) {
+func (c *Client) withEarlierPeeks(r *Request, v Verdict, ofChecks []charge, now float64) Verdict {
+	peeked, charges := c.peeks.decide(r, now)
+	isTold := func(ch charge) bool { return ch.count.told }
+	denies := !peeked.Allowed && peeked.Reason != Unavailable
+	if v.Allowed && (denies || (slices.ContainsFunc(charges, isTold) && !slices.ContainsFunc(ofChecks, isTold))) {
 		return peeked
 	}
 	return v
@@ -88,11 +105,11 @@ func (m *memory) decide(r *Request, now float64) (Verdict, []charge) {
 
 // localVerdict returns what the counts say to a request, with the numbers that they have once it is counted. earlier has
 // costs that the counts must also have room for.
-func (m *memory) localVerdict(policies []*knownPolicy, charges []charge, r *Request, earlier map[*count]float64, now float64) Verdict {
+func (m *memory) localVerdict(policies []choice, charges []charge, r *Request, earlier map[*count]float64, now float64) Verdict {
 	marked := LimitStatus{Allowed: true, Degraded: true, DegradedReason: reasonNoAnswer}
 	v := Verdict{LimitStatus: marked, Reason: NoPolicy, Local: true}
 	if len(policies) > 0 {
-		v.Reason, v.PolicyVersion = Exempt, policies[0].version
+		v.Reason, v.PolicyVersion = Exempt, m.domain(r.Domain).version
 	}
 	if len(policies) > 0 && policies[0].GetAccess() != "" {
 		v.By = policies[0].GetName()
@@ -101,7 +118,7 @@ func (m *memory) localVerdict(policies []*knownPolicy, charges []charge, r *Requ
 	case len(policies) > 0 && policies[0].GetAccess() == "block":
 		v.Allowed, v.Reason = false, Blocked
 		return v
-	case m.awaitsFirstVerdict(r), slices.ContainsFunc(charges, charge.needsNode):
+	case m.startsClosed && m.lacksPolicies(r), slices.ContainsFunc(charges, charge.needsNode):
 		v.Allowed, v.Reason = false, Unavailable
 		return v
 	case len(charges) == 0:
@@ -114,6 +131,9 @@ func (m *memory) localVerdict(policies []*knownPolicy, charges []charge, r *Requ
 		s.Policy, s.LimitName = ch.policy.GetName(), ch.limit.name
 		if cost := ch.limit.cost(r, max(r.Hits, 1)); ch.policy.GetFailMode() != "open" || math.IsInf(cost, 1) {
 			s.RetryAfter = ch.count.retryAfter(earlier[ch.count]+cost, now)
+		}
+		if ch.assumed && (s.RetryAfter > assumedRetry || s.RetryAfter == Never) { // a node may soon allow it
+			s.RetryAfter = assumedRetry
 		}
 		s.Allowed = s.RetryAfter == 0
 		allowed = allowed && s.Allowed

@@ -159,6 +159,8 @@ type sharedCase struct {
 }
 
 type sharedStep struct {
+	Tier                                 string
+	APIKey                               string `json:"api_key"`
 	Method, Host, Path, IP, As           string
 	N, Batch                             int
 	Pass                                 *int
@@ -175,7 +177,7 @@ func (s *sharedStep) request(id string, i int) client.Request {
 	}
 	numbered := strings.NewReplacer("#", strconv.Itoa(i)).Replace
 	r := client.Request{Domain: "outage", Attributes: []client.Attribute{
-		{"client", cmp.Or(s.As, id)}, {"path", numbered(s.Path)}, {"client_ip", numbered(s.IP)},
+		{"client", cmp.Or(s.As, id)}, {"path", numbered(s.Path)}, {"client_ip", numbered(s.IP)}, {"client.tier", s.Tier}, {"api_key", s.APIKey},
 	}}
 	if s.Method != "" {
 		r.Attributes = append(r.Attributes, client.Attr("method", s.Method))
@@ -405,26 +407,6 @@ func testLocalRemembersConcurrentChecks(t *testing.T) {
 	for caller := range callers {
 		if v := check(caller, 1); !v.Local || v.Remaining != 1 {
 			t.Errorf("caller %d: got %+v, want a local verdict with 1 remaining", caller, v)
-		}
-	}
-}
-
-// A node gives no description if a pattern is not UTF-8.
-func TestLocalWithoutADescription(t *testing.T) { bubble.Run(t, testLocalWithoutADescription) }
-
-func testLocalWithoutADescription(t *testing.T) {
-	s := startServer(t, answer(&weirv1.CheckResponse{
-		Reason: weirv1.Reason_REASON_LIMITED, Policy: "p", LimitName: "l", Algorithm: weirv1.Algorithm_ALGORITHM_TOKEN_BUCKET,
-		Limit: 5, Window: 3600, Reset_: 3600, RetryAfter: 720,
-	}))
-	c := connect(t, s.addr, client.WithNoAnswer(client.FailLocal))
-	if _, err := c.Check(t.Context(), ask("ann", "/a")); err != nil {
-		t.Fatal(err)
-	}
-	s.grpc.Stop()
-	for who, want := range map[string]bool{"ann": false, "bob": true} {
-		if v, err := c.Check(t.Context(), ask(who, "/a")); err != nil || !v.Local || v.Allowed != want {
-			t.Errorf("%s: got %+v, %v; want allowed to be %v", who, v, err, want)
 		}
 	}
 }

@@ -73,6 +73,9 @@ func (c *Client) decideTogether(requests []Request, err error) []Verdict {
 	now, verdicts, fit := m.now(), make([]Verdict, len(requests)), true
 	earlier := map[*count]float64{} // the costs of requests that meet one count add up
 	for i, r := range requests {
+		if verdicts[i].Err = m.refusedFromStart(&r, err); verdicts[i].Err != nil {
+			return verdicts
+		}
 		policies := m.choose(&r)
 		charges, takes := m.charges(policies, &r, now), !r.Peek
 		r.Peek = true

@@ -19,12 +19,19 @@ var programFields = regexp.MustCompile(
 	`^((domain|limit|limit\.(name|algorithm|count|period|burst|anchor|rate)|attributes\[\d+\]\.key|idempotency_key|reserve): ` +
 		`|attributes: (there are more than|a request with an inline limit))`)
 
+// errNeverAccepted marks the refusal of a credential with which the client has never learnt a policy. To serve requests all
+// the same would leave the service without limits for good.
+var errNeverAccepted = errors.New("nodes refuse the client's credential, and it has no rules to limit by")
+
 // mistakeProblem is the body of the response to such a check. Only the program is told the cause.
 const mistakeProblem = `{"type":"about:blank","title":"Internal server error","status":500,` +
 	`"detail":"the rate limit of this service is misconfigured: its log has the cause"}` + "\n"
 
 // isMistake reports whether a check was refused for a mistake of the program.
 func isMistake(err error) bool {
+	if errors.Is(err, errNeverAccepted) {
+		return true
+	}
 	var carrier interface{ GRPCStatus() *status.Status }
 	if !errors.As(err, &carrier) {
 		return false

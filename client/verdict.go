@@ -63,6 +63,8 @@ type Request struct {
 	byCounts bool
 	// remembered has the verdict described, and kept in the client's memory.
 	remembered bool
+	// rules is the tag of the rules that the memory has for the domain of a remembered request.
+	rules uint64
 	// ofAsync is set if an [Async] decides by the counts in the verdict, also if the request is a peek.
 	ofAsync bool
 	// requests and age are those of a report for several requests, and of a late one.
@@ -161,7 +163,7 @@ func (r *Request) fill(m *checkMessage) {
 		Report: r.intent == report, Refund: r.intent == refund || r.intent == withdraw,
 		Reserve: r.intent == reserve || r.intent == withdraw, ReservationId: r.reservationID,
 		AllowedLocally: r.local.allowed, DeniedLocally: r.local.denied,
-		Describe: r.remembered, Requests: r.requests, Age: r.age, CheckId: r.sent.id,
+		Describe: r.remembered, Rules: r.rules, Requests: r.requests, Age: r.age, CheckId: r.sent.id,
 	}
 	if r.Age != 0 && (r.intent == report || r.intent == refund) && r.requests == 0 {
 		p.Age = r.Age.Seconds()
@@ -280,6 +282,14 @@ type Response struct {
 	Headers     map[string]string
 }
 
+// responseOf converts a response, which may be nil.
+func responseOf(r *weirv1.Response) *Response {
+	if r == nil {
+		return nil
+	}
+	return &Response{Status: int(r.GetStatus()), ContentType: r.GetContentType(), Body: r.GetBody(), Headers: r.GetHeaders()}
+}
+
 // Permits returns all places the request took in concurrency limits.
 func (v *Verdict) Permits() []Permit {
 	var held []Permit
@@ -312,9 +322,7 @@ func verdict(r *weirv1.CheckResponse) Verdict {
 		Borrowed: r.GetBorrowed(), Repeated: r.GetRepeated(), PathReadings: r.GetPathReadings(), metered: r.GetMetered(),
 		Estimated: r.GetEstimated(),
 	}
-	if a := r.GetResponse(); a != nil {
-		v.Response = &Response{Status: int(a.GetStatus()), ContentType: a.GetContentType(), Body: a.GetBody(), Headers: a.GetHeaders()}
-	}
+	v.Response = responseOf(r.GetResponse())
 	for _, o := range r.GetOthers() {
 		v.Others = append(v.Others, LimitStatus{
 			Allowed: o.GetAllowed(), Policy: o.GetPolicy(), LimitName: o.GetLimitName(),

@@ -158,7 +158,7 @@ func (c *Client) book(ctx context.Context, r Request) (Verdict, error) {
 		r.reservationID = rand.Text()
 	}
 	r.remembered = c.fallsBack() && c.remembers()
-	asked := c.memory.now()
+	asked := c.prepare(&r)
 	resp, err := c.nodes.Ask(call, "wait", r.proto(), late)
 	if r.reservationID != "" && errors.Is(err, ErrUnknownOutcome) {
 		c.cancelBooking(r, ctx.Err() != nil, &answered)

@@ -103,9 +103,10 @@ class Proxies:
         listen = free_address()
         command = (f"weir proxy --listen {listen} --upstream http://{self.upstream} --addr {','.join(call['nodes'])} "
                    f"--domain outage --timeout {call['timeout']}s "
-                   "--attribute client=header:X-Client --trusted-proxies 127.0.0.1/32")
-        # "local" is the default.
-        command += " --before-first-verdict closed" if call["mode"] == "local" else f" --no-answer {call['mode']}"
+                   "--attribute client=header:X-Client --attribute client.tier=header:X-Tier "
+                   "--attribute api_key=header:X-Api-Key --trusted-proxies 127.0.0.1/32")
+        if call["mode"] != "local":  # that is the default
+            command += f" --no-answer {call['mode']}"
         if self.hints:
             command += " --ask-owner"
         if call["reserves"]:
@@ -118,6 +119,7 @@ class Proxies:
         sent = call["attributes"]
         target = f"{sent['path']}?tokens={call['cost']}" if call.get("cost") else sent["path"]
         fields = {"X-Client": sent["client"], "X-Estimate": sent.get("tokens", ""),
+                  "X-Tier": sent.get("client.tier", ""), "X-Api-Key": sent.get("api_key", ""),
                   "X-Forwarded-For": sent.get("client_ip", "192.0.2.1")}
         return {"passed": int(get(self.proxies[call["client"]][0], target, fields).status == 200)}
 

@@ -1,4 +1,6 @@
 domain: outage
+templates:
+  path: ["/items/{id}", "/items/{id}/parts/**"]
 policies:
   - {name: api, match: {path: /api/**}, key: [client], meter: true, limits: [{algorithm: token_bucket, rate: 5/h}]}
   - {name: health, group: api, priority: 1, match: {path: /api/health}, key: [], limits: unlimited}
@@ -51,3 +53,15 @@ policies:
   - {name: shop, group: shop, routes: [/shop/**, /shop/orders/new], key: [client], limits: [{algorithm: token_bucket, rate: 6/h}]}
   - {name: shop-orders, group: shop, routes: [/shop/orders/*], key: [client], limits: [{algorithm: token_bucket, rate: 2/h}]}
   - {name: repos, routes: ["/git/{owner}/x/{repo}/**"], key: [client, route.owner, route.repo], limits: [{algorithm: token_bucket, rate: 5/h}]}
+  - {name: unmet, match: {path: /unmet}, key: [client], limits: [{rate: 2/h}]}
+  - {name: basic, group: default, match: {path: /default}, key: [client], limits: [{rate: 3/h}]}
+  - {name: gold, group: default, match: {path: /default, client.tier: gold}, key: [client], limits: [{rate: 7/h}]}
+  - {name: slowed, group: default, match: {path: /default, client.tier: throttled}, key: [client], limits: [{rate: 1/h}]}
+  - {name: any-key, group: keyed, match: {path: /keyed}, key: [client], limits: [{rate: 2/h}]}
+  - {name: one-key, group: keyed, match: {path: /keyed, api_key: sk-one}, key: [client], limits: [{rate: 7/h}]}
+  - {name: anonymous, match: {path: /anonymous}, when: 'attr["api_key"] == ""', key: [], limits: [{rate: 2/h}]}
+  - {name: item, group: items, priority: 1, match: {path: /items/**}, key: [client, {path: template}], limits: [{rate: 2/h}]}
+  - {name: items, group: items, match: {path: /items/**}, key: [client], limits: [{rate: 4/h}]}
+  - {name: later, match: {path: /scheduled}, schedule: {from: 2200-01-01}, key: [client], limits: [{rate: 1/h}]}
+  - {name: now, match: {path: /scheduled}, schedule: {from: 1990-01-01, until: 2200-01-01}, key: [client], limits: [{rate: 3/h}]}
+  - {name: shadow, match: {path: /shadow/*}, mode: shadow, key: [client], meter: true, limits: [{rate: 5/h}]}

@@ -54,7 +54,8 @@ def local_client(cable, **options):
 
 def start(caller, client, step, i):
     """Starts the i-th request of a step."""
-    names = {"method": "method", "host": "host", "path": "path", "ip": "client_ip", "tokens": "tokens"}
+    names = {"method": "method", "host": "host", "path": "path", "ip": "client_ip", "tokens": "tokens",
+             "tier": "client.tier", "api_key": "api_key"}
     attributes = {name: str(step[field]).replace("#", str(i)) for field, name in names.items() if field in step}
     fields = {name: step[name] for name in ("cost", "per_hour", "together") if name in step}
     if "batch" in step:
@@ -93,14 +94,15 @@ def play_all(front):
                                      method="PUT")
         urllib.request.urlopen(put).close()
         cable, held = cables["grpc" if front in USES_GRPC else "http"], []
-        cable.cut()
         caller = Caller(adapter_of(front, stack), [cable], "local", 10, reserves=True)
+        cable.cut()
 
         def play_phase(phase):
             for case in cases:
                 play(caller, url, case, phase, held)
 
-        play_phase("start")
+        if front != "proxy":  # it serves nothing without rules
+            play_phase("start")
         cable.mend()
         caller.await_node()
         play_phase("before")
