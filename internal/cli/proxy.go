@@ -42,7 +42,7 @@ type proxyCmd struct {
 	TrustedProxies httpattr.Proxies `placeholder:"CIDR,…" help:"Proxies that are trusted to name the client in X-Forwarded-For, and whose forwarding fields reach the service. Default: loopback if --listen is on loopback or a socket. Elsewhere it is required without --public-cert, unless nothing in --policies uses the address. --trusted-proxies= trusts nobody."`
 	ProxyProtocol  bool             `help:"Require the PROXY protocol, version 1 or 2, from trusted proxies, and take the client's address from it, as behind a TCP load balancer."`
 	DryRun         bool             `help:"Refuse nothing, except for --require-token: count as in shadow mode, and log what would be refused and why."`
-	NoAnswer       string           `enum:"open,closed,local" default:"local" placeholder:"MODE" help:"While no node responds, serve requests (open), refuse them (closed), or go on limiting by the last verdicts and count them later (local) (default ${default})."`
+	NoAnswer       string           `enum:"open,closed,local" default:"local" placeholder:"MODE" help:"While no node responds, serve requests (open), refuse them (closed), or go on limiting by the domain's rules and count them later (local) (default ${default})."`
 	Async          bool             `help:"Let a request wait for a node only near its limit, and count the others afterwards. With several proxies, a client can slightly exceed its limit."`
 	DenyBody       string           `placeholder:"FILE" help:"File with the body of denials; its extension, such as .html, sets the content type. Default: an RFC 9457 problem document, or a small page for a browser."`
 	MaxConnections int              `default:"20000" placeholder:"N" help:"Maximum number of concurrent client connections; further ones are closed (default ${default})."`
@@ -50,7 +50,7 @@ type proxyCmd struct {
 	AccessLog      string           `placeholder:"FILE" help:"Append a line of JSON for each request to this file, or with - to standard output; default: none."`
 	LogFormat      string           `word:"" default:"text" placeholder:"FORMAT" help:"text or json (default ${default})."`
 
-	BeforeFirstVerdict string `enum:"open,closed" default:"open" placeholder:"MODE" help:"With --no-answer local, serve requests (open) or refuse them (closed) if no node has responded since the start (default ${default})."`
+	RulesFile *string `placeholder:"FILE" help:"File in which the proxy keeps the rules of its domain, so that it can start while no node responds; weir policy rules writes one too. Default: one in the state directory. --rules-file= keeps none."`
 
 	Node proxyNode `embed:"" group:"Its own node"`
 
@@ -81,7 +81,9 @@ Requests have the attributes client_ip, method, path and host. Requests of leaky
 
 With --public-cert and --public-key, clients connect over TLS, with HTTP/2 or HTTP/1.1. A renewed certificate is in use within a second.
 
-The flags under "TLS and key" apply to the connections to the nodes; the key needs the role limiter. Their files are read again when they change. While nodes refuse the proxy, it logs that and follows --no-answer.
+The flags under "TLS and key" apply to the connections to the nodes; the key needs the role limiter. Their files are read again when they change. If nodes refuse the proxy at its start, it exits with 78. Later it logs that, and follows --no-answer.
+
+With --no-answer local, the proxy listens only once it has the rules of its domain, from a node or from --rules-file.
 
 SIGTERM lets requests in flight end, which takes --grace at most. SIGHUP reads --deny-body again.
 
@@ -140,7 +142,7 @@ func (c *proxyCmd) Run(ctx context.Context, s *console.Streams, parsed *kong.Con
 	stopReloading := signals.serve(logger, reload)
 	defer stopReloading()
 	repeated := slog.New(collapse.New(logger.Handler()))
-	weir, err := c.newClient(own, repeated, client.WithTimeout(c.Timeout), client.WithBeforeFirstVerdict(failModes[c.BeforeFirstVerdict]))
+	weir, err := c.newClient(own, repeated, client.WithTimeout(c.Timeout))
 	if err != nil {
 		return err
 	}
@@ -159,10 +161,10 @@ func (c *proxyCmd) Run(ctx context.Context, s *console.Streams, parsed *kong.Con
 	if own != nil {
 		status.joined = own.joined
 	}
-	return c.serve(ctx, cfg, status)
+	return c.serve(ctx, cfg, weir, status)
 }
 
-// failModes are the values of --no-answer and --before-first-verdict.
+// failModes are the values of --no-answer.
 var failModes = map[string]client.FailMode{"open": client.FailOpen, "closed": client.FailClosed, "local": client.FailLocal}
 
 // config checks the flags, and returns the settings that they give the proxy.
@@ -200,9 +202,6 @@ func (c *proxyCmd) config(logger *slog.Logger) (cfg proxy.Config, err error) {
 	cfg.ReadBody, c.bodyAttributes = c.ReadBody, onlyFromBody(cfg.Attributes)
 	cfg.StallTimeout = c.Edge.stallTimeout()
 	cfg.NoAnswer = failModes[c.NoAnswer]
-	if c.BeforeFirstVerdict == "closed" && c.NoAnswer == "open" {
-		return cfg, console.Usage("--before-first-verdict closed has no effect with --no-answer open: remove one of the two flags")
-	}
 	return cfg, nil
 }
 
@@ -215,7 +214,7 @@ func (c *proxyCmd) newClient(own *ownNode, log *slog.Logger, options ...client.O
 	if err != nil {
 		return nil, err
 	}
-	if c.AskOwner {
+	if options = append(options, client.WithRulesFile(c.rulesPath())); c.AskOwner {
 		options = append(options, client.WithAskOwner())
 	}
 	weir, err := client.New(nodes.Addresses(c.Addr), append(secure, options...)...)
@@ -228,7 +227,7 @@ func (c *proxyCmd) newClient(own *ownNode, log *slog.Logger, options ...client.O
 }
 
 // serve opens the access log and the listeners, and serves until ctx ends.
-func (c *proxyCmd) serve(ctx context.Context, cfg proxy.Config, status *proxyStatus) error {
+func (c *proxyCmd) serve(ctx context.Context, cfg proxy.Config, weir *client.Client, status *proxyStatus) error {
 	if c.StatusListen != "" {
 		cfg.Metrics = status.metrics
 	}
@@ -248,31 +247,40 @@ func (c *proxyCmd) serve(ctx context.Context, cfg proxy.Config, status *proxySta
 	defer p.Close()
 	c.notes.proxy.Store(p)
 	status.tokenKeys, status.needsKeys = p.TokenKeys, len(cfg.RequireToken) > 0
-	listener, leave, err := c.Restart.listen(c.Listen)
-	if err != nil {
-		return fmt.Errorf("--listen: %w", err)
-	}
-	started := []any{"listen", listen.Addr(listener), "service", printable.URL(c.Upstream), "domain", c.Domain, "nodes", c.Addr}
+	var details []any
 	if c.Edge.PublicCert != "" {
-		started = append(started, "certificate", c.Edge.PublicCert)
+		details = append(details, "certificate", c.Edge.PublicCert)
 	}
 	if c.DryRun {
-		started = append(started, "dry_run", true)
+		details = append(details, "dry_run", true)
 	}
+	setHealth(ctx, func() (notReady, warning error) { return status.notInService(), nil })
 	if c.StatusListen != "" {
 		l, leaveStatus, err := c.Restart.listen(c.StatusListen)
 		if err != nil {
-			return errors.Join(fmt.Errorf("--status-listen: %w", err), listener.Close())
+			return fmt.Errorf("--status-listen: %w", err)
 		}
 		stop := status.serve(ctx, l, cfg.Logger)
 		defer stop()
 		if leaveStatus != nil { // probes must reach the successor
 			defer context.AfterFunc(ctx, leaveStatus)()
 		}
-		started = append(started, "status", listen.Addr(l))
+		details = append(details, "status", listen.Addr(l))
 	}
-	cfg.Logger.Info("proxy started", started...)
-	setHealth(ctx, func() (notReady, warning error) { return status.joined(), nil })
+	if c.waitsForRules() {
+		if err := c.awaitRules(ctx, weir, status, cfg.Logger); ctx.Err() != nil {
+			return nil
+		} else if err != nil {
+			return err
+		}
+	}
+	listener, leave, err := c.Restart.listen(c.Listen)
+	if err != nil {
+		return fmt.Errorf("--listen: %w", err)
+	}
+	status.starting.Store(nil)
+	started := []any{"listen", listen.Addr(listener), "service", printable.URL(c.Upstream), "domain", c.Domain, "nodes", c.Addr}
+	cfg.Logger.Info("proxy started", append(started, details...)...)
 	defer tellSystemdOfProxy(ctx, cfg.Logger)()
 	limited := listen.LimitFunc(socket.Listener(listener), c.MaxConnections, status.refused.Inc)
 	return p.Serve(ctx, netstack.Layered{Listener: limited, Secure: secure, Leave: leave}, c.Restart.Grace)

@@ -3,11 +3,13 @@ package cli
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -38,6 +40,8 @@ type proxyStatus struct {
 	needsKeys bool
 	// joined returns why the proxy's own node has never been ready. It returns nil for a proxy without one.
 	joined func() error
+	// starting says why the proxy does not listen yet. It is nil once it does.
+	starting atomic.Pointer[error]
 }
 
 func newProxyStatus(domain, noAnswer string) *proxyStatus {
@@ -45,6 +49,7 @@ func newProxyStatus(domain, noAnswer string) *proxyStatus {
 		Name: "weir_proxy_connections_refused_total", Help: "Connections that were closed because of --max-connections.",
 	})}
 	s.joined = func() error { return nil }
+	s.starting.Store(new(errors.New("the proxy is starting")))
 	s.reach.domain, s.noAnswer = domain, noAnswer
 	s.metrics.MustRegister(s.refused, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return s
@@ -61,6 +66,17 @@ func (s *proxyStatus) watch(nodes grpc.ClientConnInterface) {
 		}
 		return 1
 	}))
+}
+
+// notInService returns why the proxy has not begun to limit, or nil.
+func (s *proxyStatus) notInService() error {
+	if why := s.starting.Load(); why != nil {
+		return *why
+	}
+	if err := s.joined(); err != nil {
+		return fmt.Errorf("the proxy's node has not joined its cluster: %w", err)
+	}
+	return nil
 }
 
 // keysState returns what /readyz says of the keys of users' tokens. The text is empty while they can be read.
@@ -90,12 +106,12 @@ func (s *proxyStatus) serve(ctx context.Context, l net.Listener, log *slog.Logge
 	mux.HandleFunc("GET /healthz", ok)
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
 		keysStatus, keysText := s.keysState()
-		notJoined := s.joined()
+		notInService := s.notInService()
 		switch err := s.reach.err(); {
 		case ctx.Err() != nil:
 			http.Error(w, "the proxy is stopping", http.StatusServiceUnavailable)
-		case notJoined != nil:
-			http.Error(w, "the proxy's node has not joined its cluster: "+notJoined.Error(), http.StatusServiceUnavailable)
+		case notInService != nil:
+			http.Error(w, notInService.Error(), http.StatusServiceUnavailable)
 		case keysStatus == http.StatusServiceUnavailable, keysText != "" && err == nil:
 			http.Error(w, keysText, keysStatus)
 		case err == nil:
@@ -103,7 +119,7 @@ func (s *proxyStatus) serve(ctx context.Context, l net.Listener, log *slog.Logge
 		case s.noAnswer == "closed" || r.URL.Query().Has("nodes"):
 			http.Error(w, "no node responds: "+err.Error(), http.StatusServiceUnavailable)
 		case s.noAnswer == "local":
-			http.Error(w, "ok, but the proxy limits by its last verdicts, because no node responds: "+err.Error(), http.StatusOK)
+			http.Error(w, "ok, but the proxy limits by its rules and last counts, because no node responds: "+err.Error(), http.StatusOK)
 		default: // failing here would take all proxies, and so the service, out of the load balancer
 			http.Error(w, "ok, but requests pass unlimited, because no node responds: "+err.Error(), http.StatusOK)
 		}

@@ -31,6 +31,7 @@ type Policy struct {
 	Rollout   rolloutCmd   `cmd:"" help:"Try documents on a growing part of the keys, and compare."`
 	Emergency emergencyCmd `cmd:"" help:"Tighten limits or switch policies off, for a time."`
 	Explain   explainCmd   `cmd:"" help:"Show which policies apply to a request, and why."`
+	Rules     rulesCmd     `cmd:"" help:"Print the file of rules by which a client limits if it starts during an outage."`
 	Factors   factorsCmd   `cmd:"" help:"Show by which factors adaptive limits are scaled."`
 	Import    importCmd    `cmd:"" help:"Turn the configuration of another rate limiter into policies."`
 	Test      testCmd      `cmd:"" help:"Test that the expected policies apply to sample requests, offline."`
