@@ -190,6 +190,7 @@ func testAsyncAtASlowNode(t *testing.T) {
 		}
 		return &weirv1.CheckResponse{
 			Allowed: true, Policy: "p", Algorithm: weirv1.Algorithm_ALGORITHM_FIXED_WINDOW, Limit: 5, Remaining: 3, Window: 3600, Reset_: 3600,
+			Description: describedAs(5, 3600),
 		}, ctx.Err()
 	})
 	c, err := client.New([]string{s.addr}, client.WithTimeout(poll.Patience))

@@ -68,7 +68,7 @@ func TestAsyncKeysAreInjective(t *testing.T) {
 		}
 		seen[text] = i
 	}
-	a := &Async{client: &Client{memory: newMemory()}, keys: map[string]*asyncKey{}}
+	a := &Async{client: &Client{memory: newMemory(newKnowledge())}, keys: map[string]*asyncKey{}}
 	r := limit(func(*Limit) {})
 	if k := a.add("k", &r, 0); k.request.Limit == nil || string(k.request.Limit.Key) != "ann" || k.request.Limit == r.Limit {
 		t.Errorf("what is reported has the limit %+v, want a copy of the request's", k.request.Limit)

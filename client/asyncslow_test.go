@@ -65,11 +65,17 @@ func testAsyncFailsEveryCheckAfterAFailedReport(t *testing.T) {
 	}
 }
 
+// describedAs returns the description of a policy p with one limit, which is a balance if it has no window.
+func describedAs(limit uint64, window float64) *weirv1.Description {
+	limits := []*weirv1.AppliedLimit{{Limit: limit, Window: window, Prepaid: window == 0}}
+	return &weirv1.Description{Policies: []*weirv1.AppliedPolicy{{Name: "p", Limits: limits}}}
+}
+
 // Each case has two requests while the node answers, and 40 while it is frozen.
 func TestAsyncKeepsVerdictsAtASlowNode(t *testing.T) {
 	window := func(limit, remaining uint64) *weirv1.CheckResponse {
 		return &weirv1.CheckResponse{Allowed: true, Policy: "p", Algorithm: weirv1.Algorithm_ALGORITHM_FIXED_WINDOW,
-			Limit: limit, Remaining: remaining, Window: 3600, Reset_: 3600}
+			Limit: limit, Remaining: remaining, Window: 3600, Reset_: 3600, Description: describedAs(limit, 3600)}
 	}
 	for name, tc := range map[string]struct {
 		verdict *weirv1.CheckResponse
@@ -78,7 +84,7 @@ func TestAsyncKeepsVerdictsAtASlowNode(t *testing.T) {
 	}{
 		"blocked": {verdict: &weirv1.CheckResponse{Reason: weirv1.Reason_REASON_BLOCKED}},
 		"empty balance": {verdict: &weirv1.CheckResponse{Reason: weirv1.Reason_REASON_LIMITED, Policy: "p",
-			Algorithm: weirv1.Algorithm_ALGORITHM_FIXED_WINDOW, Limit: 5, RetryAfter: -1}},
+			Algorithm: weirv1.Algorithm_ALGORITHM_FIXED_WINDOW, Limit: 5, RetryAfter: -1, Description: describedAs(5, 0)}},
 		"open client":  {window(5, 3), []client.Option{client.WithNoAnswer(client.FailOpen)}, 3},
 		"local client": {window(40, 32), []client.Option{client.WithNoAnswer(client.FailLocal)}, 32},
 	} {

@@ -63,3 +63,21 @@ func Reported(a *Async) error {
 	}
 	return nil
 }
+
+// Backlog returns the number of late reports that wait.
+func Backlog(c *Client) int {
+	c.memory.mu.Lock()
+	defer c.memory.mu.Unlock()
+	return c.backlog.count
+}
+
+// FillBacklog takes all room for late reports, until restore is called.
+func FillBacklog(c *Client) (restore func()) {
+	take := func(bytes int) {
+		c.memory.mu.Lock()
+		defer c.memory.mu.Unlock()
+		c.backlog.size += bytes
+	}
+	take(roomOfMetered * maxLateBytes)
+	return func() { take(-roomOfMetered * maxLateBytes) }
+}

@@ -184,6 +184,7 @@ func testMeteredSpellingsWithoutAnAnswer(t *testing.T) {
 	o := newOutage(t)
 	o.cluster.Apply(o.node, "domain: routes\npolicies:\n"+
 		"- {name: plain, routes: [/items"+rest+"- {name: slash, routes: [/items/"+rest+"- {name: capital, routes: [/Items"+rest)
+	meet(t, o.local, "routes")
 	for _, isCut := range []bool{false, true} {
 		o.cut(isCut)
 		for _, c := range []struct{ path, want string }{{"/Items", "capital"}, {"/items", "plain"}, {"/items/", "slash"}} {

@@ -130,10 +130,15 @@ func testBacklogKeepsItsOrderWhileNoNodeAnswers(t *testing.T) {
 func TestAChangedDescriptionIsNoticed(t *testing.T) {
 	describe := func() *weirv1.AppliedPolicy { return &weirv1.AppliedPolicy{Limits: []*weirv1.AppliedLimit{{}}} }
 	status := LimitStatus{LimitName: "hour", Algorithm: "token_bucket"}
-	v, m := &Verdict{PolicyVersion: 1, LimitStatus: status, Others: []LimitStatus{status}}, newMemory()
+	v, m := &Verdict{PolicyVersion: 1, LimitStatus: status, Others: []LimitStatus{status}}, newKnowledge().domain("site")
 	renews := func(d *weirv1.AppliedPolicy, later *Verdict) bool {
-		known := m.learnPolicy("site", describe(), v, false)
-		return m.learnPolicy("site", d, later, false) != known
+		known := m.learnPolicy(describe(), v, 0)
+		return m.learnPolicy(d, later, 0) != known
+	}
+	onlyInRules := []protoreflect.FullName{
+		"weir.v1.AppliedPolicy.response", "weir.v1.AppliedPolicy.assume", "weir.v1.AppliedPolicy.assume_if", "weir.v1.AppliedPolicy.preference",
+		"weir.v1.AppliedPolicy.from", "weir.v1.AppliedPolicy.until", "weir.v1.AppliedPolicy.shadow", "weir.v1.AppliedPolicy.templates",
+		"weir.v1.AppliedLimit.name", "weir.v1.AppliedLimit.algorithm", "weir.v1.AppliedLimit.ttl",
 	}
 	for _, part := range []func(*weirv1.AppliedPolicy) protoreflect.Message{
 		(*weirv1.AppliedPolicy).ProtoReflect,
@@ -142,6 +147,9 @@ func TestAChangedDescriptionIsNoticed(t *testing.T) {
 		fields := part(describe()).Descriptor().Fields()
 		for i := range fields.Len() {
 			d, field := describe(), fields.Get(i)
+			if slices.Contains(onlyInRules, field.FullName()) {
+				continue
+			}
 			changeField(part(d), field)
 			if got, want := renews(d, v), field.Name() != "place"; got != want {
 				t.Errorf("with another %s, the policy is renewed: %v, want %v", field.FullName(), got, want)
@@ -153,7 +161,7 @@ func TestAChangedDescriptionIsNoticed(t *testing.T) {
 			t.Errorf("the policy is not renewed for the limit %s, a %s", s.LimitName, s.Algorithm)
 		}
 	}
-	known, same := m.learnPolicy("site", describe(), v, false), describe()
+	known, same := m.learnPolicy(describe(), v, 0), describe()
 	if n := testing.AllocsPerRun(10, func() { known.isCurrent(same, v) }); n > 0 {
 		t.Errorf("a comparison has %v allocations, want 0", n)
 	}
@@ -181,7 +189,7 @@ func changeField(m protoreflect.Message, field protoreflect.FieldDescriptor) {
 // Without a node, a window with an anchor begins with the first hit after the last one has ended.
 func TestLaterWindowsOfAnAnchor(t *testing.T) {
 	bubble.Run(t, func(t *testing.T) {
-		m := newMemory()
+		m := newMemory(newKnowledge())
 		r := &Request{Limit: &Limit{Algorithm: "fixed_window", Count: 2, Period: time.Minute, Anchor: "first_hit"}}
 		s := LimitStatus{Allowed: true, Algorithm: "fixed_window", Limit: 2, Remaining: 1, Reset: time.Minute, Window: time.Minute}
 		c := m.learn(r, &Verdict{LimitStatus: s}, nil, 0)[0].count

@@ -105,13 +105,14 @@ func TestReadinessSaysWhatHappensWithoutAnAnswer(t *testing.T) {
 }
 
 func testReadinessSaysWhatHappensWithoutAnAnswer(t *testing.T) {
-	for mode, want := range map[string]string{"open": "pass unlimited", "local": "limits by its last verdicts"} {
+	for mode, want := range map[string]string{"open": "pass unlimited", "local": "limits by its rules"} {
 		status := freeaddr.Free(t)
 		ctx, stop := context.WithCancel(t.Context())
 		done := make(chan result, 1)
 		go func() {
 			done <- weirIn(ctx, "", "proxy", "--listen", "127.0.0.1:0", "--status-listen", status,
-				"--upstream", "http://"+freeaddr.Free(t), "--domain", "site", "--addr", freeaddr.Free(t), "--no-answer", mode)
+				"--upstream", "http://"+freeaddr.Free(t), "--domain", "site", "--addr", freeaddr.Free(t), "--no-answer", mode,
+				"--rules-file", file(t, "rules.json", `{"domain": "site", "tag": 1}`))
 		}()
 		poll.Eventually(t, mode, func() error { return socketAnswers(status, "/readyz", http.StatusOK, want) })
 		stop()
