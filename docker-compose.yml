@@ -154,6 +154,7 @@ services:
   sidecar1:
     <<: *sidecar
     network_mode: service:hello1
+    volumes: ["sidecar1-rules:/data"]
 
   hello2:
     <<: *hello
@@ -162,6 +163,7 @@ services:
   sidecar2:
     <<: *sidecar
     network_mode: service:hello2
+    volumes: ["sidecar2-rules:/data"]
 
   redis:
     image: ${REDIS_IMAGE:-redis:7}
@@ -193,3 +195,6 @@ volumes:
   n2-data: {}
   n3-data: {}
   redis-data: {}
+  # With its saved rules, a sidecar starts while no node responds.
+  sidecar1-rules: {}
+  sidecar2-rules: {}

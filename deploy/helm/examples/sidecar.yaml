@@ -66,7 +66,10 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: weir, mountPath: /etc/weir, readOnly: true}
+            # Its saved rules let the proxy restart while no node responds.
+            - {name: rules, mountPath: /data}
       volumes:
+        - {name: rules, emptyDir: {sizeLimit: 16Mi}}
         - name: weir
           secret: {secretName: shop-weir, defaultMode: 288} # 0440
 ---

@@ -55,7 +55,7 @@ var promiseRules = []rule{
 		description: "Its key has expired or was revoked, or it lacks a right. Its requests may pass without a limit.",
 		remedy: remedy{
 			atOnce: true, detail: refusalDetail, explains: "LoginsFail",
-			effect: "It gets no verdicts. It limits by its last verdicts, or its requests pass without a limit.",
+			effect: "It gets no verdicts. It limits by itself, or its requests pass without a limit.",
 			next:   "`weir auth list` shows its keys and rights. Give the service a valid key, or the right that it lacks.",
 		},
 	},
@@ -68,7 +68,7 @@ var promiseRules = []rule{
 		description: "A service has no key, or a wrong one. access.jsonl of each node has its address.",
 		remedy: remedy{
 			steady: true, detail: refusalDetail, explains: "LoginsFail",
-			effect: "It gets no verdicts. It limits by its last verdicts, or its requests pass without a limit.",
+			effect: "It gets no verdicts. It limits by itself, or its requests pass without a limit.",
 			next:   "Find its address in the nodes' access.jsonl or logs, and give it a key of `weir auth key create`.",
 		},
 	},

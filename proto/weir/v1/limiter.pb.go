@@ -2635,7 +2635,7 @@ func (x *ReleaseRequest) GetPermits() [][]byte {
 type ReleaseResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Permits that were held and are free now; the rest had expired, were
-	// released before, or will be freed when their owner responds.
+	// released before, or will be freed when their owner and its replica respond.
 	Released      uint32 `protobuf:"varint,1,opt,name=released,proto3" json:"released,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
