@@ -94,7 +94,7 @@ type settings struct {
 	tls          func() *tls.Config                    // nil: plaintext
 	key          func(context.Context) (string, error) // nil: none
 	keyIsFunc    bool                                  // key is the program's own function
-	keyErr       error                                 // why the key of WithKey cannot be sent
+	keyErr       error                                 // why the key of WithKey or WithKeyFile cannot be sent
 	plaintextKey bool
 }
 

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -248,6 +249,38 @@ func testChangedCredentialsAreUsed(t *testing.T) {
 	g.good.Store("next")
 	if _, err := byKey.Check(t.Context(), client.Request{}); err != nil {
 		t.Errorf("the first check after the stream's key was revoked: %v", err)
+	}
+}
+
+func TestAKeyFileIsReadAgain(t *testing.T) { bubble.Run(t, testAKeyFileIsReadAgain) }
+
+func testAKeyFileIsReadAgain(t *testing.T) {
+	g, path := startGuarded(t, listenLocally()), filepath.Join(t.TempDir(), "key")
+	write := func(text string) {
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := client.New([]string{g.addr}, client.WithKeyFile(path)); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("New without the file = %v, want ErrNotExist", err)
+	}
+	for _, text := range []string{"\n", "two words"} {
+		write(text)
+		if _, err := client.New([]string{g.addr}, client.WithKeyFile(path)); err == nil {
+			t.Errorf("New accepts a file with %q", text)
+		}
+	}
+	write("good\n")
+	c := dialWith(t, []string{g.addr}, client.WithKeyFile(path), patient)
+	for _, step := range []struct{ file, accepted string }{{"good\n", "good"}, {"next\n", "next"}, {"", "next"}} {
+		write(step.file)
+		g.good.Store(step.accepted)
+		time.Sleep(time.Second)
+		_, checkErr := c.Check(t.Context(), client.Request{})
+		_, releaseErr := c.Release(t.Context(), client.Permit("p")) // each release sends the key, unlike a check on a stream
+		if err := errors.Join(checkErr, releaseErr); err != nil {
+			t.Errorf("%+v: %v", step, err)
+		}
 	}
 }
 
