@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-io/weir/client/internal/transport"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -195,7 +196,8 @@ func (c *Client) batch(ctx context.Context, requests []Request, together bool) (
 }
 
 // Release gives permits of concurrency limits back and returns how many of them were
-// still held; the others had reached their ttl or were released before.
+// still held; the others had reached their ttl or were released before. If a node frees fewer
+// than all, another side of a split may count the rest, so the release goes on to the other nodes in the background.
 func (c *Client) Release(ctx context.Context, permits ...Permit) (int, error) {
 	ofFallback, permits := c.splitPermits(permits)
 	permits, local := c.memory.release(permits)
@@ -212,10 +214,21 @@ func (c *Client) Release(ctx context.Context, permits ...Permit) (int, error) {
 		req.Permits[i] = p
 	}
 	var released int
+	var asked *grpc.ClientConn
 	err := c.nodes.Do(ctx, "release", func(ctx context.Context, conn *grpc.ClientConn) error {
 		resp, err := weirv1.NewLimiterClient(conn).Release(ctx, req)
-		released = int(resp.GetReleased())
+		released, asked = int(resp.GetReleased()), conn
 		return err
 	})
+	if left := len(permits) - released; err == nil && left > 0 {
+		req = proto.CloneOf(req) // the caller may reuse its permits
+		c.inBackground(func(ctx context.Context) {
+			c.nodes.DoAtOthers(ctx, asked, func(ctx context.Context, conn *grpc.ClientConn) bool {
+				resp, _ := weirv1.NewLimiterClient(conn).Release(ctx, req) // the first node repeats the release by itself
+				left -= int(resp.GetReleased())
+				return left > 0
+			})
+		})
+	}
 	return local + released, err
 }

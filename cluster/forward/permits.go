@@ -39,7 +39,8 @@ func (f *Forwarder) refuseAbandoned(b *charge.Batch) (refused bool) {
 
 // Release frees permits and returns how many are known to have been held. Those that were given on rights, and that no
 // owner knows yet, are freed at the member that gave them. A release that reaches no owner is no error, since the
-// node repeats it.
+// node repeats it. Such a release is not counted, and neither is one that this node's replica has not acknowledged. Clients
+// then send it to their other nodes.
 func (f *Forwarder) Release(ctx context.Context, permits []charge.Permit) (int, error) {
 	if f.members() == 0 {
 		return 0, charge.ErrStarting
@@ -74,6 +75,7 @@ func (f *Forwarder) release(ctx context.Context, permits []charge.Permit) (relea
 	atOwners, _ := r.Released()
 	if atOwners > 0 && !f.awaitOwn(ctx, f.cfg.View().AppendReleased(nil, f.cfg.Stores.Own, charges, receipts)) {
 		f.repeatAfterLease(permits)
+		atOwners = 0 // a replica on another side of a split may still count them
 	}
 	return released + int(atOwners), len(left) == 0
 }

@@ -8,6 +8,7 @@ cluster. A cable holds traffic back until something has happened, and never for 
 
 import contextlib
 import json
+import re
 import resource
 import time
 import urllib.request
@@ -284,6 +285,26 @@ def a_permit_is_renewed_at_another_node(scene: Scene) -> None:
     assert waiter.passed() == 1
 
 
+def a_release_goes_on_until_its_permit_is_freed(scene: Scene, freed_before: bool) -> None:
+    """A node on another side of a split frees nothing, and neither does one that has freed the permit before."""
+    scene.connect()
+    holder = scene.start("hold", "/job")
+    assert holder.passed() == 1
+    if freed_before:
+        eventually(lambda: scene.first.answers.has_delivered('"permit"'), True)
+        [permit] = re.findall(rb'"permit":("[^"]+")', bytes(scene.first.answers.delivered))
+        urllib.request.urlopen(f"http://{scene.node['http']}/v1/release", b'{"permits":[%s]}' % permit).close()
+    scene.caller.start("release", of=holder.id).passed()
+
+    def releases() -> list[int]:
+        return [cable.requests.delivered.count(b"POST /v1/release") for cable in scene.caller.cables]
+
+    want = [1, 1, 1] if freed_before else [1, 0, 0]
+    eventually(releases, want)
+    time.sleep(SETTLING)
+    assert releases() == want
+
+
 def a_holder_learns_of_a_loss(scene: Scene) -> None:
     scene.connect()
     holder = scene.start("hold", "/brief")
@@ -343,6 +364,7 @@ CASES: list[tuple[Callable[..., None], list[str], list[dict[str, Any]]]] = [
     (a_wait_outlasts_an_outage, LIBRARIES, [{}]),
     (a_wait_never_passes_without_a_node, LIBRARIES, [{}]),
     (a_permit_is_renewed_at_another_node, LIBRARIES, [{}]),
+    (a_release_goes_on_until_its_permit_is_freed, WITHOUT_GO, [{"freed_before": False}, {"freed_before": True}]),
     (a_holder_learns_of_a_loss, LIBRARIES, [{}]),
 ]
 

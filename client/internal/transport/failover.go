@@ -176,6 +176,20 @@ func (c *Client) Do(ctx context.Context, op string, call Call) error {
 	})
 }
 
+// DoAtOthers makes a call at each node but the one with the connection asked, in turn, while again reports true. Each
+// attempt has the client's timeout. It skips nodes that are silent or overloaded, and changes no preference.
+func (c *Client) DoAtOthers(ctx context.Context, asked *grpc.ClientConn, call func(context.Context, *grpc.ClientConn) (again bool)) {
+	for _, n := range *c.pool.list.Load() {
+		attempt, cancel := context.WithTimeout(ctx, c.timeout)
+		skipped := n.conn == asked || n.silent.Load() || !n.awaitPause(attempt)
+		again := skipped || call(attempt, n.conn)
+		cancel()
+		if !again {
+			return
+		}
+	}
+}
+
 // DoConnected is Do that makes the call only at nodes that are connected.
 func (c *Client) DoConnected(ctx context.Context, op string, call Call) error {
 	return c.do(ctx, op, func(ctx context.Context, n *node, _ bool) error {

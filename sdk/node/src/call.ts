@@ -1,7 +1,7 @@
 // One call to the nodes, and how its answers are read.
 
 import { BadRequest, Refused, WeirError } from "./errors.js";
-import type { Reply } from "./node.js";
+import type { Node, Reply } from "./node.js";
 import { itemsOf, parseVerdicts } from "./parse.js";
 import { errorOf } from "./reason.js";
 import type { Json } from "./verdict.js";
@@ -18,6 +18,7 @@ export interface Call {
   /** Returns the body with the ids of its checks. It gets the seconds since an attempt that may have counted, or 0. */
   identified?: (age: number) => string;
   unanswered?: boolean; // whether an attempt may have counted although it brought no answer
+  answeredBy?: Node[]; // if it is set, it collects nodes that the call skips when it is made again
 }
 
 const ERRORS: Record<number, typeof WeirError> =

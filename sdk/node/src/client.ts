@@ -289,9 +289,7 @@ export class BaseClient {
     this.renewer.stop(permits);
     for (const permit of permits) this.local?.memory.release(permit);
     if (verdict.local) return; // no node knows its permits
-    const body = JSON.stringify({ permits });
-    const call = { route: "POST /v1/release", body, repeatable: true };
-    await this.detach(this.retry(call), "a permit was not released", verdict);
+    await this.detach(this.releaseAtNodes(permits), "a permit was not released", verdict);
   }
 
   /** Counts hits that have happened, even beyond the limit. */
@@ -491,8 +489,14 @@ export class BaseClient {
     return { route: "POST /v1/pause", body, repeatable: true, expect: "paused" };
   }
 
-  private retry(call: Call): Promise<Json> {
-    return this.jobs.size < MAX_JOBS ? this.cluster.persist(call) : this.cluster.call(call);
+  /** Goes on to the other nodes until all permits were freed, since another side of a split may count them. */
+  private async releaseAtNodes(permits: string[]): Promise<void> {
+    const call = { route: "POST /v1/release", body: JSON.stringify({ permits }), repeatable: true, answeredBy: [] };
+    let answer: Json | undefined = await (this.jobs.size < MAX_JOBS ? this.cluster.persist(call) : this.cluster.call(call));
+    for (let left = permits.length; answer && left > (answer.released ?? 0);) {
+      left -= answer.released ?? 0;
+      answer = await this.cluster.call(call).catch(() => undefined); // no further node responds
+    }
   }
 
   private abandon(verdict: Verdict): Promise<unknown> {

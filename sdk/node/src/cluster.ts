@@ -189,7 +189,7 @@ class Failover {
     private readonly cluster: Cluster, private readonly call: Call, private readonly key: string,
     private readonly deadline: number,
   ) {
-    this.untried = [...cluster.nodes];
+    this.untried = cluster.nodes.filter((node) => !call.answeredBy?.includes(node));
     this.arrived = call.sent ? 1 : 0;
   }
 
@@ -296,6 +296,7 @@ class Failover {
       if (!this.denial) this.failed(attempt, error);
       return undefined;
     }
+    this.call.answeredBy?.push(node);
     this.cluster.heed(node, data);
     if (place > 0) {
       this.blame(this.open[0].node, TIMED_OUT);

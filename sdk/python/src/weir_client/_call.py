@@ -5,7 +5,7 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 
 from ._errors import BadRequest, Refused, WeirError
-from ._http import Answer
+from ._http import Answer, Node
 from ._io import Job
 from ._reason import error_of
 from ._verdict import Json
@@ -24,6 +24,7 @@ class Call:
     identified: Callable[[float], str] | None = None
     unanswered: bool = False  # whether an attempt may have counted although it brought no answer
     answer: Json | None = None  # what the callers have got, which late must not give back
+    answered_by: tuple[Node, ...] = ()  # nodes that the call skips if it is made again
     shared: bool = False  # whether its checks have different callers
     # It is set if a shared call has returned a repeat's answer for the sake of its allows. It returns the final answer.
     rest: Callable[[], Awaitable[Json]] | None = None

@@ -15,6 +15,7 @@ from ._io import IO, MAX_WATCHES, Connection, Job
 from ._key import KeyFunction, present
 from ._name import Name, has_name
 from ._reason import OVERLOADED, reason_in, reason_of
+from ._request import to_json
 from ._verdict import Json
 
 PAUSE = 0.1  # mean seconds for which an overloaded node gets no call
@@ -125,6 +126,14 @@ class Cluster:
             await io.sleep(wait * random.uniform(0.5, 1.5))
             wait = min(2 * wait, 1)
 
+    async def release(self, io: IO, permits: list[str], since: float) -> None:
+        """Goes on to the other nodes until all permits were freed, since another side of a split may count them."""
+        call = Call("POST /v1/release", to_json({"permits": permits}), True)
+        released = (await self.persist(io, call, since)).get("released", 0)
+        with contextlib.suppress(WeirError):  # no further node responds
+            while released < len(permits):
+                released += (await self.call(io, call)).get("released", 0)
+
     async def ready(self, io: IO, node: Node, deadline: float) -> bool:
         now = time.monotonic()
         pause = node.paused_until - now
@@ -203,7 +212,7 @@ class Failover:
     def __init__(self, cluster: Cluster, io: IO, call: Call, key: str, deadline: float) -> None:
         self.cluster, self.io, self.call, self.key, self.deadline = cluster, io, call, key, deadline
         self.began = time.monotonic()
-        self.untried = deque(cluster.nodes)
+        self.untried = deque(node for node in cluster.nodes if node not in call.answered_by)
         self.open: list[Attempt] = []  # the earlier one comes first
         self.denial: Json | None = None  # of the later attempt
         self.refusal: WeirError | None = None  # of either attempt
@@ -305,6 +314,7 @@ class Failover:
                 self.io.disconnect(node)  # a balancer may lead a new connection to another node
             self.failed(node, error)
             return None
+        self.call.answered_by += (node,)
         self.cluster.heed(node, data)
         if overtakes:
             self.blame(self.open[0].node, TimeoutError())

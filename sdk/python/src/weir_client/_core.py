@@ -265,8 +265,7 @@ class Core:
         async def job() -> None:
             try:
                 if verdict.permits:
-                    body = to_json({"permits": verdict.permits})
-                    await self.cluster.persist(self.io, Call("POST /v1/release", body, True), since)
+                    await self.cluster.release(self.io, verdict.permits, since)
             except WeirError as error:
                 self.report(type(error)(f"a permit was not released: {error}"))
             if cost and verdict.reservation:

@@ -24,6 +24,9 @@ class Call {
     /** The attempts that were still open when the call ended, if it wants their late answers. */
     final List<Attempt> leftOpen = new ArrayList<>();
 
+    /** The nodes that have answered. The call skips them if it is made again. */
+    final List<Node> answeredBy = new ArrayList<>();
+
     /** A repeatable call may be sent again after it may have arrived. */
     Call(String route, String expected, String body, boolean repeatable) {
         this.route = route;

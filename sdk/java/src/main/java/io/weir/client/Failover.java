@@ -52,6 +52,7 @@ final class Failover {
         this.key = key;
         this.deadline = deadline;
         untried = new ArrayDeque<>(cluster.nodes());
+        untried.removeAll(call.answeredBy);
     }
 
     Json run() {
@@ -203,6 +204,7 @@ final class Failover {
             refused(attempt, e);
             return null;
         }
+        call.answeredBy.add(attempt.node);
         cluster.observe(attempt.node, answer);
         if (isRepeat) {
             cluster.blame(open.getFirst().node, true);

@@ -27,8 +27,22 @@ record Returns(Cluster cluster) {
         List<String> permits = verdict.permits();
         if (!permits.isEmpty() && !verdict.isLocal()) {
             Call call = Call.idempotent("POST /v1/release", "", "{\"permits\":" + Json.quote(permits) + "}");
-            cluster.background.retry(
-                    "a permit was not released", delayAfter(verdict, mayWait), () -> cluster.call(call));
+            Runnable attempt =
+                    () -> releaseRest(call, permits.size() - cluster.call(call).number("released"));
+            cluster.background.retry("a permit was not released", delayAfter(verdict, mayWait), attempt);
+        }
+    }
+
+    /** Sends a release on to the next node if some permits were not freed. Another side of a split may count them. */
+    private void releaseRest(Call call, double left) {
+        if (left > 0 && !call.answeredBy.containsAll(cluster.nodes())) {
+            cluster.background.retry("a permit was not released", SOON, () -> {
+                try {
+                    releaseRest(call, left - cluster.call(call).number("released"));
+                } catch (WeirException e) {
+                    // No further node responds, and the first one repeats the release by itself.
+                }
+            });
         }
     }
 
