@@ -52,6 +52,9 @@ func (c *Client) askPause(ctx context.Context, r Request, policy string, d time.
 // After a status 429, or any error status with Retry-After, it pauses the request's key in policy for all processes.
 // It returns that response like any other, and does not repeat the request. A pause that fails is logged to [log/slog.Default],
 // as is a request to which no policy applies.
+//
+// While no node answers, the mode of [WithNoAnswer] decides, or else [FailLocal] with the policy's fail_mode. If that
+// mode is closed, the error wraps [ErrNoNode].
 func (c *Client) Transport(base http.RoundTripper, policy string, request func(*http.Request) Request) http.RoundTripper {
 	if base == nil {
 		base = http.DefaultTransport
@@ -70,6 +73,7 @@ type limitedTransport struct {
 // RoundTrip implements [http.RoundTripper].
 func (t *limitedTransport) RoundTrip(out *http.Request) (*http.Response, error) {
 	r := t.request(out)
+	r.defaultMode = true
 	hold, err := t.client.WaitAcquire(out.Context(), r)
 	if err != nil {
 		if out.Body != nil {
@@ -77,7 +81,7 @@ func (t *limitedTransport) RoundTrip(out *http.Request) (*http.Response, error) 
 		}
 		return nil, err
 	}
-	if hold.Verdict.unmatched() {
+	if hold.Verdict.unmatched() && hold.Verdict.DegradedReason != reasonNoAnswer {
 		t.log(fmt.Errorf("client: policy %s does not apply to a request, so it did not wait: "+
 			"check the domain %s and the names of the attributes", t.policy, r.Domain))
 	}

@@ -157,11 +157,14 @@ func (c *Client) book(ctx context.Context, r Request) (Verdict, error) {
 	if r.intent == reserve && !r.Peek {
 		r.reservationID = rand.Text()
 	}
-	r.remembered = c.fallsBack() && c.remembers()
+	r.remembered = c.fallsBackFor(&r) && c.remembers()
 	asked := c.memory.now()
 	resp, err := c.nodes.Ask(call, "wait", r.proto(), late)
 	if r.reservationID != "" && errors.Is(err, ErrUnknownOutcome) {
 		c.cancelBooking(r, ctx.Err() != nil, &answered)
+	}
+	if c.waitsByMode(&r, err) {
+		return c.decideUnbooked(r, err)
 	}
 	if err != nil {
 		return Verdict{}, waitError(ctx, err)
@@ -171,6 +174,27 @@ func (c *Client) book(ctx context.Context, r Request) (Verdict, error) {
 		c.memoryOf(&r).learn(&r, &v, resp.GetDescription(), asked)
 	}
 	return v, nil
+}
+
+// waitsByMode reports whether the client's mode decides a wait whose call has ended with err. Only those of
+// [Client.Transport] have a mode.
+func (c *Client) waitsByMode(r *Request, err error) bool {
+	return r.defaultMode && c.noAnswer != FailClosed && errors.Is(err, ErrNoNode) && c.life.ctx.Err() == nil
+}
+
+// decideUnbooked has the mode decide a request whose booking has failed with err. A policy that fails closed returns err.
+// The report has no check id, because a late answer is given back and the report must then count.
+func (c *Client) decideUnbooked(r Request, err error) (Verdict, error) {
+	c.hidden.undecided(err)
+	if c.noAnswer == FailOpen {
+		return c.unanswered(err)
+	}
+	r.maxWait = 0
+	v := c.decideLocally(&r, err)
+	if v.Reason == Unavailable {
+		return Verdict{}, err
+	}
+	return checked(v)
 }
 
 // cancelBooking cancels a waiting reservation by its id. That refunds hits, whose time a later turn may have, so if the
@@ -221,7 +245,7 @@ func (c *Client) awaitTurn(ctx context.Context, r Request, v *Verdict) (usable b
 	if err := sleepTurn(ctx, v); err != nil {
 		return false, err
 	}
-	if v.Wait <= 0 || r.Peek || r.Limit != nil {
+	if v.Wait <= 0 || r.Peek || r.Limit != nil || v.Local {
 		return true, nil
 	}
 	call, done := callContext(ctx)
@@ -230,6 +254,9 @@ func (c *Client) awaitTurn(ctx context.Context, r Request, v *Verdict) (usable b
 	var paused time.Duration
 	repeated, err := c.repeatInWait(ctx, func() (err error) {
 		paused, err = c.askPause(call, r, "", 0)
+		if c.waitsByMode(&r, err) { // the turn is given back, and the next booking decides
+			paused, err = longestPause, nil
+		}
 		return waitError(ctx, err)
 	})
 	missed := repeated && time.Since(turn) > latestStart

@@ -28,6 +28,8 @@ policies:
   - {name: second, group: second, key: [second], limits: [{algorithm: leaky_bucket, rate: 1/s}]}
   - {name: budget, group: budget, key: [payer], limits: [{algorithm: sliding_log, rate: 100/d}]}
   - {name: jobs, group: jobs, key: [job], limits: [{algorithm: concurrency, permits: 1, ttl: 3s}]}
+  - {name: open, group: open, key: [open], fail_mode: open, limits: [{algorithm: token_bucket, rate: 1/d}]}
+  - {name: closed, group: closed, key: [closed], fail_mode: closed, limits: [{algorithm: token_bucket, rate: 9/d}]}
 """
 
 
@@ -118,6 +120,29 @@ def test_send_settles_the_cost_of_its_result(weir, key):
         assert weir.send({"payer": key}, lambda: "served", policy="budget", hits=hits, cost=cost) == "served"
         assert weir.peek({"payer": key}).remaining == left
     assert len(weir.errors) == 1 and "cost has failed" in str(weir.errors[0])
+
+
+def test_send_follows_the_mode_in_an_outage(relay, weir, key):
+    def send(client, policy, attribute, **options):
+        return client.send({attribute: key}, lambda: "served", policy=policy, **options)
+
+    with Client(relay.url, domain="out", timeout=10, on_error=lambda _: None) as other:
+        for policy, attribute in [("open", "open"), ("closed", "closed"), ("budget", "payer"), ("second", "second")]:
+            send(other, policy, attribute)
+        relay.faults = ["", *["foreign"] * 1000]  # the outage begins once the next call has its turn
+        assert send(other, "second", "second") == "served"
+        assert send(other, "open", "open", timeout=5) == "served"
+        with pytest.raises(Unavailable):
+            send(other, "closed", "closed")
+        with pytest.raises(Denied):
+            send(other, "budget", "payer", hits=100, timeout=5)
+        assert send(other, "budget", "payer", hits=50, cost=len) == "served"
+        relay.faults = []
+        eventually(lambda: weir.peek({"payer": key}).remaining, 93)
+    with Client("http://" + free_address(), domain="out", no_answer="open") as dead:
+        assert send(dead, "closed", "closed") == "served"
+    with pytest.raises(Unavailable), Client("http://" + free_address(), domain="out", no_answer="closed") as dead:
+        send(dead, "open", "open")
 
 
 def test_calls_that_no_policy_matches_are_reported(weir):

@@ -85,6 +85,25 @@ test("send settles the cost of its result", async () => {
   assert.deepEqual(weir.errors.map(({ message }) => message.slice(0, 15)), ["cost has failed"]);
 });
 
+test("send follows the mode in an outage", async () => {
+  const [weir, key] = [connect(relay), randomUUID()];
+  const send = (client, policy, name, options) => client.send({ [name]: key }, async () => "served", { policy, ...options });
+  const fail = async (faults) => (await fetch(relay, { method: "PUT", body: JSON.stringify(faults) })).text();
+  for (const [policy, name = policy] of [["open"], ["closed"], ["budget", "payer"], ["second"]]) await send(weir, policy, name);
+  await fail(["", ...Array(1000).fill("foreign")]); // the outage begins once the next call has its turn
+  assert.equal(await send(weir, "second", "second"), "served");
+  assert.equal(await send(weir, "open", "open", { timeout: 5000 }), "served");
+  await assert.rejects(send(weir, "closed", "closed"), Unavailable);
+  await assert.rejects(send(weir, "budget", "payer", { hits: 100, timeout: 5000 }), Denied);
+  assert.equal(await send(weir, "budget", "payer", { hits: 50, cost: (text) => text.length }), "served");
+  await fail([]);
+  await budgetBecomes(connect(), key, 93);
+  await weir.close();
+  const without = (noAnswer) => new Client({ nodes: dead, domain: "out", noAnswer, onError() {} });
+  assert.equal(await send(without("open"), "closed", "closed"), "served");
+  await assert.rejects(send(without("closed"), "open", "open"), Unavailable);
+});
+
 test("calls that no policy matches are reported", async () => {
   const weir = connect();
   for (let i = 0; i < 20; i++) await weir.wait({ typo: "a" });

@@ -218,7 +218,7 @@ export class BaseClient {
   /**
    * Waits as wait does, and returns what call returns: an HTTP response of someone else's API. After a status 429, or any
    * error status with Retry-After, it pauses the key in the policy. It does not repeat the call. Permits are held until
-   * call returns, so read a streamed body inside it.
+   * call returns, so read a streamed body inside it. While no node answers, noAnswer and the policy's fail_mode decide.
    */
   async send<T>(attributes: Attributes, call: () => Promise<T>, options: SendOptions<T>): Promise<T> {
     if (!options?.policy) throw new BadRequest("give the policy whose key is to pause after a status 429");
@@ -229,15 +229,15 @@ export class BaseClient {
         .catch((error) => this.onError(new WeirError(`a pause was not shared: ${messageOf(error)}`)));
     };
     const flags = options.cost ? { reserve: true } : {};
-    const verdict = await this.waitFor(attributes, options, flags, options.timeout ?? Infinity);
-    if (verdict.reason === "no_policy" && verdict.others.length === 0) {
+    const verdict = await this.waitFor(attributes, options, flags, options.timeout ?? Infinity, this.failOpen);
+    if (verdict.reason === "no_policy" && verdict.others.length === 0 && verdict.degradedReason !== "no_answer") {
       this.onError(new WeirError(`policy ${options.policy} does not apply to a call of send, so it did not wait: ` +
         `check the domain ${this.domain} and the names of the attributes`));
     }
     try {
       const response = await call();
       await sharePause(response);
-      if (options.cost) await this.settleResponse(verdict, response, options.cost);
+      if (options.cost) await this.settleResponse(verdict, response, attributes, options);
       return response;
     } catch (error) { // many libraries throw the response, or an error that has it
       await sharePause((error as Json | undefined)?.response ?? error);
@@ -437,11 +437,12 @@ export class BaseClient {
   }
 
   /** Settles the cost that a function reads from a response. The caller gets its response in any case. */
-  private async settleResponse<T>(verdict: Verdict, response: T, read: NonNullable<SendOptions<T>["cost"]>): Promise<void> {
+  private async settleResponse<T>(verdict: Verdict, response: T, subject: Subject, options: SendOptions<T>): Promise<void> {
     try {
-      const cost = await read(response) ?? undefined;
-      if (cost === undefined || !verdict.reservation) return;
-      await this.commit(verdict.reservation, cost, verdict);
+      const cost = await options.cost?.(response) ?? undefined;
+      if (cost === undefined) return;
+      if (verdict.reservation) await this.commit(verdict.reservation, cost, verdict);
+      else if (verdict.degradedReason === "no_answer") await new Account(this, verdict, subject, options.hits ?? 1).want(namedCosts(cost));
     } catch (error) {
       this.onError(new WeirError(`cost has failed, so the estimate stays counted: ${messageOf(error)}`));
     }
@@ -452,9 +453,16 @@ export class BaseClient {
     return wait === 0 ? this.acquire(subject, options, flags) : this.waitFor(subject, options, flags, wait);
   }
 
-  private waitFor(subject: Subject, { hits, signal }: CallOptions, flags: Json, timeout: number): Promise<Verdict> {
-    const ask = (more: Json) => this.book(subject, hits, { ...flags, ...more });
-    const askPause = (attributes: Attributes) => this.cluster.call(this.pauseCall(attributes, "", 0));
+  /** With fallsBack, the client's mode decides while no node answers. */
+  private waitFor(
+    subject: Subject, { hits, signal }: CallOptions, flags: Json, timeout: number, fallsBack = false,
+  ): Promise<Verdict> {
+    const fallBack = <T>(decide: (error: Unavailable) => Promise<T>) => (error: unknown) =>
+      (fallsBack && error instanceof Unavailable ? decide(error) : Promise.reject(error));
+    const ask = (more: Json) => this.book(subject, hits, { ...flags, ...more })
+      .catch(fallBack((error) => this.decideUnbooked(subject, hits, flags, error)));
+    const askPause = (attributes: Attributes) => this.cluster.call(this.pauseCall(attributes, "", 0))
+      .catch(fallBack(async () => ({ paused: Infinity }))); // the turn is given back, and the next booking decides
     return waitForTurn({
       ask: (more) => abortable(signal, () => ask(more), (late) => this.abandon(late)),
       awaitTurn: async (verdict) => {
@@ -471,6 +479,15 @@ export class BaseClient {
     const send = (more: Json) => this.ask([subject], hits, { ...flags, ...more });
     const [result] = await (this.local?.remembered([askOf(this.domain, subject, hits, flags)], send) ?? send({}));
     return this.watch(verdictOf(result));
+  }
+
+  /** Has the mode decide a request whose booking has failed. A mode that fails closed throws the error. */
+  private async decideUnbooked(subject: Subject, hits: number | undefined, flags: Json, error: Unavailable): Promise<Verdict> {
+    // The new error has no check id, because a late answer is given back and the report must then count.
+    const unanswered = async () => [new Unavailable(error.message)];
+    const [result] = await this.local?.check([askOf(this.domain, subject, hits, flags)], unanswered, true) ?? [this.noAnswer(error)];
+    if (verdictOf(result).reason === "unavailable") throw error;
+    return verdictOf(result);
   }
 
   private sleepTurn(verdict: Verdict, signal?: AbortSignal): Promise<void> {

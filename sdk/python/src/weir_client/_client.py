@@ -147,6 +147,7 @@ class Client(BaseClient):
         After a status 429, or any error status with Retry-After, it pauses the key in policy. It does not repeat the
         call. Permits are held until call returns, so read a streamed body inside it. With cost, hits is an estimate:
         that function reads the real hits or named costs from the response, or returns None to leave the estimate.
+        While no node answers, no_answer and the policy's fail_mode decide.
         """
 
         async def blocking_call() -> T:
@@ -251,6 +252,7 @@ class AsyncClient(BaseClient):
         After a status 429, or any error status with Retry-After, it pauses the key in policy. It does not repeat the
         call. Permits are held until call returns, so read a streamed body inside it. With cost, hits is an estimate:
         that function reads the real hits or named costs from the response, or returns None to leave the estimate.
+        While no node answers, no_answer and the policy's fail_mode decide.
         """
         return await _wait.send(self._core, attributes, call, policy, hits, timeout, cost)
 

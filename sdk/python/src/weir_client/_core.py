@@ -140,6 +140,22 @@ class Core:
             self.watch(verdict)
         return verdict
 
+    async def book_or_fall_back(self, subject: Subject, hits: int, flags: Json) -> Verdict:
+        """Is book, but the mode decides if no node answers. A mode that fails closed raises Unavailable."""
+        try:
+            return await self.book(subject, hits, flags)
+        except Unavailable as error:
+            # The new error has no check id, because a late answer is given back and the report must then count.
+            async def unanswered(_: Json) -> Sequence[Result]:
+                return [Unavailable(str(cause))]
+
+            cause, asks = error, [ask_of(self.domain, subject, hits, flags)]
+            [result] = await self.local.check(self.io, asks, unanswered, True) if self.local else [error]
+            verdict = self.item(result)
+            if verdict.reason == "unavailable":
+                raise
+            return verdict
+
     async def cancel(self, body: str) -> None:
         call = Call("POST /v1/check", body, True, "allowed")
         failure = "a reservation without an answer was not cancelled"

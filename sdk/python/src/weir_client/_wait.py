@@ -8,6 +8,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from email.utils import parsedate_to_datetime
 from typing import TypeVar
 
+from ._account import Account
 from ._call import Call
 from ._cluster import REPEAT_TIME
 from ._core import Core, Cost, Costs, settlement
@@ -37,8 +38,11 @@ async def acquire(core: Core, subject: Subject, hits: int, reserve: bool, timeou
 
 
 async def wait(core: Core, subject: Subject, hits: int, reserve: bool, timeout: float,
-               on_lost: Callable[[], object] | None = None) -> Verdict:
-    """Returns the verdict that allows a request once its turn has come. Its permits are being renewed."""
+               on_lost: Callable[[], object] | None = None, falls_back: bool = False) -> Verdict:
+    """Returns the verdict that allows a request once its turn has come. Its permits are being renewed.
+
+    With falls_back, the client's mode decides while no node answers.
+    """
     if not timeout >= 0:
         raise BadRequest(f"the time to wait is {timeout!r:.40}: give seconds from 0 on")
     deadline, poll = time.monotonic() + timeout, LEAST_SLEEP
@@ -46,7 +50,8 @@ async def wait(core: Core, subject: Subject, hits: int, reserve: bool, timeout: 
 
     def book() -> Awaitable[Verdict]:
         max_wait = min(max(deadline - time.monotonic(), 1e-6), LONGEST_TURN)
-        return core.book(subject, hits, {"reserve": reserve, "max_wait": max_wait})
+        ask = core.book_or_fall_back if falls_back else core.book
+        return ask(subject, hits, {"reserve": reserve, "max_wait": max_wait})
 
     while True:
         verdict = await (book() if verdict is None else repeat(core, book, deadline))
@@ -55,7 +60,7 @@ async def wait(core: Core, subject: Subject, hits: int, reserve: bool, timeout: 
             poll = min(2 * poll, LONGEST_POLL)
         else:
             await core.await_turn(verdict, on_lost)
-            if verdict.wait <= 0 or await is_usable(core, subject, verdict, deadline):
+            if verdict.wait <= 0 or await is_usable(core, subject, verdict, deadline, falls_back):
                 return verdict
 
 
@@ -84,7 +89,7 @@ def time_to_retry(verdict: Verdict, poll: float, deadline: float) -> float:
     return sleep - LONGEST_TURN if sleep > LONGEST_TURN else sleep  # by then the turn can be booked
 
 
-async def is_usable(core: Core, subject: Subject, verdict: Verdict, deadline: float) -> bool:
+async def is_usable(core: Core, subject: Subject, verdict: Verdict, deadline: float, falls_back: bool) -> bool:
     """Gives a turn back and reports False if its key was paused, or its permit lost, while its caller slept.
 
     It also does so if the turn has passed while no node answered, or all turns of an outage would begin together.
@@ -99,9 +104,12 @@ async def is_usable(core: Core, subject: Subject, verdict: Verdict, deadline: fl
         return bool((await core.cluster.call(core.io, pause_call(core, subject, "", 0)))["paused"])
 
     try:
-        paused = await repeat(core, is_paused, deadline)
+        paused = await (is_paused() if falls_back else repeat(core, is_paused, deadline))
         missed = attempts > 1 and time.monotonic() - turn > LATEST_START
         usable = not (paused or missed or verdict.lost)
+    except Unavailable:
+        if not falls_back:
+            raise
     finally:
         if not usable:
             await core.abandon(verdict)
@@ -159,8 +167,9 @@ async def send(core: Core, attributes: Attributes, call: Callable[[], Awaitable[
         except WeirError as error:
             core.report(type(error)(f"a pause was not shared: {error}"))
 
-    verdict = await wait(core, attributes, hits, cost is not None, timeout)
-    if verdict.reason == "no_policy" and not verdict.others:
+    verdict = await wait(core, attributes, hits, cost is not None, timeout, falls_back=core.fail_open)
+    unanswered = verdict.degraded_reason == "no_answer"
+    if verdict.reason == "no_policy" and not verdict.others and not unanswered:
         core.report(WeirError(f"policy {policy} does not apply to a call of send, so it did not wait: "
                               f"check the domain {core.domain} and the names of the attributes"))
     settled = None
@@ -173,6 +182,8 @@ async def send(core: Core, attributes: Attributes, call: Callable[[], Awaitable[
     else:
         await share_pause(response)
         settled = await read_cost(core, cost, response) if cost else None
+        if settled and unanswered:
+            await Account(core, verdict, attributes, hits).settle_soon(settled, verdict)
         return response
     finally:
         await core.finish(verdict, settled)
