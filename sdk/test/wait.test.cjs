@@ -87,9 +87,10 @@ test("send settles the cost of its result", async () => {
 
 test("send follows the mode in an outage", async () => {
   const [weir, key] = [connect(relay), randomUUID()];
-  const send = (client, policy, name, options) => client.send({ [name]: key }, async () => "served", { policy, ...options });
+  const send = (client, policy, name, more) => client.send({ [name]: key }, async () => "served", { policy, ...more });
   const fail = async (faults) => (await fetch(relay, { method: "PUT", body: JSON.stringify(faults) })).text();
-  for (const [policy, name = policy] of [["open"], ["closed"], ["budget", "payer"], ["second"]]) await send(weir, policy, name);
+  for (const policy of ["open", "closed", "second"]) await send(weir, policy, policy);
+  await send(weir, "budget", "payer");
   await fail(["", ...Array(1000).fill("foreign")]); // the outage begins once the next call has its turn
   assert.equal(await send(weir, "second", "second"), "served");
   assert.equal(await send(weir, "open", "open", { timeout: 5000 }), "served");

@@ -437,12 +437,14 @@ export class BaseClient {
   }
 
   /** Settles the cost that a function reads from a response. The caller gets its response in any case. */
-  private async settleResponse<T>(verdict: Verdict, response: T, subject: Subject, options: SendOptions<T>): Promise<void> {
+  private async settleResponse<T>(
+    verdict: Verdict, response: T, subject: Subject, { cost: read, hits = 1 }: SendOptions<T>,
+  ): Promise<void> {
     try {
-      const cost = await options.cost?.(response) ?? undefined;
+      const cost = await read?.(response) ?? undefined;
       if (cost === undefined) return;
       if (verdict.reservation) await this.commit(verdict.reservation, cost, verdict);
-      else if (verdict.degradedReason === "no_answer") await new Account(this, verdict, subject, options.hits ?? 1).want(namedCosts(cost));
+      if (verdict.degradedReason === "no_answer") await new Account(this, verdict, subject, hits).want(namedCosts(cost));
     } catch (error) {
       this.onError(new WeirError(`cost has failed, so the estimate stays counted: ${messageOf(error)}`));
     }
@@ -460,7 +462,7 @@ export class BaseClient {
     const fallBack = <T>(decide: (error: Unavailable) => Promise<T>) => (error: unknown) =>
       (fallsBack && error instanceof Unavailable ? decide(error) : Promise.reject(error));
     const ask = (more: Json) => this.book(subject, hits, { ...flags, ...more })
-      .catch(fallBack((error) => this.decideUnbooked(subject, hits, flags, error)));
+      .catch(fallBack((error) => this.decideUnbooked(askOf(this.domain, subject, hits, flags), error)));
     const askPause = (attributes: Attributes) => this.cluster.call(this.pauseCall(attributes, "", 0))
       .catch(fallBack(async () => ({ paused: Infinity }))); // the turn is given back, and the next booking decides
     return waitForTurn({
@@ -482,10 +484,10 @@ export class BaseClient {
   }
 
   /** Has the mode decide a request whose booking has failed. A mode that fails closed throws the error. */
-  private async decideUnbooked(subject: Subject, hits: number | undefined, flags: Json, error: Unavailable): Promise<Verdict> {
+  private async decideUnbooked(ask: Ask, error: Unavailable): Promise<Verdict> {
     // The new error has no check id, because a late answer is given back and the report must then count.
     const unanswered = async () => [new Unavailable(error.message)];
-    const [result] = await this.local?.check([askOf(this.domain, subject, hits, flags)], unanswered, true) ?? [this.noAnswer(error)];
+    const [result] = await this.local?.check([ask], unanswered, true) ?? [this.noAnswer(error)];
     if (verdictOf(result).reason === "unavailable") throw error;
     return verdictOf(result);
   }
@@ -509,10 +511,11 @@ export class BaseClient {
   /** Goes on to the other nodes until all permits were freed, since another side of a split may count them. */
   private async releaseAtNodes(permits: string[]): Promise<void> {
     const call = { route: "POST /v1/release", body: JSON.stringify({ permits }), repeatable: true, answeredBy: [] };
-    let answer: Json | undefined = await (this.jobs.size < MAX_JOBS ? this.cluster.persist(call) : this.cluster.call(call));
-    for (let left = permits.length; answer && left > (answer.released ?? 0);) {
-      left -= answer.released ?? 0;
-      answer = await this.cluster.call(call).catch(() => undefined); // no further node responds
+    let { released = 0 } = await (this.jobs.size < MAX_JOBS ? this.cluster.persist(call) : this.cluster.call(call));
+    try {
+      while (released < permits.length) released += (await this.cluster.call(call)).released ?? 0;
+    } catch {
+      // No further node responds, and the first one repeats the release by itself.
     }
   }
 
