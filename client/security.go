@@ -5,11 +5,9 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 
 	"github.com/weir-io/weir/client/internal/transport"
-	"github.com/weir-io/weir/internal/file/smallfile"
 )
 
 // ErrPlaintextKey is wrapped by the error of [New] if a key would leave the machine unencrypted.
@@ -48,33 +46,6 @@ func WithKey(key string) Option {
 // that a node refuses because their stream began with an earlier key are sent again with the present one.
 func WithKeyFunc(key func(context.Context) (string, error)) Option {
 	return func(s *settings) { s.key, s.keyIsFunc, s.keyErr = key, true, nil }
-}
-
-// WithKeyFile is [WithKey] for a key in a regular file. Calls read the file again every 100 ms, so a rotation needs no
-// restart. [New] fails if the file has no key. If it has none later, the last key stays, and that is logged to
-// [log/slog.Default].
-func WithKeyFile(path string) Option {
-	read := func() (string, error) {
-		text, err := smallfile.Read(path)
-		if err != nil {
-			return "", fmt.Errorf("read the key: %w", err)
-		}
-		key, err := transport.CleanKey(string(text))
-		if err == nil && key == "" {
-			err = fmt.Errorf("the key file %s is empty", path)
-		}
-		return key, err
-	}
-	return func(s *settings) {
-		first, err := read()
-		var unusable warning
-		key := smallfile.Rereading(first, read, func(err error) {
-			if unusable.due() {
-				slog.Warn("weir: the key file cannot be used, so the last key stays", "error", err)
-			}
-		})
-		s.key, s.keyErr = func(context.Context) (string, error) { return key(), nil }, err
-	}
 }
 
 // WithPlaintextKey lets a key travel without TLS beyond loopback, where everyone on the way can read it. It is

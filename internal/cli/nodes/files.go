@@ -11,6 +11,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 
 	"github.com/weir-io/weir/internal/cli/console"
 	"github.com/weir-io/weir/internal/file/filetext"
@@ -19,8 +21,12 @@ import (
 	"github.com/weir-io/weir/internal/security/certs"
 )
 
-// maxKey is the most bytes of a key or token.
-const maxKey = 16 << 10
+const (
+	// maxKey is the most bytes of a key or token.
+	maxKey = 16 << 10
+	// rereadAfter is how long the content of a file is used before it is read again.
+	rereadAfter = 100 * time.Millisecond
+)
 
 // secretLike matches an API key, a token or PEM that was given in place of a file's name.
 var secretLike = regexp.MustCompile(`weir_[a-z0-9]{12}_[\w-]{20}|^eyJ[\w-]+\.|-----BEGIN`)
@@ -177,4 +183,25 @@ func verify(chain []*x509.Certificate, roots *x509.CertPool, host string) error 
 	}
 	_, err := chain[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: between, DNSName: host})
 	return err
+}
+
+// rereading returns a function that returns what read last gave without an error, beginning with last. It is
+// safe for concurrent use.
+func rereading[T any](last T, read func() (T, error), unusable func(error)) func() T {
+	var mu sync.Mutex
+	readAt := time.Now()
+	return func() T {
+		mu.Lock()
+		defer mu.Unlock()
+		if time.Since(readAt) < rereadAfter {
+			return last
+		}
+		if now, err := read(); err != nil {
+			unusable(err)
+		} else {
+			last = now
+		}
+		readAt = time.Now()
+		return last
+	}
 }

@@ -21,7 +21,6 @@ import (
 	"github.com/weir-io/weir/internal/base/loopback"
 	"github.com/weir-io/weir/internal/base/netstack/grpcdial"
 	"github.com/weir-io/weir/internal/cli/console"
-	"github.com/weir-io/weir/internal/file/smallfile"
 )
 
 // Security has the flags by which a command trusts nodes and says who calls. The zero value is plaintext, with
@@ -93,11 +92,11 @@ func (s *Security) Options(unusable func(error)) ([]client.Option, error) {
 	}
 	opts := []client.Option{client.WithKey(s.loaded.key)}
 	if unusable != nil && s.KeyFile != "" && regular(s.KeyFile) {
-		key := smallfile.Rereading(s.loaded.key, s.readKey, unusable)
+		key := rereading(s.loaded.key, s.readKey, unusable)
 		opts[0] = client.WithKeyFunc(func(context.Context) (string, error) { return key(), nil })
 	}
 	if s.loaded.tls != nil && unusable != nil && regular(s.TLSCA, s.TLSCert, s.TLSKey) {
-		opts = append(opts, client.WithTLSFunc(smallfile.Rereading(s.loaded.tls, s.readTLS, unusable)))
+		opts = append(opts, client.WithTLSFunc(rereading(s.loaded.tls, s.readTLS, unusable)))
 	} else if s.loaded.tls != nil {
 		opts = append(opts, client.WithTLS(s.loaded.tls))
 	}

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/weir-io/weir/internal/file/smallfile"
 	"github.com/weir-io/weir/internal/test/poll"
 	_ "github.com/weir-io/weir/internal/test/testenv"
 )
@@ -84,7 +83,7 @@ func TestKeyNeedsTLSBeyondLoopback(t *testing.T) {
 func TestABadFileKeepsTheLastGoodKey(t *testing.T) {
 	s := &Security{KeyFile: filepath.Join(t.TempDir(), "key")}
 	var told error
-	key := smallfile.Rereading("first", s.readKey, func(err error) { told = err })
+	key := rereading("first", s.readKey, func(err error) { told = err })
 	write(t, s.KeyFile, "")
 	poll.Eventually(t, "a report of the empty file", func() error {
 		if got := key(); got != "first" {
