@@ -48,6 +48,7 @@ var apart = []struct {
 		"internal/attribute/urlpath", "internal/base/loopback", "internal/base/netstack", "internal/security/usertoken",
 		"internal/base/await", "internal/base/socket", "internal/base/inprocess",
 		"internal/base/ratetext", "internal/file/filetext", "bucket/limit", "internal/attribute/credential",
+		"internal/attribute/reserved", "internal/file/atomicfile", "internal/file/smallfile",
 	}, "the client stands apart: it imports the protocol and leaf packages alone"},
 	{"internal/watch/oracle", "", nil, "the oracle shares no code with what it judges"},
 }
