@@ -91,8 +91,8 @@ func testCommandsReachASecureNode(t *testing.T) {
 	}{
 		{"", "/readyz?nodes", 200, "ok\n"},
 		{"", "/metrics", 200, "\nweir_proxy_cluster_up 1"},
-		{"--tls-ca " + filepath.Join(other, "ca.crt"), "/readyz", 200, "unknown CA"},
-		{"--tls-ca " + filepath.Join(other, "ca.crt"), "/readyz?nodes", 503, "unknown CA"},
+		{"--no-answer open --tls-ca " + filepath.Join(other, "ca.crt"), "/readyz", 200, "unknown CA"},
+		{"--no-answer open --tls-ca " + filepath.Join(other, "ca.crt"), "/readyz?nodes", 503, "unknown CA"},
 		{"--no-answer closed --key-file " + foreign, "/readyz", 503, "does not allow"},
 	} {
 		ctx, stop := context.WithCancel(t.Context())

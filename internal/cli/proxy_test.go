@@ -92,7 +92,7 @@ func testProxyFlags(t *testing.T) {
 		"--trusted-proxies= --addr " + node.addr:         429,
 		"--trusted-proxies loopback --addr " + node.addr: 200,
 		"--async --addr " + node.addr:                    200,
-		"--addr 127.0.0.1:1":                             200,
+		"--no-answer open --addr 127.0.0.1:1":            200,
 		"--no-answer closed --addr 127.0.0.1:1":          503,
 	} {
 		front := freeaddr.Free(t)
@@ -131,7 +131,7 @@ func TestProxyUsage(t *testing.T) {
 		{[]string{"--attribute", "key=header:X-Key", "--attribute", "key=header:User-Agent"}, []string{"two sources"}},
 		{[]string{"--trusted-proxies", "here"}, []string{"trusted-proxies", "here"}},
 		{[]string{"--api", "soap"}, []string{"--api", "llm, mcp or grpc"}},
-		{[]string{"--api", "llm", "--ask-owner", "--no-answer=open"}, []string{"--ask-owner has no effect"}},
+		{[]string{"--api", "llm", "--ask-owner", "--require-token=/a"}, []string{"--ask-owner has no effect"}},
 		{[]string{"--api", "mcp", "--deny-body", "page.html"}, []string{"leave out --deny-body"}},
 		{[]string{"--api", "llm", "--reserve-output=-1"}, []string{"--reserve-output", "negative"}},
 		{[]string{"--reserve-output=1024"}, []string{"add --api llm"}},

@@ -63,6 +63,8 @@ func TestProxyKnowsItsVisitorsOrDoesNotStart(t *testing.T) {
 			args := append(strings.Fields(c.flags), "--domain", "shop")
 			if c.policies != "" {
 				args = append(args, "--policies", file(t, "shop.yaml", c.policies))
+			} else {
+				args = append(args, "--no-answer", "open") // no node runs
 			}
 			if got := runFor(t, args...); c.starts {
 				got.want(t, exitOK, "proxy started")

@@ -24,7 +24,8 @@ var notReadBack = map[string][]string{
 	"it changes nothing": {
 		"keys inspect", "keys top", "stats", "usage", "billing", "losses list", "cost", "alerts", "security list", "security show",
 		"violations", "doctor", "policy get", "policy list", "policy diff", "policy history", "policy show", "policy rollout status",
-		"policy emergency list", "policy explain", "policy factors", "clients get", "clients list", "lists get", "lists list",
+		"policy emergency list", "policy explain", "policy factors", "policy rules",
+		"clients get", "clients list", "lists get", "lists list",
 		"cluster members", "cluster table", "cluster wait", "regions list", "snapshot save", "auth list", "auth matrix", "audit list", "audit verify",
 	},
 	"it only sends checks":                              {"proxy", "replay", "bench"},

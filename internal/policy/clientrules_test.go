@@ -170,3 +170,19 @@ func TestAKeyWithTemplatesIsNotDescribedAsExact(t *testing.T) {
 		t.Errorf("got %+v, want it partial by the path", p.Scope)
 	}
 }
+
+// Protobuf and JSON cannot carry such an expression.
+func TestAPatternThatIsNotUTF8StaysAtTheNode(t *testing.T) {
+	docs := parseAll(t, doc("shop", "name: a, match: {user: a}"))
+	docs[0].Policies[0].Match[0].Plain[0] = "\xff"
+	s, _, err := policy.Compile(nil, docs, 7, secret)
+	if err != nil {
+		t.Fatal(err)
+	}
+	described := describeAt(s, policy.Facts{}, attributes("user", "\xff")).Policies
+	for _, p := range slices.Concat(described, s.Rules(policy.Facts{}, "shop", 0).Policies) {
+		if !p.Partial || len(p.Match) > 0 || len(described) != 1 {
+			t.Errorf("got %+v, want it partial", p.Scope)
+		}
+	}
+}

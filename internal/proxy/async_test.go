@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
@@ -73,7 +74,10 @@ func (n *slowNode) invoke(ctx context.Context, _ string, in, out any, _ *grpc.Cl
 		proto.Merge(out.(*weirv1.CheckResponse), n.decide(one))
 		return nil
 	}
-	answer := out.(*weirv1.CheckBatchResponse)
+	answer, isBatch := out.(*weirv1.CheckBatchResponse)
+	if !isBatch {
+		return status.Error(codes.Unimplemented, "this node has no rules")
+	}
 	for _, r := range in.(*weirv1.CheckBatchRequest).GetRequests() {
 		answer.Responses = append(answer.Responses, n.decide(r))
 	}

@@ -17,7 +17,7 @@ func TestEncodedDescriptionEqualsItsMessage(t *testing.T) {
 		Metered: true,
 	}
 	for field, value := range reflect.ValueOf(full).Fields() {
-		if value.IsZero() {
+		if onlyInRules := field.Name == "Name" || field.Name == "Algorithm" || field.Name == "TTL"; value.IsZero() && !onlyInRules {
 			t.Errorf("set the field %s here, and write it in appendAppliedLimit", field.Name)
 		}
 	}
@@ -28,7 +28,10 @@ func TestEncodedDescriptionEqualsItsMessage(t *testing.T) {
 		{{Shared: short}},
 		{{Shared: long, Limits: []applied.Limit{full, {}}}, {Shared: short, Limits: []applied.Limit{full}}},
 	} {
-		d := &applied.Description{Policies: policies}
+		d := &applied.Description{Policies: policies, Rules: 7}
+		if len(policies) > 0 {
+			d.ClientAttribute, d.Tier = "user", new(strings.Repeat("a", len(policies)-1))
+		}
 		got, want := &weirv1.CheckResponse{}, &weirv1.CheckResponse{Description: descriptionMessage(d)}
 		if err := proto.Unmarshal(appendDescription(nil, d), got); err != nil || !proto.Equal(got, want) {
 			t.Errorf("got %v (%v)\nwant %v", got, err, want)
@@ -36,9 +39,3 @@ func TestEncodedDescriptionEqualsItsMessage(t *testing.T) {
 	}
 }
 
-func TestDescriptionIsOmittedIfAPatternIsNotUTF8(t *testing.T) {
-	bad := &applied.Shared{Scope: applied.Scope{Name: "a", Match: map[string]string{"path": "\xff"}}}
-	if got := appendDescription([]byte("before"), &applied.Description{Policies: []applied.Policy{{Shared: bad}}}); string(got) != "before" {
-		t.Errorf("got %q, want nothing appended", got)
-	}
-}

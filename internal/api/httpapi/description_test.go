@@ -15,7 +15,7 @@ func TestDescriptionEqualsThatOfEncodingJSON(t *testing.T) {
 		Metered: true,
 	}
 	for field, value := range reflect.ValueOf(full).Fields() {
-		if value.IsZero() {
+		if onlyInRules := field.Name == "Name" || field.Name == "Algorithm" || field.Name == "TTL"; value.IsZero() && !onlyInRules {
 			t.Errorf("set the field %s here, and write it in appendAppliedLimit", field.Name)
 		}
 	}
@@ -26,7 +26,10 @@ func TestDescriptionEqualsThatOfEncodingJSON(t *testing.T) {
 		{{Shared: short}},
 		{{Shared: long, Limits: []applied.Limit{full, {}}}, {Shared: short, Limits: []applied.Limit{full}}},
 	} {
-		d := &applied.Description{Policies: policies}
+		d := &applied.Description{Policies: policies, Rules: 7}
+		if len(policies) > 0 {
+			d.ClientAttribute, d.Tier = "user", new(strings.Repeat("a", len(policies)-1))
+		}
 		want, err := json.Marshal(d)
 		if got := appendDescription(nil, d); err != nil || string(got) != string(want) {
 			t.Errorf("got %s\nwant %s (%v)", got, want, err)

@@ -21,8 +21,8 @@ import (
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
-// onlyInGRPC are the fields that a check in JSON lacks.
-var onlyInGRPC = []protoreflect.Name{"allowed_locally", "denied_locally"}
+// onlyInGRPC are the fields that a check in JSON lacks. A header has the tag of the rules.
+var onlyInGRPC = []protoreflect.Name{"allowed_locally", "denied_locally", "rules"}
 
 // A check is read as encoding/json decodes it, or refused.
 func FuzzCheckJSON(f *testing.F) {

@@ -4,6 +4,7 @@ package compat
 
 import (
 	"archive/tar"
+	"cmp"
 	"crypto/rand"
 	_ "embed"
 	"errors"
@@ -19,7 +20,7 @@ import (
 	"testing"
 
 	"github.com/weir-io/weir/internal/test/process"
-	_ "github.com/weir-io/weir/internal/test/testenv"
+	"github.com/weir-io/weir/internal/test/testenv"
 )
 
 var binaries process.Binaries
@@ -127,8 +128,7 @@ func (r release) testdata(name string) string { return filepath.Join("testdata",
 // at another path first, so that no other test sees a part of it.
 func cached(t *testing.T, name string, create func(path string)) string {
 	t.Helper()
-	cache, err := os.UserCacheDir()
-	must(t, err)
+	cache := cmp.Or(os.Getenv(testenv.CacheVariable), os.TempDir())
 	path := filepath.Join(cache, "weir-compat", name)
 	if exists(path) {
 		return path

@@ -6,6 +6,7 @@
 package testenv
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -21,9 +22,12 @@ import (
 // isolatedVariable is set for the children of a test. A test binary that runs as such a child keeps what it was given.
 const isolatedVariable = "TEST_ENV_ISOLATED"
 
+// CacheVariable has the user's cache directory, for what tests keep between their runs.
+const CacheVariable = "TEST_CACHE_HOME"
+
 // userVariable matches the variables that weir reads, and those that lead other programs to the user's settings.
 var userVariable = regexp.MustCompile(`^(WEIR_.*|OTEL_.*|COMP_LINE|COLUMNS|NOTIFY_SOCKET|JOURNAL_STREAM|` +
-	`XDG_(CONFIG|DATA|STATE)_HOME|CURL_HOME|REDISCLI_.*)$`)
+	`XDG_(CACHE|CONFIG|DATA|STATE)_HOME|CURL_HOME|REDISCLI_.*)$`)
 
 func init() {
 	if err := errors.Join(isolate(), fixSeed()); err != nil {
@@ -58,7 +62,7 @@ func isolate() error {
 
 // toolchainFiles has the default, below the home folder, of each variable that builds and downloads need.
 var toolchainFiles = map[string]string{
-	"XDG_CACHE_HOME": ".cache", "NETRC": ".netrc", "GIT_CONFIG_GLOBAL": ".gitconfig", "DOCKER_CONFIG": ".docker",
+	"NETRC": ".netrc", "GIT_CONFIG_GLOBAL": ".gitconfig", "DOCKER_CONFIG": ".docker",
 }
 
 // toolchainVariables returns the variables with which toolchains find their caches and settings from another home folder.
@@ -67,6 +71,11 @@ func toolchainVariables() (map[string]string, error) {
 	for name, file := range toolchainFiles {
 		if home := os.Getenv("HOME"); home != "" && os.Getenv(name) == "" {
 			set[name] = filepath.Join(home, file)
+		}
+	}
+	if cache, err := os.UserCacheDir(); err == nil { // clients save their rules there, so tests get an empty one
+		for name, folder := range map[string]string{CacheVariable: "", "UV_CACHE_DIR": "uv", "PIP_CACHE_DIR": "pip"} {
+			set[name] = cmp.Or(os.Getenv(name), filepath.Join(cache, folder))
 		}
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
