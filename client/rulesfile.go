@@ -89,7 +89,7 @@ func (f *rulesFiles) load(domain string) *weirv1.GetRulesResponse {
 		return nil
 	}
 	rules, err := f.read(domain)
-	if err != nil && (!f.isDefault || !errors.Is(err, fs.ErrNotExist)) {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) { // save reports a path at which no file can be made
 		slog.Warn("weir: the file of rules is ignored", "domain", domain, "file", f.path(domain), "error", err)
 	}
 	return rules
