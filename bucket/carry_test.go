@@ -53,7 +53,7 @@ func TestCarryOfAnotherAlgorithm(t *testing.T) {
 	}
 }
 
-// Between any two algorithms, the used hits stay used. Only a lower limit of a shorter period takes over the used fraction.
+// Between any two algorithms, the used hits stay used. The used fraction stays only if the rule says so.
 func TestAnotherAlgorithmAndAnotherPeriod(t *testing.T) {
 	const day, month = 24 * time.Hour, 30 * 24 * time.Hour
 	type rate struct {
@@ -71,18 +71,20 @@ func TestAnotherAlgorithmAndAnotherPeriod(t *testing.T) {
 	rates := everyAlgorithm[:len(everyAlgorithm)-1]
 	for _, tt := range []struct {
 		from, to   rate
+		how        bucket.Carry
 		used, want int64
 	}{
-		{rate{100, day}, rate{3000, month}, 100, 2900},
-		{rate{100, time.Minute}, rate{9000, month}, 100, 8900},
-		{rate{100, time.Hour}, rate{1000, time.Hour}, 100, 900},
-		{rate{20, time.Minute}, rate{10000, day}, 20, 9980},
-		{rate{1000, time.Hour}, rate{100, time.Hour}, 60, 40},
-		{rate{100, day}, rate{50, month}, 20, 30},
-		{rate{100, day}, rate{1000, time.Hour}, 100, 900},
-		{rate{3000, month}, rate{100, day}, 1500, 50},
-		{rate{3000, month}, rate{100, day}, 3000, 0},
-		{rate{10000, day}, rate{20, time.Minute}, 20, 19},
+		{rate{100, day}, rate{3000, month}, bucket.Additive, 100, 2900},
+		{rate{100, time.Minute}, rate{9000, month}, bucket.Additive, 100, 8900},
+		{rate{100, time.Hour}, rate{1000, time.Hour}, bucket.Additive, 100, 900},
+		{rate{20, time.Minute}, rate{10000, day}, bucket.Additive, 20, 9980},
+		{rate{1000, time.Hour}, rate{100, time.Hour}, bucket.Additive, 60, 40},
+		{rate{100, day}, rate{50, month}, bucket.Additive, 20, 30},
+		{rate{100, day}, rate{1000, time.Hour}, bucket.Additive, 100, 900},
+		{rate{3000, month}, rate{100, day}, bucket.Additive, 60, 40},
+		{rate{3000, month}, rate{100, day}, bucket.Proportional, 1500, 50},
+		{rate{3000, month}, rate{100, day}, bucket.Proportional, 3000, 0},
+		{rate{10000, day}, rate{20, time.Minute}, bucket.Proportional, 20, 19},
 	} {
 		s, k := newStore(), uint64(0)
 		for _, a := range rates {
@@ -92,7 +94,9 @@ func TestAnotherAlgorithmAndAnotherPeriod(t *testing.T) {
 				}
 				k++
 				take(s, at, key(k), rule(1, limitOf(a, tt.from), 1, bucket.FailLocal), tt.used)
-				if got := take(s, at, key(k), rule(1, limitOf(b, tt.to), 2, bucket.FailLocal), 0).Remaining; got != tt.want {
+				edited := rule(1, limitOf(b, tt.to), 2, bucket.FailLocal)
+				edited.Carry = tt.how
+				if got := take(s, at, key(k), edited, 0).Remaining; got != tt.want {
 					t.Errorf("%d used of %v %v, then %v %v: %d remain, want %d", tt.used, a, tt.from, b, tt.to, got, tt.want)
 				}
 			}

@@ -32,7 +32,7 @@ var everyAlgorithm = []bucket.Algorithm{
 	bucket.TokenBucket, bucket.LeakyBucket, bucket.FixedWindow, bucket.SlidingWindow, bucket.SlidingLog, bucket.Concurrency,
 }
 
-// Used hits stay used, whatever is edited. Only fewer permits take over the used fraction of a rate.
+// Used hits stay used, whatever is edited.
 func TestEditKeepsConsumption(t *testing.T) {
 	paced := func(l bucket.Limit, count int64, period time.Duration) bucket.Limit {
 		if l.Algorithm == bucket.Concurrency {
@@ -61,16 +61,12 @@ func TestEditKeepsConsumption(t *testing.T) {
 			{"a rate of nothing, then twice the most", []bucket.Limit{shut, sized(l, 200)}, 140},
 		}
 		for _, b := range everyAlgorithm {
-			want := int64(20)
-			if b == bucket.Concurrency {
-				want = 32
-			}
 			if a != b {
 				tests = append(tests, struct {
 					name  string
 					edits []bucket.Limit
 					want  int64
-				}{"80 as " + b.String(), []bucket.Limit{sized(hundred(b), 80)}, want})
+				}{"80 as " + b.String(), []bucket.Limit{sized(hundred(b), 80)}, 20})
 			}
 		}
 		for _, tt := range tests {

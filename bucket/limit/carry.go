@@ -1,10 +1,6 @@
 package limit
 
-import (
-	"math"
-	"math/big"
-	"time"
-)
+import "math/big"
 
 // A Carry says what becomes of what keys have used when the numbers of their limit change.
 type Carry uint8
@@ -17,26 +13,6 @@ const (
 	AsIs                      // what is left stays left
 	Afresh                    // nothing is used
 )
-
-// KeepsFraction reports whether [Additive] keeps the used fraction of old, and not the used hits. That is so for a lower
-// limit of another algorithm and a shorter period, in which the hits of the longer period would all count at once.
-func (l *Limit) KeepsFraction(old *Limit) bool {
-	return l.Algorithm != old.Algorithm && l.nominalPeriod() < old.nominalPeriod() && l.Most() < old.Most()
-}
-
-// nominalLengths has the usual length of each calendar unit.
-var nominalLengths = [...]time.Duration{
-	Minute: time.Minute, Hour: time.Hour, Day: 24 * time.Hour, Week: 7 * 24 * time.Hour,
-	Month: 30 * 24 * time.Hour, Year: 365 * 24 * time.Hour, Prepaid: math.MaxInt64,
-}
-
-// nominalPeriod returns the period of the rate, whatever the date. It is 0 for permits.
-func (l *Limit) nominalPeriod() time.Duration {
-	if l.Calendar != 0 {
-		return nominalLengths[l.Calendar]
-	}
-	return l.Period
-}
 
 // keep returns how many hits of most are used, if u was.
 func (how Carry) keep(u usage, most int64) *big.Rat {

@@ -27,8 +27,6 @@ func (l *Limit) Convert(old *Limit, how Carry, st *State, m *Place, now int64, p
 		return true
 	case l.IsBalance() && how != Afresh: // a share of the grants has no meaning
 		how = Additive
-	case how == Additive && l.KeepsFraction(old):
-		how = Proportional
 	}
 	shaped := sameShape(old, l)
 	if shaped && how == Additive {
@@ -140,11 +138,9 @@ func (l *Limit) adopt(old *Limit, st *State, m *Place, now int64, u usage, permi
 		st.Window().Start, st.Window().End = l.window(now)
 		st.Window().Hits = n
 	default:
-		if l.Algorithm != SlidingWindow {
-			n = min(n, MaxHeld)
-		}
 		h := readHeld(st)
 		if l.Algorithm == Concurrency {
+			n = min(n, MaxHeld)
 			m.Permit = permit(n)
 		}
 		if _, ok := l.hold(&h, m, now, n); !ok {

@@ -64,13 +64,13 @@ func TestAShadowDoesNotChargeASharedCountTwice(t *testing.T) {
 // not reset the keys of the other.
 func TestPlansKeepOneVersion(t *testing.T) {
 	was := parseAll(t, plans("1/month", "9/month", likeFree))[0]
-	was.Version, was.LimitHistory = 3, document.NextHistory(nil, was, bucket.Additive)
+	was.Version, was.LimitHistory = 3, document.NextHistory(nil, was, document.Usage{Carry: bucket.Additive})
 	next := parseAll(t, plans("1/month", "20/month", likeFree))[0]
-	next.Version, next.LimitHistory = 4, document.NextHistory(was, next, bucket.Afresh)
+	next.Version, next.LimitHistory = 4, document.NextHistory(was, next, document.Usage{Carry: bucket.Afresh})
 	if got, want := fmt.Sprint(next.Past()), "[[{4 0 0}] [{4 3 4}]]"; got != want {
 		t.Errorf("after an edit: got %s, want %s", got, want)
 	}
-	was.LimitHistory, was.Version = document.AbortHistory(was, next, bucket.Proportional), 5
+	was.LimitHistory, was.Version = document.AbortHistory(was, next, document.Usage{Carry: bucket.Proportional}), 5
 	if got, want := fmt.Sprint(was.Past()), "[[{5 0 0}] [{5 1 0}]]"; got != want {
 		t.Errorf("after an aborted rollout: got %s, want %s", got, want)
 	}
@@ -83,7 +83,7 @@ func TestTheResetOfOnePlanDropsNoStateOfAnother(t *testing.T) {
 	}
 	was, next := global("1/month"), global("2/month")
 	was.Version, next.Version = 3, 4
-	next.LimitHistory = document.NextHistory(was, next, bucket.Afresh)
+	next.LimitHistory = document.NextHistory(was, next, document.Usage{Carry: bucket.Afresh})
 	s, _, err := policy.Compile(nil, []*document.Document{next}, 4, policy.Secret{})
 	if err != nil {
 		t.Fatal(err)

@@ -178,9 +178,7 @@ func (cp *Compiler) Plan(was *Set, st *state.State, change state.Change) (plan [
 			warnings = append(warnings, fmt.Sprintf("domain %s has no policy then: its requests are not limited", doc.Domain))
 		}
 		warnings = append(warnings, repeatedGrants(was.Newest(st), doc)...)
-		if change.Usage == bucket.Additive {
-			warnings = append(warnings, document.KeptFractions(documentIn(was.Docs, doc.Domain), doc)...)
-		}
+		warnings = append(warnings, document.KeptFractions(documentIn(was.Docs, doc.Domain), doc, usageOf(st, doc.Domain, &change))...)
 		replays := func(p document.Policy) bool { return p.ColdStart == bucket.ColdReplay }
 		if i := slices.IndexFunc(doc.Policies, replays); i >= 0 && !cp.cfg.Snapshots {
 			warnings = append(warnings, fmt.Sprintf("policy %s/%s: cold_start replay needs snapshots, which this node does not keep: set snapshot, or keys start as with half", doc.Domain, doc.Policies[i].Name))
@@ -230,7 +228,7 @@ func (cp *Compiler) DryRun(was *Set, st *state.State, change *state.Change) stat
 	for i, doc := range d.changed {
 		in := &change.Documents[i]
 		in.Domain = doc.Domain
-		in.LimitHistory = string(document.NextHistory(documentIn(was.Docs, doc.Domain), doc, change.Usage))
+		in.LimitHistory = string(document.NextHistory(documentIn(was.Docs, doc.Domain), doc, usageOf(st, doc.Domain, change)))
 		in.LimitBirths = string(document.NextBirths(documentIn(was.Docs, doc.Domain), doc, change.Usage, change.Time))
 		in.Calendars = nextCalendars(st, documentIn(was.Docs, doc.Domain), doc, change.Time)
 		if len(doc.Policies) == 0 {
@@ -238,7 +236,7 @@ func (cp *Compiler) DryRun(was *Set, st *state.State, change *state.Change) stat
 		}
 	}
 	if change.Rollout != nil {
-		if change.Documents = d.candidates(was, change); len(change.Documents) == 0 {
+		if change.Documents = d.candidates(was, st, change); len(change.Documents) == 0 {
 			return st.Refuse(state.ErrInvalid, "the documents change nothing: there is nothing to roll out")
 		}
 		if change.Rollout = proto.CloneOf(change.Rollout); slices.Contains(change.Rollout.GetStages(), 0) {

@@ -188,7 +188,7 @@ func replaced(docs []*document.Document, domain string, e *weirv1.StoredEmergenc
 	next.Policies = slices.Clone(was.Policies)
 	change(&next)
 	next.Text = fmt.Appendf(slices.Clone(was.Text), "\n# emergency %s, version %d", e.GetEmergency().GetName(), e.GetEmergency().GetVersion())
-	next.LimitHistory = document.NextHistory(was, &next, bucket.Additive)
+	next.LimitHistory = document.NextHistory(was, &next, document.Usage{})
 	if added := e.GetDocuments(); len(added) > 0 {
 		next.LimitBirths = document.NextBirths(was, &next, bucket.Additive, added[0].GetTimeNanos())
 	}

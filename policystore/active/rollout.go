@@ -83,14 +83,14 @@ func checkCandidates(was *Set, docs []*document.Document) error {
 
 // candidates returns those documents of a rollout's start that change something, each with the limit
 // history that an abort needs.
-func (d *draft) candidates(was *Set, change *state.Change) (docs []state.Document) {
+func (d *draft) candidates(was *Set, st *state.State, change *state.Change) (docs []state.Document) {
 	for i, doc := range d.changed {
 		in, current := change.Documents[i], documentIn(was.Docs, doc.Domain)
 		if len(document.Diff(current, doc)) == 0 {
 			continue
 		}
 		if current != nil {
-			in.AbortHistory = string(document.AbortHistory(current, doc, change.Usage))
+			in.AbortHistory = string(document.AbortHistory(current, doc, usageOf(st, doc.Domain, change)))
 		}
 		docs = append(docs, in)
 	}

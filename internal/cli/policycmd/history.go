@@ -126,7 +126,7 @@ type rollbackCmd struct {
 
 // Help is shown by --help.
 func (rollbackCmd) Help() string {
-	return `Applies the document that the domain had at an earlier version as a new version. Counts are kept as in any edit, so it does not bring back hits that the edit has dropped. Other domains, clients and lists are not changed. Prints the plan and asks for confirmation. A second rollback without --to undoes the first.
+	return `Applies the document that the domain had at an earlier version as a new version. What keys have used stays used. Other domains, clients and lists are not changed. Prints the plan and asks for confirmation. A second rollback without --to undoes the first.
 
 Examples:
 

@@ -216,23 +216,6 @@ func fresh(o, p *Policy) string {
 	return strings.Join(why, "; ")
 }
 
-// KeptFractions returns a warning for each limit whose keys keep their used fraction in an additive edit, and not their
-// used hits. old may be nil.
-func KeptFractions(old, new *Document) (warnings []string) {
-	before := limitsOf(old)
-	for i := range new.Policies {
-		p := &new.Policies[i]
-		for j := range p.Limits {
-			l := &p.Limits[j]
-			if was, there := before.find(p, l); there && l.Numbers.KeepsFraction(was.numbers) {
-				warnings = append(warnings, fmt.Sprintf("policy %s/%s: limit %q gets another algorithm and a shorter period, "+
-					"so each key keeps the fraction that it has used, and not the hits: to undo that, go back with --usage proportional", new.Domain, p.Name, l.Name))
-			}
-		}
-	}
-	return warnings
-}
-
 // sameSteps reports whether two parts of keys have the same written and implied steps.
 func sameSteps(a, b KeyPart) bool {
 	return a.Canon.Written() == b.Canon.Written() && a.Canon.String() == b.Canon.String()

@@ -62,9 +62,8 @@ func (d *Document) Past() [][]LimitPast {
 }
 
 // NextHistory returns the LimitHistory of a document that takes the place of old, which may be
-// nil. carry says what happens to the counts of limits whose numbers change. It is kept beside
-// the document's text, so that every node knows the same of each limit.
-func NextHistory(old, new *Document, carry bucket.Carry) []byte {
+// nil. It is kept beside the document's text, so that every node knows the same of each limit.
+func NextHistory(old, new *Document, usage Usage) []byte {
 	before := limitsOf(old)
 	var pasts [][]LimitPast
 	if old != nil {
@@ -85,10 +84,10 @@ func NextHistory(old, new *Document, carry bucket.Carry) []byte {
 				b = appendPast(b, written(past.Version), past.Carry, written(past.AfreshSince))
 			case was.numbers.IsBalance() && l.Numbers.IsBalance(): // no edit gives back what was spent
 				b = appendPast(b, thisChange, bucket.Additive, written(past.AfreshSince))
-			case carry == bucket.Afresh:
-				b = appendPast(b, thisChange, carry, thisChange)
+			case usage.Carry == bucket.Afresh:
+				b = appendPast(b, thisChange, bucket.Afresh, thisChange)
 			default:
-				b = appendPast(b, thisChange, carry, written(past.AfreshSince))
+				b = appendPast(b, thisChange, usage.carry(&new.Policies[i], &l, was.numbers, *past), written(past.AfreshSince))
 			}
 		}
 	}
@@ -96,11 +95,11 @@ func NextHistory(old, new *Document, carry bucket.Carry) []byte {
 }
 
 // AbortHistory returns the LimitHistory that current gets when the rollout of a candidate is aborted.
-// The limits that the candidate changed with carry change back in the same way, except that nothing
+// The limits that the candidate changed with usage change back in the same way, except that nothing
 // is reset: most keys may never have met the candidate.
-func AbortHistory(current, candidate *Document, carry bucket.Carry) []byte {
-	if carry == bucket.Afresh {
-		carry = bucket.Additive
+func AbortHistory(current, candidate *Document, usage Usage) []byte {
+	if usage.Carry == bucket.Afresh {
+		usage.Carry = bucket.Additive
 	}
 	tried := limitsOf(candidate)
 	var b []byte
@@ -109,7 +108,8 @@ func AbortHistory(current, candidate *Document, carry bucket.Carry) []byte {
 		for j, past := range pasts {
 			switch t, there := tried.find(p, &p.Limits[j]); {
 			case there && !t.same:
-				b = appendPast(b, thisChange, carry, written(past.AfreshSince))
+				edited := &candidate.Policies[t.policy]
+				b = appendPast(b, thisChange, usage.carry(edited, &edited.Limits[t.limit], &p.Limits[j].Numbers, past), written(past.AfreshSince))
 			case t.shared:
 				b = appendPast(b, thisChange, bucket.Additive, written(past.AfreshSince))
 			default:

@@ -23,7 +23,7 @@ func TestLimitHistory(t *testing.T) {
 		{"20/s", "40/s", bucket.Afresh, []document.LimitPast{{6, bucket.Proportional, 0}, {8, bucket.AsIs, 7}}},
 	} {
 		next := parse(t, doc("shop", "name: p, labels: {step: x}, limits: [{name: a, algorithm: token_bucket, rate: "+step.a+"}, {name: b, algorithm: sliding_log, rate: "+step.b+"}]"))
-		next.LimitHistory = document.NextHistory(old, next, step.carry)
+		next.LimitHistory = document.NextHistory(old, next, document.Usage{Carry: step.carry})
 		next.Version = bucket.PolicyVersion(version) + 5
 		if got := next.Past()[0]; !reflect.DeepEqual(got, step.want) {
 			t.Errorf("version %d: %+v, want %+v", next.Version, got, step.want)
