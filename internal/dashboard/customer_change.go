@@ -18,6 +18,7 @@ import (
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/billing/terms"
 	"github.com/weir-io/weir/internal/limiter"
+	"github.com/weir-io/weir/internal/policy/document"
 	recordpatch "github.com/weir-io/weir/internal/policy/patch"
 	"github.com/weir-io/weir/internal/watch"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -338,12 +339,23 @@ func (l *planLimit) override(text, until string) (fields, error) {
 	if l.Numbers.Algorithm == bucket.Concurrency {
 		numbers["permits"] = fmt.Sprint(amount)
 	} else {
-		numbers["rate"] = fmt.Sprintf("%d/%s", amount, period)
+		rate := fmt.Sprintf("%d/%s", amount, period)
+		if l.losesCountsWith(rate) {
+			return nil, watch.Invalid("", "another period would lose what the client has used: write only the amount, which keeps the period of the quota")
+		}
+		numbers["rate"] = rate
 	}
 	// The shared id of plans outlasts a change of plan. A term under the plan's own name would hide it.
 	byPolicy := fields{l.Policy: fields{l.Name: nil}}
 	byPolicy[l.countName] = fields{l.Name: numbers}
 	return fields{kind: byPolicy}, err
+}
+
+// losesCountsWith reports whether the limit is a quota, and a rate has another period.
+func (l *planLimit) losesCountsWith(rate string) bool {
+	changes := document.ReadOverrides(map[string]string{"rate": rate})
+	changed, fits := changes.Apply(&l.Limit)
+	return fits && bucket.IsQuota(&l.Numbers) && (changed.Calendar != l.Numbers.Calendar || changed.Period != l.Numbers.Period)
 }
 
 // accountForms are the forms of one client.
