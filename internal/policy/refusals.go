@@ -62,9 +62,10 @@ func overlap(a, b *entry, steps *int) bool {
 	return true
 }
 
-// priorities finds the policies whose priority seems to replace a stricter limit, although that is of another group.
+// priorities finds the policies whose priority or written group seems to replace a stricter limit, although that is of another group.
 func (in *inspection) priorities(live []entry) {
-	if !slices.ContainsFunc(live, func(e entry) bool { return e.rank.policy.Priority != 0 && in.alone(&e) }) {
+	ranked := func(p *document.Policy) bool { return p.Priority != 0 || p.Group != p.Name }
+	if !slices.ContainsFunc(live, func(e entry) bool { return ranked(e.rank.policy) && in.alone(&e) }) {
 		return
 	}
 	steps, told := hiddenSteps, map[int32]bool{}
@@ -79,13 +80,26 @@ func (in *inspection) priorities(live []entry) {
 			}
 			// The priority of a policy that has rivals is about those.
 			seemsToWin := p.Priority > o.Priority && (p.Priority != 0 || in.alone(other))
-			if seemsToWin && p.Laxer(o) && !capsAll(e, other) && !neverTogether(p.Schedules, o.Schedules) && overlap(e, other, &steps) {
+			seemsToJoin := p.Group != p.Name && o.Group == o.Name && narrows(e, other)
+			if !seemsToWin && !seemsToJoin {
+				continue
+			}
+			if p.Laxer(o) && !capsAll(e, other) && !neverTogether(p.Schedules, o.Schedules) && overlap(e, other, &steps) {
+				cause, field := "a priority counts only within a group", "priority"
+				if !seemsToWin {
+					cause, field = fmt.Sprintf("no other policy is in the group %q", p.Group), "group"
+				}
 				told[e.doc] = true
-				in.add(finding.Refused, e, "the stricter policy %q on line %d applies too, since a priority counts only within a group: "+
-					"to replace it, give this one group: %s; to apply both, remove the priority", o.Name, o.Line, o.Group)
+				in.add(finding.Refused, e, "the stricter policy %q on line %d applies too, since %s: "+
+					"to replace it, give this one group: %s; to apply both, remove the %s", o.Name, o.Line, cause, o.Group, field)
 			}
 		}
 	}
+}
+
+// narrows reports whether e has the key of other, and more conditions.
+func narrows(e, other *entry) bool {
+	return other.guard == nil && len(e.stated()) > len(other.stated()) && sameKey(e.rank.policy.Key, other.rank.policy.Key)
 }
 
 // capsAll reports whether e is a total above the keys of other: it has no condition, and only a part of other's key.
