@@ -27,6 +27,7 @@ func (s *Store) startInForce() error {
 		AcceptsMissingLists: s.cfg.AcceptsMissingLists || s.cfg.Stateless,
 		NodeID:              s.cfg.NodeID, Snapshots: s.cfg.Snapshots, Admit: s.admit, Compiled: s.compiled,
 		ClientLabel: s.clientLabel, Hasher: s.hasher, BeforeCompile: s.cfg.beforeCompile, Log: s.log, Stateless: s.cfg.Stateless,
+		Protocol: s.Protocol,
 	})
 	if s.cfg.Dir == nil {
 		return nil

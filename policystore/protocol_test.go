@@ -145,3 +145,26 @@ func TestNewKindsOfChangesWaitForTheUpgrade(t *testing.T) {
 		}
 	})
 }
+
+func TestALimitKeepsItsBucketsOnlyOnceAllNodesAreUpgraded(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		_, nodes, r := mixedVoters(t)
+		withLimits := func(limits string) Change {
+			return change(Document{Domain: "shop", Text: "{domain: shop, policies: [{name: a, key: [user], limits: [" + limits + "]}]}"})
+		}
+		nodes[0].mustApply(withLimits("{rate: 9/day}"))
+		daily := nodes[0].Policies().Policies[0].Limits[0].Rule.Hash
+		edit := withLimits("{rate: 5/s}, {rate: 9/day}")
+		if _, err := nodes[0].Apply(within(t, long), edit); !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), "put the new limit last") {
+			t.Errorf("beside the previous release: %v, want a refusal", err)
+		}
+		r.set("joining", 0)
+		nodes[0].mustApply(edit)
+		time.Sleep(time.Second)
+		for _, n := range nodes {
+			if limits := n.Policies().Policies[0].Limits; limits[1].Rule.Hash != daily || limits[0].Rule.Hash == daily {
+				t.Errorf("%s: the daily limit does not have its buckets to itself", n.id)
+			}
+		}
+	})
+}

@@ -98,7 +98,7 @@ type keyPart struct {
 
 func newKeyer(secret sipKey, domain string, p *document.Policy, number func(string) int32) keyer {
 	var k keyer
-	k.head = appendText(appendText([]byte{hashKey}, domain), p.ID)
+	k.head = appendText(appendText([]byte{hashKey}, domain), p.BucketID())
 	k.head = binary.AppendUvarint(k.head, uint64(len(p.Key)))
 	for i := range p.Key {
 		part, name := keyPart{attribute: number(p.Key[i].Source())}, p.Key[i].Attribute

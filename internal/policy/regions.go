@@ -31,7 +31,7 @@ func (k hashKeys) limitHash(domain string, p *document.Policy, l *document.Limit
 	if p.Global {
 		return k.global.limitHash(domain, p.ID, fmt.Sprintf("%s|%d", l.Name, l.Family())) // no name has a bar
 	}
-	return k.regional.limitHash(domain, p.ID, l.Name)
+	return k.regional.limitHash(domain, p.BucketID(), l.BucketName())
 }
 
 // GlobalDigests returns [document.Document.GlobalDigest] for each domain that has global policies. The candidate of a

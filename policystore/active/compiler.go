@@ -25,6 +25,8 @@ type Config struct {
 	Stateless bool
 	// AcceptsMissingLists lets changes name lists that do not exist. They count as empty.
 	AcceptsMissingLists bool
+	// Protocol returns the newest peer protocol that all nodes have spoken. If it is nil, no limit keeps its buckets under another name.
+	Protocol func() uint32
 	// Admit is called before a stored document of a version is parsed. An error quarantines the
 	// document. nil = all are admitted.
 	Admit func(bucket.PolicyVersion) error
@@ -128,6 +130,7 @@ func (cp *Compiler) parsed(domain string, v *state.Version) (*document.Document,
 		}
 	}
 	doc.LimitHistory, doc.LimitBirths = []byte(v.LimitHistory), []byte(v.LimitBirths)
+	doc.RestoreBuckets(doc.LimitBirths)
 	doc.Calendars = v.Calendars
 	doc.Version, doc.File = v.Version, v.File // a draft has a name for messages where it came without one
 	return doc, nil

@@ -171,6 +171,7 @@ func (cp *Compiler) Plan(was *Set, st *state.State, change state.Change) (plan [
 	if err != nil {
 		return nil, nil, err
 	}
+	cp.keepBuckets(d, was, st, &change)
 	change.Documents = slices.Clone(change.Documents)
 	for i, doc := range d.changed {
 		change.Documents[i].Domain = doc.Domain
@@ -225,6 +226,7 @@ func (cp *Compiler) DryRun(was *Set, st *state.State, change *state.Change) stat
 	if err != nil {
 		return st.Refuse(state.ErrInvalid, "%v", err)
 	}
+	cp.keepBuckets(d, was, st, change)
 	for i, doc := range d.changed {
 		in := &change.Documents[i]
 		in.Domain = doc.Domain

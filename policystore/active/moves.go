@@ -17,7 +17,17 @@ const maxMovesNamed = 10
 
 // needsForce returns a line for each effect of the draft that a change has only with force.
 func (d *draft) needsForce(was *Set, st *state.State, change *state.Change) []string {
-	return append(d.changedBalances(was, st, change.Time), d.movedLimits(was, st, change)...)
+	lines := append(d.changedBalances(was, st, change.Time), d.movedLimits(was, st, change)...)
+	for _, doc := range d.changed {
+		old := documentIn(was.Docs, doc.Domain)
+		if old == nil {
+			continue
+		}
+		if split := document.SplitGroups(old, doc); len(split) > 0 && !undoesLastChange(st, change, old, doc) {
+			lines = append(lines, split[:min(len(split), maxMovesNamed)]...)
+		}
+	}
+	return lines
 }
 
 // forceRefusal returns the message that refuses a change for the lines of needsForce.
@@ -26,7 +36,8 @@ func forceRefusal(lines []string) string {
 }
 
 // movedLimits returns a line for each limit that would get the counts of another one, lose its clients' own numbers, or
-// refill although it is a quota.
+// refill although it is a quota. A quota that cannot keep its buckets under any name may refill, unless bills or other
+// regions depend on it.
 func (d *draft) movedLimits(was *Set, st *state.State, change *state.Change) (lines []string) {
 	resets := change.Usage == bucket.Afresh
 	for _, doc := range d.changed {
@@ -50,8 +61,11 @@ func (d *draft) movedLimits(was *Set, st *state.State, change *state.Change) (li
 			if undoes && !m.Crosses { // the limit gets back the counts that it had
 				losesCounts = false
 			}
-			if m.KeepsCounts {
-				clients, losesCounts = own, false
+			if m.KeepsCounts || (m.NeedsNewBuckets && m.Policy.Meter == nil && !m.Policy.Global) {
+				losesCounts = false
+			}
+			if m.KeepsID {
+				clients = own
 			}
 			if m.KeepsName {
 				clients = 0

@@ -35,5 +35,10 @@ func parseStored(v *state.Version) (*document.Document, error) {
 	if err != nil {
 		return nil, err
 	}
-	return parse(v.File, []byte(text))
+	doc, err := parse(v.File, []byte(text))
+	if err != nil {
+		return nil, err
+	}
+	doc.RestoreBuckets([]byte(v.LimitBirths))
+	return doc, nil
 }

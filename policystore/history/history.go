@@ -101,6 +101,7 @@ func parsedAt(st *state.State, domain string, version bucket.PolicyVersion) (*do
 	if err != nil {
 		return nil, fmt.Errorf("version %d of domain %s: %w", d.Version, domain, err)
 	}
+	doc.RestoreBuckets([]byte(d.LimitBirths))
 	return doc, nil
 }
 
@@ -124,6 +125,7 @@ func Conflict(st *state.State, change *state.Change) (theirs, yours []document.P
 		if now, err := parsedAt(st, wanted.Domain, 0); err == nil {
 			theirs = append(theirs, document.Diff(before, now)...)
 		}
+		wanted.KeepBuckets(before, nil, true)
 		yours = append(yours, document.Diff(before, wanted)...)
 	}
 	return theirs, yours

@@ -71,6 +71,9 @@ const OldestRelease = "v0.11.0"
 // MergedGrants is the first peer protocol whose nodes keep the grants of both records if a client's id and its digest have one each.
 const MergedGrants = 14
 
+// KeptBuckets is the first peer protocol whose nodes read from a stored document which buckets a renamed or moved limit has kept.
+const KeptBuckets = 14
+
 // A NewerError is returned for data that a newer release wrote. The data must be left as it is.
 type NewerError struct {
 	Found, Known uint64 // the version of the data, and the newest that this release reads

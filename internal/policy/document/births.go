@@ -9,25 +9,34 @@ import (
 // Births reads LimitBirths: when the counts of each limit began, by policy and place, in nanoseconds since
 // the Unix epoch. It is 0 if that is not known, as for documents that release 6bfe06e stored.
 func (d *Document) Births() [][]int64 {
-	all, rest, last, ok := make([][]int64, len(d.Policies)), d.LimitBirths, int64(0), true
-	for i := range all {
-		all[i] = make([]int64, len(d.Policies[i].Limits))
-		for j := range all[i] {
-			later, used := binary.Varint(rest)
-			last, rest, ok = last+later, rest[max(used, 0):], ok && used > 0
-			all[i][j] = last
-		}
-	}
-	if !ok || len(rest) > 0 {
-		for i := range all {
-			clear(all[i])
-		}
-	}
+	all, _ := d.readBirths(d.LimitBirths)
 	return all
 }
 
+// readBirths returns the times of a LimitBirths, and the names of buckets that follow them.
+func (d *Document) readBirths(b []byte) (all [][]int64, names []byte) {
+	all = make([][]int64, len(d.Policies))
+	last, ok := int64(0), true
+	for i := range all {
+		all[i] = make([]int64, len(d.Policies[i].Limits))
+		for j := range all[i] {
+			later, used := binary.Varint(b)
+			last, b, ok = last+later, b[max(used, 0):], ok && used > 0
+			all[i][j] = last
+		}
+	}
+	if ok && (len(b) == 0 || b[0] == '{') {
+		return all, b
+	}
+	for i := range all {
+		clear(all[i])
+	}
+	return all, nil
+}
+
 // NextBirths returns the LimitBirths of a document that takes the place of old at now; old may be nil.
-// The counts of a limit begin when it is new, or when its numbers change and carry is Afresh.
+// The counts of a limit begin when it is new, or when its numbers change and carry is Afresh. The names that
+// [Document.KeepBuckets] has given follow the times.
 func NextBirths(old, new *Document, carry bucket.Carry, now int64) (b []byte) {
 	before := limitsOf(old)
 	var births [][]int64
@@ -47,5 +56,5 @@ func NextBirths(old, new *Document, carry bucket.Carry, now int64) (b []byte) {
 			b, last = binary.AppendVarint(b, born-last), born
 		}
 	}
-	return b
+	return new.appendBucketNames(b)
 }

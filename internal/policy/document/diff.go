@@ -36,7 +36,7 @@ type PlanEntry struct {
 const none = pattern.None
 
 // Diff returns what turns old into new; either may be nil for no policies. Policies are those of
-// one name, or of one id where the name changed. Entries come in the order of new, what
+// one name, or of one BucketID if the name changed. Entries come in the order of new, what
 // goes last. That of [WholeDocument] comes first.
 func Diff(old, new *Document) []PlanEntry {
 	var was, is []Policy
@@ -50,30 +50,36 @@ func Diff(old, new *Document) []PlanEntry {
 	before, renamed := map[string]*Policy{}, map[string]*Policy{}
 	for i := range was {
 		before[was[i].Name] = &was[i]
-		renamed[was[i].ID] = &was[i]
+		renamed[was[i].BucketID()] = &was[i]
 	}
 	stays := map[string]bool{}
 	for i := range is {
 		stays[is[i].Name] = true
 	}
 	plan := diffRespond(domain, old, new)
-	kept, gone := map[*Policy]bool{}, lost(was, stays)
+	kept, gone, heirs := map[*Policy]bool{}, lost(was, stays), heirsOf(was, is)
+	named := map[*Policy]bool{} // the policies whose loss of counts the entry of a new one reports
 	for i := range is {
 		p := &is[i]
 		o := before[p.Name]
 		if o == nil {
-			if r := renamed[p.ID]; r != nil && !stays[r.Name] {
+			if r := renamed[p.BucketID()]; r != nil && !stays[r.Name] {
 				o = r
 			}
 		}
 		if o == nil {
 			var c changes
 			c.labels(nil, p.Labels) // they say whose the new policy is
-			plan = append(plan, PlanEntry{Domain: domain, Policy: p.Name, Action: Add, Changes: c, FreshKeys: gone.why(p)})
+			e := PlanEntry{Domain: domain, Policy: p.Name, Action: Add, Changes: c}
+			if like := gone.like(p); like != nil {
+				e.FreshKeys, named[like] = fmt.Sprintf("if it is %q renamed, write \"id: %s\" and the counts stay", like.Name, like.ID), true
+			}
+			plan = append(plan, e)
 			continue
 		}
 		kept[o] = true
 		e := change(o, p)
+		e.FreshKeys = cmp.Or(e.FreshKeys, heirs.why(o))
 		if was, is := clientsText(old), clientsText(new); was != is {
 			e.Changes = append(e.Changes, "clients.attribute: "+was+" -> "+is)
 		}
@@ -83,8 +89,12 @@ func Diff(old, new *Document) []PlanEntry {
 		}
 	}
 	for i := range was {
-		if !kept[&was[i]] {
-			plan = append(plan, PlanEntry{Domain: domain, Policy: was[i].Name, Action: Remove})
+		if o := &was[i]; !kept[o] {
+			e := PlanEntry{Domain: domain, Policy: o.Name, Action: Remove}
+			if !named[o] {
+				e.FreshKeys = heirs.why(o)
+			}
+			plan = append(plan, e)
 		}
 	}
 	return plan
@@ -106,16 +116,12 @@ func lost(was []Policy, stays map[string]bool) lostTrack {
 	return gone
 }
 
-// why says what a new policy lacks to be one of those that go, "" if it is like none.
-func (gone lostTrack) why(p *Policy) string {
+// like returns the policy that goes and does the same as a new one, or nil.
+func (gone lostTrack) like(p *Policy) *Policy {
 	if len(gone) == 0 {
-		return ""
+		return nil
 	}
-	o := gone[p.does()]
-	if o == nil {
-		return ""
-	}
-	return fmt.Sprintf("if it is %q renamed, write \"id: %s\" and the counts stay", o.Name, o.ID)
+	return gone[p.does()]
 }
 
 // does returns a text that is equal for policies of one match and key with limits of the
@@ -185,7 +191,7 @@ func fresh(o, p *Policy) string {
 		return ""
 	}
 	var why []string
-	if o.ID != p.ID {
+	if o.BucketID() != p.BucketID() {
 		why = append(why, "the id changes")
 	}
 	if o.Global != p.Global {
@@ -204,10 +210,13 @@ func fresh(o, p *Policy) string {
 			why = append(why, fmt.Sprintf("other templates may stand for values of %s", p.Key[i].Attribute))
 		}
 	}
-	gone := slices.ContainsFunc(o.Limits, func(l Limit) bool { return limitNamed(p.Limits, l.Name) == nil })
-	for _, l := range p.Limits {
-		switch was := limitNamed(o.Limits, l.Name); {
-		case was == nil && gone:
+	gone := slices.ContainsFunc(o.Limits, func(l Limit) bool { return limitOfBuckets(p.Limits, l.BucketName()) == nil })
+	places := pairLimits(o, p)
+	for j, l := range p.Limits {
+		switch was, paired := limitOfBuckets(o.Limits, l.BucketName()), slices.Index(places, j); {
+		case was != nil && paired >= 0 && was != &o.Limits[paired] && isRenamed(o, p, &o.Limits[paired], &l):
+			why = append(why, fmt.Sprintf("limit %q gets the counts of %s", l.Name, was.describe()))
+		case was == nil && (gone || paired >= 0):
 			why = append(why, fmt.Sprintf("no limit was named %q", l.Name))
 		case was != nil && o.Global == p.Global && was.Family() != l.Family():
 			why = append(why, fmt.Sprintf("global limit %q changes between a bucket and a window", l.Name))
@@ -325,18 +334,19 @@ func (c *changes) limits(o, p *Policy) {
 	for i := range p.Limits {
 		l := &p.Limits[i]
 		at := "limits[" + l.Name + "]"
-		was := limitNamed(o.Limits, l.Name)
+		was := limitOfBuckets(o.Limits, l.BucketName())
 		if was == nil {
 			c.add(at, none, l.String())
 			continue
 		}
+		c.add(at+".name", was.Name, l.Name)
 		old, new := was.fields(), l.fields()
 		for j := range old {
 			c.add(at+"."+old[j].name, old[j].text, new[j].text)
 		}
 	}
 	for i := range o.Limits {
-		if l := &o.Limits[i]; limitNamed(p.Limits, l.Name) == nil {
+		if l := &o.Limits[i]; limitOfBuckets(p.Limits, l.BucketName()) == nil {
 			c.add("limits["+l.Name+"]", l.String(), none)
 		}
 	}

@@ -51,7 +51,7 @@ type Document struct {
 	// LimitHistory says of each limit when its numbers last changed: see [NextHistory]. Set by
 	// the log; none if it keeps none.
 	LimitHistory []byte
-	// LimitBirths says of each limit when its counts began: see [NextBirths]. Set by the log too.
+	// LimitBirths says of each limit when its counts began, and which buckets hold them: see [NextBirths]. Set by the log too.
 	LimitBirths []byte
 	// Calendars has the earlier months of the domain's metered limits. Set by the log too.
 	Calendars string
@@ -100,6 +100,8 @@ type Policy struct {
 	// Widened is set if match has a parameter in a path, or a method or host in another letter case than requests have.
 	Widened bool
 
+	// bucketID is the result of BucketID, or empty if that is ID.
+	bucketID string
 	// namesPartitionMode is set if the document gives partition_mode.
 	namesPartitionMode bool
 	// Shares is set if another policy of the document has the same ID. Their limits of one name then have one count.
@@ -142,6 +144,9 @@ type Limit struct {
 	Cost    Cost
 	Global  bool   // its policy is global
 	Borrow  string // the policy from whose cap it may borrow; "" for none
+
+	// bucketName is the result of BucketName, or empty if that is Name.
+	bucketName string
 }
 
 // A Condition is what match says of one attribute.

@@ -142,6 +142,10 @@ type limitID struct {
 	family          Family
 }
 
+func limitIDOf(p *Policy, policyName string, l *Limit) limitID {
+	return limitID{p.BucketID(), policyName, l.BucketName(), l.Family()}
+}
+
 // A placedLimit is a limit's place in its document and its numbers.
 type placedLimit struct {
 	policy, limit int
@@ -164,7 +168,7 @@ func limitsOf(d *Document) placedLimits {
 		for j := range p.Limits {
 			l := &p.Limits[j]
 			placed := placedLimit{policy: i, limit: j, numbers: &l.Numbers, shared: p.Shares}
-			all[limitID{p.ID, "", l.Name, l.Family()}], all[limitID{p.ID, p.Name, l.Name, l.Family()}] = placed, placed
+			all[limitIDOf(p, "", l)], all[limitIDOf(p, p.Name, l)] = placed, placed
 		}
 	}
 	return all
@@ -172,10 +176,10 @@ func limitsOf(d *Document) placedLimits {
 
 // find returns the limit that has the count of one in another version of the document.
 func (all placedLimits) find(p *Policy, l *Limit) (found placedLimit, there bool) {
-	found, there = all[limitID{p.ID, p.Name, l.Name, l.Family()}]
+	found, there = all[limitIDOf(p, p.Name, l)]
 	named := there
 	if !named {
-		found, there = all[limitID{p.ID, "", l.Name, l.Family()}]
+		found, there = all[limitIDOf(p, "", l)]
 	}
 	found.shared = found.shared || p.Shares
 	ofOtherPolicy := found.shared && !named

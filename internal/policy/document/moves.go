@@ -10,20 +10,24 @@ import (
 	"github.com/weir-io/weir/bucket"
 )
 
-// A Move is an edit that keeps a limit, but gives it another name, or its policy another id or key. Counts and clients' own
-// numbers stay with the old name.
+// A Move is an edit that keeps a limit, but gives it another name, or its policy another id or key. Clients' own numbers
+// and grants stay with the old name.
 type Move struct {
 	Policy *Policy // before the edit
 	Limit  *Limit
 	// Crosses is set if the limit gets the counts of another one, or leaves its own to another one.
 	Crosses bool
-	// KeepsCounts is set if only the name of the policy changes. Clients' own numbers name a policy by that or by its id.
+	// KeepsCounts is set if the limit keeps its buckets.
 	KeepsCounts bool
+	// KeepsID is set if only the name of the policy changes. Clients' own numbers name a policy by that or by its id.
+	KeepsID bool
+	// NeedsNewBuckets is set if the limit cannot keep its buckets under any name, as with another key.
+	NeedsNewBuckets bool
 	// KeepsName is set if only the key or global changes, so that clients keep their own numbers.
 	KeepsName bool
 	// Named is set if the user has written or removed the name or the id that differs.
 	Named bool
-	// Effect says what happens to the limit, and Remedy what keeps its counts.
+	// Effect says what happens to the limit, and Remedy what avoids that.
 	Effect, Remedy string
 }
 
@@ -33,7 +37,8 @@ func (m *Move) IsQuota() bool {
 	return m.Policy.Meter != nil || l.Period >= 24*time.Hour || l.Calendar >= bucket.Day
 }
 
-// Moves returns the limits that have moved between two documents of a domain. It leaves out prepaid balances.
+// Moves returns the limits that have moved between two documents of a domain, whose buckets have their names. It leaves out
+// prepaid balances.
 func Moves(old, doc *Document) (moves []Move) {
 	before, after := byID(old), byID(doc)
 	successors, added := successorsOf(old, doc, before, after), addedLimits(doc, before)
@@ -70,14 +75,14 @@ func addedLimits(doc *Document, before map[string]map[string]*Policy) map[likene
 	for i := range doc.Policies {
 		p := &doc.Policies[i]
 		for j := 0; j < len(p.Limits) && before[p.ID] == nil; j++ {
-			added[likenessOf(p, &p.Limits[j])] = p
+			added[likenessBy(keyText(p.Key), &p.Limits[j])] = p
 		}
 	}
 	return added
 }
 
-func likenessOf(p *Policy, l *Limit) likeness {
-	return likeness{keyText(p.Key), l.Cost.Attribute, periodOf(&l.Numbers)}
+func likenessBy(key string, l *Limit) likeness {
+	return likeness{key, l.Cost.Attribute, periodOf(&l.Numbers)}
 }
 
 // successorsOf returns for each policy whose id is gone the policy with a new id and the same key that resembles it most.
@@ -199,42 +204,60 @@ func movesWithin(o, p *Policy, places []int) (moves []Move) {
 		was := &o.Limits[i]
 		if j >= 0 && p.Limits[j].Name == was.Name && p.Name != o.Name && p.ID != o.Name {
 			moves = append(moves, Move{
-				Policy: o, Limit: was, KeepsCounts: true, Effect: fmt.Sprintf("its policy is named %s now", p.Name),
+				Policy: o, Limit: was, KeepsCounts: true, KeepsID: true, Effect: fmt.Sprintf("its policy is named %s now", p.Name),
 				Remedy: "keep the old name, or first move those numbers to the id " + p.ID,
 			})
 		}
-		if j < 0 || p.Limits[j].Name == was.Name {
-			continue
+		if j >= 0 && isRenamed(o, p, was, &p.Limits[j]) {
+			moves = append(moves, moveToAnotherName(o, p, places, i))
 		}
-		name := p.Limits[j].Name
-		leaves, takes := limitNamed(p.Limits, was.Name), limitNamed(o.Limits, name)
-		crosses := func(other *Limit, name string) bool {
-			return other != nil && (byPosition(p, name) || !countsAlike(was, other))
-		}
-		m := Move{
-			Policy: o, Limit: was, Named: !byPosition(o, was.Name) || !byPosition(p, name),
-			Crosses: crosses(leaves, was.Name) || crosses(takes, name),
-			Effect:  fmt.Sprintf("it is named %q now, so it starts again", name),
-			Remedy:  fmt.Sprintf("to keep its counts, write name: %q on it", was.Name),
-		}
-		if leaves != nil && !m.Crosses {
-			continue // the old name has other numbers for the same period, and keeps its counts
-		}
-		if takes != nil {
-			m.Effect = fmt.Sprintf("it is named %q now, so it would get the counts of %s", name, takes.describe())
-		}
-		if leaves != nil {
-			m.Effect += fmt.Sprintf(", and %s would get its own", leaves.describe())
-			m.Remedy += ", and give the other limits names of their own"
-		}
-		moves = append(moves, m)
 	}
 	return moves
 }
 
-// movesToAnotherKey returns the moves of the limits that keep their names in a policy whose key or global changes.
+// isRenamed reports whether two limits that pairLimits has paired are one limit under two names. They are not if the old
+// name is written, and has other numbers for the same period now.
+func isRenamed(o, p *Policy, was, is *Limit) bool {
+	return was.Name != is.Name && (limitNamed(p.Limits, was.Name) == nil || crosses(o, p, was, is))
+}
+
+// crosses reports whether a limit takes the name of another one, or leaves its own to another one.
+func crosses(o, p *Policy, was, is *Limit) bool {
+	isOther := func(l *Limit) bool { return l != nil && (byPosition(p, l.Name) || !countsAlike(was, l)) }
+	return isOther(limitNamed(p.Limits, was.Name)) || isOther(limitNamed(o.Limits, is.Name))
+}
+
+// moveToAnotherName returns the move of the i-th limit of o, which is renamed.
+func moveToAnotherName(o, p *Policy, places []int, i int) Move {
+	was, is := &o.Limits[i], &p.Limits[places[i]]
+	leaves, takes := limitNamed(p.Limits, was.Name), limitNamed(o.Limits, is.Name)
+	m := Move{
+		Policy: o, Limit: was, Named: !byPosition(o, was.Name) || !byPosition(p, is.Name), KeepsCounts: was.BucketName() == is.BucketName(),
+		Effect: fmt.Sprintf("it is named %q now", is.Name), Remedy: fmt.Sprintf("write name: %q on it", was.Name),
+	}
+	if onlyAdds := len(p.Limits) > len(o.Limits) && slices.IsSorted(places) && places[0] >= 0; onlyAdds && !m.Named {
+		m.Remedy = "put the new limit last"
+	} else if leaves != nil {
+		m.Remedy += ", and give the other limits names of their own"
+	}
+	if m.KeepsCounts {
+		return m
+	}
+	m.Crosses, m.Remedy = crosses(o, p, was, is), "to keep its counts, "+m.Remedy
+	if takes != nil {
+		m.Effect += ", so it would get the counts of " + takes.describe()
+	} else {
+		m.Effect += ", so it starts again"
+	}
+	if leaves != nil {
+		m.Effect += fmt.Sprintf(", and %s would get its own", leaves.describe())
+	}
+	return m
+}
+
+// movesToAnotherKey returns the moves of the limits that keep their BucketName in a policy whose key or global changes.
 func movesToAnotherKey(o, p *Policy, places []int) (moves []Move) {
-	m := Move{Policy: o, KeepsName: true}
+	m := Move{Policy: o, KeepsName: true, NeedsNewBuckets: true}
 	switch was, is := keyText(o.Key), keyText(p.Key); {
 	case was != is:
 		m.Effect, m.Remedy = fmt.Sprintf("its key is %s now, so it starts again", is), "to keep its counts, write key: "+was
@@ -244,7 +267,7 @@ func movesToAnotherKey(o, p *Policy, places []int) (moves []Move) {
 		return nil
 	}
 	for i, j := range places {
-		if j >= 0 && p.Limits[j].Name == o.Limits[i].Name {
+		if j >= 0 && p.Limits[j].BucketName() == o.Limits[i].BucketName() {
 			m.Limit = &o.Limits[i]
 			moves = append(moves, m)
 		}
@@ -256,9 +279,9 @@ func movesToAnotherKey(o, p *Policy, places []int) (moves []Move) {
 func movesToAddedPolicies(o, p *Policy, places []int, added map[likeness]*Policy) (moves []Move) {
 	for i, j := range places {
 		was := &o.Limits[i]
-		if to := added[likenessOf(o, was)]; j < 0 && to != nil {
+		if to := added[likenessBy(keyText(o.Key), was)]; j < 0 && to != nil {
 			moves = append(moves, Move{
-				Policy: o, Limit: was, Named: to.ID != to.Name,
+				Policy: o, Limit: was, Named: to.ID != to.Name, NeedsNewBuckets: true,
 				Effect: fmt.Sprintf("it is in the policy %s now, so it starts again", to.Name),
 				Remedy: fmt.Sprintf("to keep its counts, leave it in the policy %s with name: %q", p.Name, was.Name),
 			})
@@ -271,13 +294,18 @@ func movesToAddedPolicies(o, p *Policy, places []int, added map[likeness]*Policy
 func movesToAnotherID(o, p *Policy) (moves []Move) {
 	for i := range o.Limits {
 		was := &o.Limits[i]
-		if slices.ContainsFunc(p.Limits, func(is Limit) bool { return countsAlike(was, &is) }) {
-			moves = append(moves, Move{
-				Policy: o, Limit: was, Named: p.ID != p.Name || o.ID != o.Name,
-				Effect: fmt.Sprintf("it has the id %q now, so it starts again", p.ID),
-				Remedy: fmt.Sprintf("to keep its counts, write id: %s on the policy %s", o.ID, p.Name),
-			})
+		if !slices.ContainsFunc(p.Limits, func(is Limit) bool { return countsAlike(was, &is) }) {
+			continue
 		}
+		m := Move{
+			Policy: o, Limit: was, Named: p.ID != p.Name || o.ID != o.Name, KeepsCounts: p.BucketID() == o.BucketID() && p.Global == o.Global,
+			NeedsNewBuckets: asksForNewBuckets(o, p),
+			Effect:          fmt.Sprintf("it has the id %q now", p.ID), Remedy: fmt.Sprintf("write id: %s on the policy %s", o.ID, p.Name),
+		}
+		if !m.KeepsCounts {
+			m.Effect, m.Remedy = m.Effect+", so it starts again", "to keep its counts, "+m.Remedy
+		}
+		moves = append(moves, m)
 	}
 	return moves
 }
@@ -287,7 +315,7 @@ func (l *Limit) describe() string {
 	return cmp.Or(l.Rate, fmt.Sprintf("%d permits", l.Numbers.Count))
 }
 
-// String says what happens to the limit, and what keeps its counts.
+// String says what happens to the limit, and what avoids that.
 func (m *Move) String() string {
 	return fmt.Sprintf("%s/%s (%s): %s: %s", m.Policy.Name, m.Limit.Name, m.Limit.describe(), m.Effect, m.Remedy)
 }

@@ -54,13 +54,11 @@ func TestMoves(t *testing.T) {
 		},
 		{
 			"a limit comes first, and the other is raised", plan("{rate: 1000/month}"), plan("{rate: 100/s}, {rate: 2000/month}"),
-			`!plan/1 (1000/month): it is named "2" now, so it starts again, and 100/s would get its own: to keep its counts, ` +
-				`write name: "1" on it, and give the other limits names of their own`,
+			`!plan/1 (1000/month): it is named "2" now, so it starts again, and 100/s would get its own: to keep its counts, put the new limit last`,
 		},
 		{
 			"a limit of the same period comes first", plan("{rate: 10/h}"), plan("{rate: 99/h}, {rate: 10/h}"),
-			`!plan/1 (10/h): it is named "2" now, so it starts again, and 99/h would get its own: to keep its counts, ` +
-				`write name: "1" on it, and give the other limits names of their own`,
+			`!plan/1 (10/h): it is named "2" now, so it starts again, and 99/h would get its own: to keep its counts, put the new limit last`,
 		},
 		{
 			"a limit gets a name", plan("{rate: 20/day}"), plan("{name: daily, rate: 20/day}"),
