@@ -102,8 +102,12 @@ func playDrawnEdits(t *testing.T, r *rand.Rand) {
 			previous, next = doc, previous
 			plan = at("policy", "rollback", "api", "--yes", "--reason=undo").out
 		default:
-			previous, next = doc, doc.edited(r, step)
+			next = doc.edited(r, step)
 			plan = at("policy", "apply", "--yes", file(t, "api.yaml", next.String())).out
+			if !strings.Contains(plan, "applied: ") { // another order of named limits is no change
+				continue
+			}
+			previous = doc
 		}
 		for app, p := range next {
 			if p.lower != doc[app].lower {
