@@ -35,7 +35,7 @@ func (n *instance) sourcesConfig() sources.Config {
 	cfg := sources.Config{
 		Env: n.env(), SeedDocument: c.SeedDocument, Policies: c.Policies, PoliciesFollow: c.PoliciesFollow,
 		Feeds: c.Feeds, GeoDB: c.GeoDB, Isolated: c.DataDir == "" && len(c.Join) == 0, RootCAs: n.security.RootCAs,
-		Single: len(c.Join) == 0,
+		Single: len(c.Join) == 0, Fail: n.fail,
 	}
 	if n.kept != nil {
 		cfg.Stateless, cfg.StatelessPolicies = true, n.kept.policies

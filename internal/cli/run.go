@@ -36,6 +36,7 @@ import (
 	"github.com/weir-io/weir/internal/cli/snapshotcmd"
 	"github.com/weir-io/weir/internal/cli/systemd"
 	"github.com/weir-io/weir/internal/cli/watchcmd"
+	"github.com/weir-io/weir/internal/source/follow"
 )
 
 // cli is the command line.
@@ -111,7 +112,11 @@ func Run(ctx context.Context, manual fs.FS, args []string, stdin io.Reader, stdo
 	}
 	code := console.Run(stdin, stdout, stderr, func(s *console.Streams) error {
 		s.JSON = asksForJSON(args)
-		return runLine(ctx, s, manual, args)
+		err := runLine(ctx, s, manual, args)
+		if errors.Is(err, follow.ErrRefusedAtStart) { // as for an invalid file, a supervisor need not try again
+			return &console.Exit{Code: console.ExitUsage, Err: err}
+		}
+		return err
 	})
 	if command == "serve" || command == "proxy" {
 		return supervisedExit(code)

@@ -65,9 +65,21 @@ type Config struct {
 	// Stateless is nil unless the node is stateless and has policies. It then replaces Path and Follow.
 	Stateless *Stateless
 	Proxy     Proxy
-	// AtOnce is set for a node that is the only member, and has validated its files. It applies them at its start without waiting
-	// for them to settle, and gives no verdict before that.
+	// AtOnce is set for a node that is the only member. It applies its files at its start without waiting for them to settle,
+	// and gives no verdict before that.
 	AtOnce bool
+	// Fail stops a node with AtOnce whose files are refused at its start. The error wraps [ErrRefusedAtStart].
+	Fail func(error)
+}
+
+// ErrRefusedAtStart is wrapped by the error of a single node that does not start, because it would run other policies than
+// its files have. A further start with the same files fails too.
+var ErrRefusedAtStart = errors.New("the edits of the policy files are refused")
+
+// RefusedAtStart returns the error of a node whose files at path are refused at its start.
+func RefusedAtStart(path string, refusal error) error {
+	return fmt.Errorf("%s: %w: %w\ncorrect the files as that says, or revert them, start again, repeat the edit, and run weir policy apply --force",
+		path, ErrRefusedAtStart, refusal)
 }
 
 // A view is what other goroutines see of a Follower.
@@ -81,6 +93,8 @@ type view struct {
 	inForce bool     // the log is equal to good
 	missing string   // the lists that good names and a stateless cluster lacks
 	errors  int      // invalid or refused states of the files so far
+	// starting is set with AtOnce until the files have been active or invalid for the first time.
+	starting bool
 	// outvoted is set once a stateless node has found that it cannot add its domains to the log.
 	outvoted bool
 	// isMixed is set while a member has none of the domains of this stateless node.
@@ -123,7 +137,7 @@ func New(cfg Config) *Follower {
 	f.files.proxy = cfg.Proxy
 	if cfg.AtOnce {
 		f.files.look()
-		f.files.Steady = emptyRounds
+		f.files.Steady, f.now.starting = emptyRounds, true
 	}
 	f.publish()
 	return f
@@ -154,7 +168,7 @@ func (f *Follower) Awaited() error {
 	if !f.cfg.Follow || v.inForce {
 		return nil
 	}
-	if len(st.Domains) > 0 && f.cfg.AtOnce && v.invalid == nil && v.refused == nil {
+	if len(st.Domains) > 0 && v.starting {
 		return fmt.Errorf("the policies of %s are not active yet", f.cfg.Path)
 	}
 	if len(st.Domains) > 0 {
@@ -172,7 +186,10 @@ func (f *Follower) Awaited() error {
 
 // follow is one round of a node that follows its files.
 func (f *Follower) follow(ctx context.Context) {
-	defer f.publish()
+	defer func() {
+		f.now.starting = f.now.starting && !f.now.inForce && f.now.invalid == nil
+		f.publish()
+	}()
 	defer f.warnOfMissingLists()
 	if f.cfg.Stateless != nil {
 		f.vote.tick(f.cfg.Store.Table(), f.cfg.Members)
@@ -334,6 +351,10 @@ func (f *Follower) propose(ctx context.Context, st *state.State, diff *differenc
 	case ctx.Err() != nil, errors.Is(err, policystore.ErrStale):
 	case errors.Is(err, policystore.ErrInvalid), errors.Is(err, policystore.ErrRollout):
 		f.now.refused = err
+		if f.now.starting && len(st.Domains) > 0 { // a node without policies stays unready, and can be given a missing list
+			f.cfg.Fail(RefusedAtStart(f.cfg.Path, err))
+			return
+		}
 		f.backOff = min(max(2*f.backOff, 1), maxRetryRounds)
 		f.retryIn = f.backOff
 		if f.firstTime(digest + err.Error()) {

@@ -13,6 +13,7 @@ import (
 	"github.com/weir-io/weir/internal/base/await"
 	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/internal/base/format"
+	"github.com/weir-io/weir/internal/source/follow"
 	"github.com/weir-io/weir/internal/storage/statefile"
 	"github.com/weir-io/weir/policystore"
 	"github.com/weir-io/weir/policystore/history"
@@ -29,7 +30,7 @@ type edits struct {
 	file *statefile.File // nil unless the node is single, has a data directory, and does not follow its files
 	// last is nil if the data directory has no record of an earlier start. Nothing counts as edited then.
 	last, now digests
-	pending   atomic.Bool // the log has neither taken nor refused the edits yet
+	pending   atomic.Bool // the log has not taken the edits yet
 }
 
 var errEditsPending = errors.New("the edits of --policies are not active yet")
@@ -52,7 +53,7 @@ func (s *Sources) openEdits(dir statefile.Dir) {
 	e.pending.Store(e.last != nil && !maps.Equal(e.last, e.now))
 }
 
-// applyEdits tries until the log has taken or refused the edits of docs. Refused edits are tried again at the next start.
+// applyEdits tries until the log has taken or refused the edits of docs. A refusal stops the node, which stays unready until then.
 func (s *Sources) applyEdits(ctx context.Context, docs []policystore.Document) {
 	e := &s.edits
 	for e.pending.Load() {
@@ -62,10 +63,7 @@ func (s *Sources) applyEdits(ctx context.Context, docs []policystore.Document) {
 			e.pending.Store(false)
 			continue
 		case errors.Is(err, policystore.ErrInvalid), errors.Is(err, policystore.ErrRollout):
-			version := s.member.Store.State().Version
-			s.cfg.Log.Error("the edits of --policies are refused, and the earlier policies stay: correct the files, or run weir policy apply",
-				"err", err, condition.While(func() bool { return s.member.Store.State().Version == version }))
-			e.pending.Store(false)
+			s.cfg.Fail(follow.RefusedAtStart(s.cfg.Policies, err))
 			return
 		case !errors.Is(err, policystore.ErrNoLeader) && ctx.Err() == nil:
 			s.cfg.Log.Warn("the edits of --policies are not applied yet", "err", err, condition.Repeats)

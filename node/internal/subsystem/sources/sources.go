@@ -36,6 +36,8 @@ type Config struct {
 	Stateless         bool
 	StatelessPolicies *follow.Stateless
 	Proxy             follow.Proxy
+	// Fail stops the node.
+	Fail func(error)
 }
 
 // A Sources is the sources of one node.
@@ -122,7 +124,7 @@ func (s *Sources) Attach(m *member.Member, dir statefile.Dir) error {
 	s.files = follow.New(follow.Config{
 		NodeID: m.Self.ID, Path: s.cfg.Policies, Follow: s.cfg.PoliciesFollow, Proxy: s.cfg.Proxy,
 		Store: m.Store, Members: m.Cluster, Logger: s.cfg.Log, Stateless: s.cfg.StatelessPolicies,
-		AtOnce: s.isAlone() && !s.cfg.Stateless && s.cfg.PoliciesFollow && s.cfg.Proxy.Attributes != nil,
+		AtOnce: s.isAlone() && !s.cfg.Stateless && s.cfg.PoliciesFollow, Fail: s.cfg.Fail,
 	})
 	m.Cluster.Handle(follow.Topic, s.files.Answer)
 	m.Cluster.Handle(geoTopic, s.answerGeo)
