@@ -17,6 +17,7 @@ import (
 
 	"github.com/weir-io/weir/client"
 	"github.com/weir-io/weir/internal/base/await"
+	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/internal/cli/console"
 	"github.com/weir-io/weir/internal/cli/nodes"
 	"github.com/weir-io/weir/internal/cli/statedir"
@@ -66,12 +67,12 @@ func (c *proxyCmd) awaitRules(ctx context.Context, weir *client.Client, s *proxy
 		case nodes.Refused(err):
 			return &console.Exit{Code: exitBadSettings, Err: err}
 		case weir.HasRules(c.Domain):
-			log.Warn("no node responds: the proxy limits by its saved rules", "file", c.rulesPath(), "error", err)
+			log.Warn("no node responds: the proxy limits by its saved rules", "file", c.rulesPath(), "error", err, condition.Event)
 			return nil
 		case time.Since(logged) >= rulesLogEvery:
 			logged = time.Now()
 			log.Warn("the proxy serves nothing until a node gives it the rules of its domain: "+
-				"start a node, or give --rules-file or --no-answer", "error", err)
+				"start a node, or give --rules-file or --no-answer", "error", err, condition.Every(rulesLogEvery))
 		}
 		s.starting.Store(new(fmt.Errorf("the proxy has no rules yet, because no node responds: %w", err)))
 		if err := await.Sleep(ctx, rulesRetry); err != nil {
