@@ -42,8 +42,8 @@ func testRulesAndLossesOverHTTP(t *testing.T) {
 		{http.MethodPost, "/v1/loss", `{"domain":"d","first_age":9e9,"last_age":0}`, 200, "{}"},
 		{http.MethodPost, "/v1/loss", `{"domain":"d","first_age":1,"last_age":2}`, 400, "more than first_age"},
 	} {
-		if got := d.Do(t, step.method, step.path, step.body); got.Status != step.status || !strings.Contains(got.Text, step.want) {
-			t.Errorf("%s %s: got %d %s, want %d with %s", step.path, step.body, got.Status, got.Text, step.status, step.want)
+		if got := d.Do(t, step.method, step.path, step.body); got.StatusCode != step.status || !strings.Contains(got.Text, step.want) {
+			t.Errorf("%s %s: got %d %s, want %d with %s", step.path, step.body, got.StatusCode, got.Text, step.status, step.want)
 		}
 	}
 }

@@ -105,6 +105,9 @@ var calls = []struct {
 	{"POST /v1/report", `{"domain":"shop","signal":"orders","count":2,"errors":1,"latency_sum":0.1,"in_flight":3}`, 200},
 	{"POST /v1/report", `{"domain":"shop","signal":"none"}`, 404},
 	{"GET /v1/factors", "", 200},
+	{"GET /v1/rules?domain=shop", "", 200},
+	{"GET /v1/rules", "", 400},
+	{"POST /v1/loss", `{"domain":"other","first_age":90,"last_age":30}`, 200},
 
 	{"POST /v1/rollouts", `{` + documents("400/s") + `,"stages":[10,50,100],"step":"1h","abort_if":"deny_ratio=2","min_compared":200,` + origin + `}`, 200},
 	{"POST /v1/check", acme, 200},
