@@ -22,7 +22,7 @@ const calls = () => fetch(relay).then((response) => response.json());
 function connect(nodes, options) {
   const errors = [];
   const onError = (error) => errors.push(error.message);
-  return Object.assign(new Client({ nodes, domain: "site", timeout: 10000, onError, ...options }), { errors });
+  return Object.assign(new Client({ nodes, domain: "site", timeout: 10000, onError, rulesFile: "", ...options }), { errors });
 }
 
 async function eventually(holds) {
@@ -216,10 +216,9 @@ test("a key is renewed", async () => {
   writeFileSync(keyFile, "expired");
   const clients = [{ key: async () => readFileSync(keyFile, "utf8") }, { keyFile }]
     .map((source) => connect(url, { tls, ...source }));
-  const refused = await Promise.all(clients.map((weir) => weir.check(newBudget())));
-  assert(refused.every((verdict) => verdict.degradedReason === "no_answer"));
+  await Promise.all(clients.map((weir) => assert.rejects(weir.check(newBudget()), Refused)));
   writeFileSync(keyFile, key);
-  await Promise.all(clients.map((weir) => eventually(async () => (await weir.check(newBudget())).reason === "ok")));
+  await Promise.all(clients.map((weir) => eventually(async () => (await weir.check(newBudget()).catch(String)).reason === "ok")));
 });
 
 test("limiters without a route count by themselves, in all processes", async () => {

@@ -13,7 +13,7 @@ import uuid
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
-from stage import eventually, free_address
+from stage import eventually, free_address, get
 from weir_client.testing import serve
 
 # These variables configure weir, or the servers and libraries that the tests run.
@@ -27,7 +27,15 @@ def pytest_configure(config: pytest.Config) -> None:
         del os.environ[name]
     home = tempfile.TemporaryDirectory()
     config.add_cleanup(home.cleanup)
-    os.environ["HOME"] = home.name
+    os.environ.update(HOME=home.name, XDG_CACHE_HOME=f"{home.name}/cache", XDG_STATE_HOME=f"{home.name}/state")
+
+
+@pytest.fixture(autouse=True)
+def cache(tmp_path_factory, monkeypatch):
+    """The cache directory of one test, so that no other test's clients get the rules that are saved there."""
+    folder = tmp_path_factory.mktemp("cache")
+    monkeypatch.setenv("XDG_CACHE_HOME", str(folder))
+    return folder
 
 
 @pytest.fixture(scope="session")
@@ -66,7 +74,7 @@ def secure(tmp_path_factory):
 
 
 class Relay(BaseHTTPRequestHandler):
-    """Passes calls on to a node. PUT sets the faults of the next calls, and GET lists the calls since then."""
+    """Passes calls on to a node. PUT sets the faults of the next calls, and GET lists the POSTs since then."""
 
     protocol_version = "HTTP/1.1"
     disable_nagle_algorithm = True
@@ -90,6 +98,9 @@ class Relay(BaseHTTPRequestHandler):
         self.answer(200, b"")
 
     def do_GET(self):
+        if self.path.startswith("/v1/rules"):
+            rules = get(self.server.node, self.path)
+            return self.answer(rules.status, rules.text.encode())
         self.answer(200, json.dumps(self.server.calls).encode())
 
     def do_POST(self):

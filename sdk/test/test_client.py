@@ -1,6 +1,7 @@
 """Both Python clients. The last tests run those of the Node.js package against the same nodes."""
 
 import asyncio
+import contextlib
 import enum
 import json
 import os
@@ -194,11 +195,18 @@ def test_a_key_is_renewed(connect, secure, budget, tmp_path):
     url, ca, key = secure
     tls, file = ssl.create_default_context(cafile=ca), tmp_path / "key"
     file.write_text("expired")
-    clients = [connect(url, tls=tls, key=file.read_text), connect(url, tls=tls, key_file=file)]
-    assert [weir.check(budget).degraded_reason for weir in clients] == ["no_answer"] * 2
-    file.write_text(key)
+    clients = [connect(url, tls=tls, key=file.read_text), connect(url, tls=tls, key_file=file, rules_file="")]
     for weir in clients:
-        eventually(lambda: weir.check(budget).reason, "ok")
+        with pytest.raises(Refused, match="has no rules"):
+            weir.check(budget)
+    file.write_text(key)
+
+    def reason(weir):
+        with contextlib.suppress(Refused):
+            return weir.check(budget).reason
+
+    for weir in clients:
+        eventually(lambda: reason(weir), "ok")
     file.unlink()
     assert [weir.check(budget).degraded_reason for weir in clients] == ["no_answer", ""]
     assert "the function for the key has failed" in str(clients[0].errors[-1])

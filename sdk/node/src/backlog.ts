@@ -1,17 +1,19 @@
 // The late reports of what a client has admitted without a node. Times are in seconds.
 
-import type { Batcher, Result } from "./batch.js";
+import { Batcher, lacksAnswer, Result } from "./batch.js";
 import type { Sent } from "./check-id.js";
-import { REPEAT_TIME } from "./cluster.js";
+import { Cluster, REPEAT_TIME } from "./cluster.js";
+import type { Domain } from "./domain.js";
 import { BadRequest, WeirError } from "./errors.js";
-import type { Ask } from "./known.js";
-import type { Charge } from "./memory.js";
+import { joiningOf, textOf } from "./joining.js";
+import type { Ask, KnownLimit } from "./known.js";
+import { MAX_DOMAINS } from "./memory.js";
 import { after, sleep } from "./node.js";
 import { needsUpgrade } from "./reason.js";
-import { encode, MAX_HITS, newId } from "./request.js";
+import { MAX_HITS, newId } from "./request.js";
 
-const MAX_REPORTS = 100_000;
-const MAX_SIZE = 32 << 20; // characters of their JSON
+export const bounds = { reports: 100_000, size: 32 << 20 }; // size is the characters of their JSON
+const CROWDED = 0.5; // the share of those bounds from which on requests are joined more widely
 const MAX_BATCH = 500;
 const MAX_BATCH_SIZE = 200 << 10; // characters, each of up to three bytes
 const TIMEOUT = 2000; // milliseconds for a batch, unless the client's timeout is longer
@@ -23,7 +25,7 @@ const MAX_COST = MAX_HITS / 2; // from which on a report takes no further reques
 
 export const seconds = (): number => performance.now() / 1000;
 
-/** Requests with the same attributes, or the refund of one that was reported. */
+/** Requests that nodes count alike, or the refund of one that was reported. */
 export class Report {
   requests = 0;
   hits = 0;
@@ -32,9 +34,11 @@ export class Report {
   sent = false;
   /** It is the id of the only request, if a node may have counted that. */
   checkId = "";
+  joinId = "";
   private readonly key = newId();
 
-  constructor(readonly text: string, readonly at: number, private readonly refund = false) {}
+  /** At expires, all limits that it is known to meet have forgotten it. */
+  constructor(readonly text: string, readonly at: number, readonly expires: number, private readonly refund = false) {}
 
   json(now: number): string {
     const kind = this.refund ? '"refund":true' : `"age":${Math.min(Math.max(now - this.at, 0.001), MAX_AGE).toFixed(3)}`;
@@ -46,12 +50,6 @@ export class Report {
 function mayPassLater(result: Result): boolean {
   if (result instanceof BadRequest) return needsUpgrade(result);
   return result instanceof WeirError || result.reason === "unavailable";
-}
-
-/** Returns the share of the bounds that a request may fill. A flood must not displace hits that are billed. */
-function roomFor(charges: Charge[]): number {
-  if (charges.some(({ limit }) => limit.metered)) return 2;
-  return charges.length > 0 ? 1 : 0.5;
 }
 
 type Queue = Pick<Backlog, "flush" | "giveUp">;
@@ -77,7 +75,8 @@ export function flushAtExit(queue: Queue): void {
 export class Backlog {
   /** It has each report until a node has confirmed it. */
   private readonly reports = new Set<Report>();
-  private readonly latest = new Map<string, Report>(); // by their texts
+  private readonly latest = new Map<string, Report>(); // those that further requests may join
+  private readonly unbilled = new Map<string, number[]>(); // the first and last lost request that may be metered
   private size = 0;
   private lost = 0;
   /** The time by which the present timer or call ends, or 0 if there is none. It is one of performance.now. */
@@ -88,28 +87,38 @@ export class Backlog {
 
   constructor(
     private readonly batcher: Batcher,
-    private readonly timeout: number,
+    private readonly cluster: Cluster,
     private readonly onError: (error: WeirError) => void,
     private readonly keepAlive: (work: Promise<unknown>) => void,
   ) {}
 
+  private get filled(): number {
+    return Math.max(this.reports.size / bounds.reports, this.size / bounds.size);
+  }
+
+  private get deadline(): number {
+    return performance.now() + Math.max(this.cluster.timeout, TIMEOUT);
+  }
+
   /** Returns the report that has the request, or undefined if there is no room. */
-  add(ask: Ask, charges: Charge[], at: number, sent?: Sent): Report | undefined {
-    const text = encode(ask.domain, ask.limit ?? Object.fromEntries(ask.attributes)).slice(1);
-    const cost = Math.max(ask.hits, 1, ...charges.map(({ limit }) => limit.cost(ask)));
-    const filled = Math.max(this.reports.size / MAX_REPORTS, this.size / MAX_SIZE);
-    let report = this.latest.get(text);
-    const apart = report && filled < 0.5 && Math.abs(at - report.at) >= 1;
-    if (sent && filled < roomFor(charges)) { // it shares no report, unless there is no room
-      report = this.push(new Report(text, sent.at));
+  add(domain: Domain, ask: Ask, limits: KnownLimit[], at: number, sent?: Sent): Report | undefined {
+    const [cost, { filled }] = [Math.max(ask.hits, 1, ...limits.map((limit) => limit.cost(ask))), this];
+    const { id, room, expires, attributes, mayBeMetered } = joiningOf(domain, ask, limits, filled >= CROWDED, at);
+    let report = this.latest.get(id);
+    const apart = report && Math.abs(at - report.at) >= 1 && (filled < CROWDED || at >= report.expires);
+    if (sent && filled < Math.min(room, 1)) { // it shares no report, unless there is no room
+      report = this.push(new Report(textOf(ask), sent.at, expires));
       report.checkId = sent.id;
     } else if (!report || report.sent || apart || report.cost + cost > MAX_COST) {
-      if (filled >= roomFor(charges)) {
+      if (filled >= room) {
         this.lost++;
+        const times = [...this.unbilled.get(ask.domain) ?? [], at];
+        const hasRoom = times.length > 1 || this.unbilled.size < MAX_DOMAINS;
+        if (mayBeMetered && hasRoom) this.unbilled.set(ask.domain, [Math.min(...times), Math.max(...times)]);
         return undefined;
       }
-      report = this.push(new Report(text, at));
-      this.latest.set(text, report);
+      report = this.push(new Report(textOf(ask, attributes), at, expires));
+      this.latest.set(report.joinId = id, report);
     }
     report.requests++;
     report.hits += ask.hits;
@@ -120,7 +129,7 @@ export class Backlog {
   /** Takes one request out of its report, or refunds it if that may have been counted. */
   withdraw(report: Report, hits: number): void {
     if (report.sent) {
-      Object.assign(this.push(new Report(report.text, 0, true)), { requests: 1, hits });
+      Object.assign(this.push(new Report(report.text, 0, report.expires, true)), { requests: 1, hits });
       return;
     }
     report.requests--;
@@ -178,7 +187,7 @@ export class Backlog {
 
   private drop(report: Report): void {
     if (this.reports.delete(report)) this.size -= report.text.length;
-    if (this.latest.get(report.text) === report) this.latest.delete(report.text);
+    if (this.latest.get(report.joinId) === report) this.latest.delete(report.joinId);
     if (this.reports.size === 0) unsent.delete(this);
   }
 
@@ -193,12 +202,13 @@ export class Backlog {
 
   private async sendNow(run: number): Promise<void> {
     if (run !== this.run) return;
-    this.busyUntil = performance.now() + Math.max(this.timeout, TIMEOUT);
+    this.busyUntil = this.deadline;
     this.sendAfter(await this.send() ? 0 : RETRY, run);
   }
 
   private oldest(): Report[] {
-    const reports = [];
+    const [now, reports] = [seconds(), [] as Report[]];
+    if (this.filled >= CROWDED) for (const report of this.reports) if (report.expires <= now) this.drop(report);
     let size = 0;
     for (const report of this.reports) {
       if (reports.length === MAX_BATCH || size >= MAX_BATCH_SIZE) break;
@@ -211,15 +221,25 @@ export class Backlog {
     return reports;
   }
 
+  /** Has nodes mark the rows that lack requests. A backlog that has lost some has many batches to send. */
+  private async reportLosses(): Promise<void> {
+    for (const [domain, times] of [...this.unbilled]) {
+      const body = JSON.stringify({ domain, first_age: seconds() - times[0], last_age: seconds() - times[1] });
+      const outcome = await this.cluster.call({ route: "POST /v1/loss", body, repeatable: true }, this.deadline).catch((error) => error);
+      if (lacksAnswer(outcome)) return; // any other error would recur
+      if (this.unbilled.get(domain) === times) this.unbilled.delete(domain);
+    }
+  }
+
   /** Sends the oldest reports, and reports whether none of them has to be sent again. */
   private async send(): Promise<boolean> {
+    if (this.unbilled.size > 0) await this.reportLosses(); // first, so that nobody reads the rows as complete
     let reports = this.oldest();
     if (reports.length === 0) return true;
     let results: Result[];
     try {
-      const deadline = performance.now() + Math.max(this.timeout, TIMEOUT);
       const ids = reports.map((report) => report.checkId);
-      results = await this.batcher.send(reports.map((report) => report.json(seconds())), false, deadline, ids);
+      results = await this.batcher.send(reports.map((report) => report.json(seconds())), false, this.deadline, ids);
     } catch (error) {
       if (!(error instanceof BadRequest)) return false; // the checks themselves report that
       // One malformed report can make a node refuse the batch, which then has had no effect.

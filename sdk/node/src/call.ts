@@ -12,6 +12,7 @@ export interface Call {
   repeatable?: boolean; // whether it may be sent again after it may have arrived
   expect?: string; // a field that the answer must have
   sent?: boolean;
+  background?: boolean; // whether the process may end while it waits
   late?: (data: Json) => void; // gets an answer that comes after the call has timed out
   early?: (data: Json) => void; // gets the answer of a repeat whose denials wait for the earlier attempt
   together?: boolean; // whether it is a batch whose checks count all or none

@@ -4,9 +4,12 @@ import { Backlog } from "./backlog.js";
 import { Batcher, verdictOf } from "./batch.js";
 import type { Call } from "./call.js";
 import { Cluster, REPEAT_TIME } from "./cluster.js";
+import type { RulesSource } from "./domain.js";
 import { BadRequest, Denied, errorLog, messageOf, Refused, Unavailable, UnknownOutcome, WeirError } from "./errors.js";
+import { Fetcher } from "./fetcher.js";
 import { Ask, askOf } from "./known.js";
 import { Local } from "./local.js";
+import { Memory } from "./memory.js";
 import { Credentials, Node, sleep } from "./node.js";
 import { Delivery, deliveryOf, Outbox } from "./outbox.js";
 import { Renewer, weakly } from "./renewal.js";
@@ -31,13 +34,13 @@ export interface BaseOptions extends Credentials {
   /** Milliseconds for a verdict, over all nodes. The default is 1000. */
   timeout?: number;
   /**
-   * What happens if no node answers or the key is refused. With "local", the default, the client goes on limiting by its
-   * last verdicts. "open" allows, and "closed" denies.
+   * What happens if no node answers or the key is refused. With "local", the default, the client goes on limiting by the
+   * domain's rules. "open" allows, and "closed" denies.
    */
   noAnswer?: "open" | "closed" | "local";
   /** In place of noAnswer: true is "open", and false is "closed". */
   failOpen?: boolean;
-  /** With "local": whether requests pass ("open", the default) or are denied ("closed") until a node has answered. */
+  /** With "local": whether requests pass ("open", the default) or are denied ("closed") without rules or a verdict. */
   beforeFirstVerdict?: "open" | "closed";
   /** Gets the errors that are not thrown. By default they go to console.warn. */
   onError?: (error: WeirError) => void;
@@ -134,7 +137,10 @@ export class BaseClient {
   /** @internal */
   readonly counts = new CountWatch((message) => this.onError(new WeirError(message)));
 
-  protected constructor(options: BaseOptions, nodeAt: (url: string) => Node, sharesCalls: boolean) {
+  protected constructor(
+    options: BaseOptions, nodeAt: (url: string) => Node, sharesCalls: boolean,
+    sourceOf?: (urls: string[], warn: (message: string) => void) => RulesSource | undefined,
+  ) {
     const { nodes, domain, timeout = 1000, failOpen, onError = errorLog() } = options;
     const urls = typeof nodes === "string" ? nodes.split(",") : nodes;
     if (!urls?.length || !domain || typeof timeout !== "number" || !(timeout > 0 && timeout < 2 ** 31)) {
@@ -159,8 +165,10 @@ export class BaseClient {
     this.repeatable = new Batcher(this.cluster, sharesCalls, true, (late) => this.abandon(late));
     this.unrepeatable = new Batcher(this.cluster, sharesCalls, false, (late) => this.abandon(late));
     if (noAnswer === "local") {
-      const backlog = new Backlog(this.repeatable, timeout, onError, (work) => this.keepAlive(work));
-      this.local = new Local(backlog, onError, beforeFirstVerdict === "closed");
+      const [warn, keepAlive] = [(message: string) => onError(new WeirError(message)), this.keepAlive.bind(this)];
+      const memory = new Memory(sourceOf?.(this.cluster.nodes.map(({ url }) => url), warn), warn);
+      this.local = new Local(memory, new Fetcher(this.cluster, memory, this.waitUntil && keepAlive),
+        new Backlog(this.repeatable, this.cluster, onError, keepAlive), onError, beforeFirstVerdict === "closed");
     }
     this.renewer = new Renewer(this.cluster, onError, this.local);
     // A runtime with waitUntil ends timers together with their request, so each request makes its own retries.
@@ -305,7 +313,7 @@ export class BaseClient {
   /** Clears what a key has used of a limit in code. It leaves concurrency limits alone. */
   async reset(limit: Limit, { signal }: Abortable = {}): Promise<void> {
     if (!(limit instanceof Limit)) throw new BadRequest("give a Limit: for a policy, use weir keys reset");
-    this.local?.memory.forget(askOf(this.domain, limit));
+    this.local?.forget(askOf(this.domain, limit));
     await this.refund(limit, { hits: MAX_HITS, signal });
   }
 
@@ -348,6 +356,7 @@ export class BaseClient {
   async close(): Promise<void> {
     await Promise.all([...this.admissions].map((ticket) => ticket.deref()?.endAtClose()));
     this.renewer.close();
+    this.local?.fetcher.stop();
     while (this.jobs.size > 0) await Promise.all(this.jobs.keys());
     await Promise.all([this.outbox.flush(), this.local?.backlog.flush()]);
     for (const node of this.cluster.nodes) node.disconnect();
@@ -411,6 +420,11 @@ export class BaseClient {
   /** @internal Returns the verdict of a peek. A failure is not reported. */
   async lookUp(subject: Subject): Promise<Verdict> {
     return verdictOf((await this.repeatable.send([encode(this.domain, subject, 1, { peek: true })], false))[0]);
+  }
+
+  /** @internal Has the mode "local" remember what a limit has used, as if it had been checked. */
+  async recount(limit: Limit): Promise<void> {
+    await this.local?.remembered([askOf(this.domain, limit)], () => this.ask([limit], 1, { peek: true })).catch(() => {});
   }
 
   /** @internal Sends a settlement or a cancel in the background, and keeps it until a node responds. */
@@ -585,7 +599,8 @@ export class BaseClient {
   }
 
   private noAnswer(error: unknown): Verdict {
-    if (!(error instanceof Unavailable || error instanceof Refused)) throw error;
+    // The mode "local" decides all requests but those of a key that nodes have never accepted.
+    if (this.local || !(error instanceof Unavailable || error instanceof Refused)) throw error;
     const Kind = error.constructor as typeof WeirError;
     this.onError(new Kind(`requests ${this.failOpen ? "pass without a limit" : "are denied"}: ${error.message}`));
     const reason = this.failOpen ? "no_policy" : "unavailable";

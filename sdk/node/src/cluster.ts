@@ -1,7 +1,7 @@
 // Fail-over between nodes, back-off under overload, and retries.
 
 import { Call, combined, denies, read } from "./call.js";
-import { messageOf, Refused, Unavailable, UnknownOutcome, WeirError } from "./errors.js";
+import { KeyFailed, messageOf, Unavailable, UnknownOutcome, WeirError } from "./errors.js";
 import { Name } from "./name.js";
 import { after, checkedKey, Credentials, Link, Node, NotSent, Reply, sleep, TIMED_OUT } from "./node.js";
 import { itemsOf } from "./parse.js";
@@ -61,6 +61,7 @@ function byRank(a: Node, b: Node): number {
 }
 
 export class Cluster {
+  tags = ""; // of the rules that nodes have given, with commas
   private nextRebalance = 0;
   private nextDetour = 0;
   private failedAt = 0;
@@ -77,7 +78,7 @@ export class Cluster {
       try {
         return checkedKey(await key());
       } catch (error) {
-        throw new Refused(`the function for the key has failed: ${messageOf(error)}`);
+        throw new KeyFailed(`the function for the key has failed: ${messageOf(error)}`);
       }
     };
   }
@@ -237,7 +238,7 @@ class Failover {
     const kept = node.take();
     let link: Link;
     try {
-      link = kept ?? await node.connect(patience);
+      link = kept ?? await node.connect(patience, call.background);
       if (!call.repeatable && !last) await node.reach(patience); // such a call cannot move on once it is sent
     } catch (error) {
       return this.blame(node, error);
@@ -247,7 +248,7 @@ class Failover {
     const attempt: Attempt = { node, kept: Boolean(kept), asked, patience };
     this.open.push(attempt);
     this.arrived++;
-    link.exchange({ route: call.route, body, key, deadline, late }).then((reply) => {
+    link.exchange({ route: call.route, body, key, deadline, late, tags: this.cluster.tags, background: call.background }).then((reply) => {
       attempt.reply = reply;
       node.timeouts = 0;
       node.heard = performance.now();
@@ -271,7 +272,7 @@ class Failover {
     let timer;
     await new Promise<void>((resolve) => {
       this.wake = resolve;
-      if (this.mayRepeat()) timer = after(this.open[0].patience - performance.now(), resolve);
+      if (this.mayRepeat()) timer = after(this.open[0].patience - performance.now(), resolve, this.call.background);
     });
     clearTimeout(timer);
   }

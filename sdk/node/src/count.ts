@@ -36,6 +36,11 @@ export class Count {
     return this.window ? this.limit / this.window : 0;
   }
 
+  /** Returns a copy that can be renumbered. */
+  copy(): Count {
+    return Object.assign(new Count(), this);
+  }
+
   /** Takes over what a node said to a request of some cost, which was sent at asked. */
   learn(status: LimitStatus, cost: number, asked: number, now: number): void {
     const { allowed, algorithm, limit, remaining, reset, retryAfter } = status;

@@ -11,11 +11,17 @@ export class BadRequest extends WeirError {}
 /** The nodes do not accept the credential, or it lacks the role or the domain. */
 export class Refused extends WeirError {}
 
+/** The function for the key has failed, so no node was asked. */
+export class KeyFailed extends Refused {}
+
 /** No node answered in time. */
 export class Unavailable extends WeirError {}
 
 /** A call that is not safe to repeat got no answer. It may have had its effect. */
 export class UnknownOutcome extends Unavailable {}
+
+/** Requests pass without a limit, because no node responds and the client has no rules. It goes to onError. */
+export class NoRules extends Unavailable {}
 
 /** There is no room for a reservation or a permit. */
 export class Denied extends WeirError {
@@ -33,14 +39,15 @@ export const messageOf = (error: unknown): string => (error instanceof Error && 
 export function errorLog(): (error: WeirError) => void {
   const seen = new Set<string>();
   let until = 0;
-  return ({ message }) => {
+  return (error) => {
+    const { message } = error;
     if (performance.now() >= until) {
       seen.clear();
       until = performance.now() + 60_000;
     }
     if (!seen.has(message) && seen.size < 16) {
       seen.add(message);
-      console.warn(`weir: ${message}`);
+      console[error instanceof NoRules ? "error" : "warn"](`weir: ${message}`);
     }
   };
 }

@@ -138,9 +138,9 @@ class Connection implements Link {
   }
 
   async exchange(message: Message): Promise<Reply> {
-    const { route, body, key } = message;
+    const { route, body, key, tags } = message;
     this.socket.write(`${route} HTTP/1.1\r\n${this.node.fields}${key && `Authorization: Bearer ${key}\r\n`}` +
-      `Content-Length: ${Buffer.byteLength(body)}\r\n\r\n${body}`);
+      `${tags ? `Weir-Rules: ${tags}\r\n` : ""}Content-Length: ${Buffer.byteLength(body)}\r\n\r\n${body}`);
     this.answer = new Answer();
     const answer = await this.wait(message);
     this.node.keep(this, answer.reusable);

@@ -1,12 +1,13 @@
-// Policies as verdicts have described them, and requests as nodes see them.
+// Policies as rules and verdicts describe them, and requests as nodes see them.
 
 import { isBucket, TOLERANCE } from "./count.js";
 import { addressOf } from "./normalise.js";
 import { bytesOf, COST, Limit, limitName, parseRate, sentAttributes, Subject, toText } from "./request.js";
 import { sha256 } from "./sha256.js";
-import type { Json, LimitStatus, Verdict } from "./verdict.js";
+import { Json, LimitStatus, readVerdict, Verdict } from "./verdict.js";
 
 const MAX_ID = 256; // characters, beyond which an id is a hash
+export const TIER = "client.tier";
 
 /** One request. Its hits are 0 if it is free. */
 export interface Ask {
@@ -71,13 +72,43 @@ function sameDescription(a: unknown, b: unknown, isLimit = false): boolean {
     names.every((name) => (isLimit && name === "place") || sameDescription(left[name], right[name]));
 }
 
-/** Compiles an expression for whole values. */
-const compile = (expr: string): RegExp => new RegExp(`^(?:${expr})$`, "s");
+/** A regular expression for whole values. It is compiled at its first use, and an invalid one matches nothing. */
+class Expression {
+  private compiled?: RegExp;
+
+  constructor(private readonly text: unknown) {}
+
+  get regExp(): RegExp {
+    try {
+      return this.compiled ??= new RegExp(`^(?:${this.text})$`, "s");
+    } catch {
+      return this.compiled = /(?!)/;
+    }
+  }
+}
+
+const expressionsOf = (texts: Json = {}) => Object.entries(texts).map(([name, text]) => [name, new Expression(text)] as const);
+
+export const bounded = (id: string): string => (id.length <= MAX_ID ? id : sha256(bytesOf(id)));
+
+/** It leaves out the name of the group, so that an edit of that keeps the counts. */
+export const policyId = (domain: string, { group = "", name, access = "" }: Json): string =>
+  `${domain} ${group.split("/", 1)[0]} ${name} ${access} `;
+
+/** Returns the id of some attributes of a request, perhaps without the parameters of its path. */
+export function callerId(names: string[], { domain, attributes }: Ask, stripPath = false): string {
+  let id = `${domain.length} ${domain}`;
+  for (const name of names) {
+    const value = stripPath && name === "path" ? withoutParameters(attributes.get(name) ?? "") : attributes.get(name) ?? "";
+    id += `${name.length} ${name}${value.length} ${value}`;
+  }
+  return bounded(id);
+}
 
 /** The routes of a policy that share a method and a rank. An empty method stands for every method. */
 interface Route {
   method: string;
-  path: RegExp;
+  path: Expression;
   rank: number;
 }
 
@@ -88,13 +119,13 @@ export class KnownLimit {
   readonly prepaid: boolean;
   readonly weights: [name: string, price: number][];
   readonly metered: boolean;
-  /** The longest time for which verdicts have shown a permit to last, in seconds. */
+  /** The seconds for which a permit lasts. Without rules, it is the longest time that verdicts have shown. */
   ttl: number;
   private readonly fixedCost?: number;
 
   constructor(described: Json, readonly name: string, readonly algorithm: string) {
-    this.limit = described.limit;
-    this.window = described.window;
+    this.limit = Number(described.limit ?? 0);
+    this.window = Number(described.window ?? 0);
     this.prepaid = Boolean(described.prepaid);
     this.weights = Object.entries(described.weights ?? {});
     this.metered = Boolean(described.metered);
@@ -115,68 +146,54 @@ export class KnownLimit {
   }
 }
 
-/** A policy, the record or list that allowed or blocked a request, or a Limit. */
+/** A policy of some rules or of a verdict, the record or list that allowed or blocked a request, or a Limit. */
 export class KnownPolicy {
   readonly name: string;
   readonly group: string;
-  readonly rank: number;
   readonly key: string[];
+  readonly limits: KnownLimit[];
   readonly partial: boolean;
   readonly dependsOn: string[];
   readonly access: string;
   readonly failMode: string;
-  /** Whether the verdict had no description. */
-  readonly undescribed: boolean;
-  /** That of its last denial. */
+  readonly shadow: boolean;
+  readonly assume: boolean;
+  readonly preference: number;
+  readonly from: number;
+  readonly until: number;
+  readonly tier?: Expression;
   response?: Verdict["response"];
-  seenAt = 0;
-  /** Whether a verdict on a request that matches it has had no policy of its group. */
-  optional = false;
-  /** The number of callers that have had it. */
-  callers = 0;
-  /** The number of callers that matched it, and had neither a plan nor a policy of its group. */
-  planless = 0;
-  private readonly match: [string, RegExp][];
+  /** Whether it is described and replaces its rule, because the rules are outdated. */
+  isNewer = false;
+  private readonly match: (readonly [string, Expression])[];
   private readonly routes: Route[];
   private readonly steps: Map<string, string[]>;
+  private readonly templates: Map<string, Expression>;
+  private readonly sources: Map<string, string>;
 
-  constructor(readonly id: string, private described: Json, readonly limits: KnownLimit[], readonly version = 0) {
-    this.name = described.name;
-    this.group = described.group ?? "";
-    this.rank = described.rank ?? 0;
-    this.key = described.key ?? [];
+  constructor(readonly id: string, private described: Json, rules: Json = {}, verdict?: Verdict) {
+    ({
+      name: this.name, group: this.group = "", access: this.access = "", fail_mode: this.failMode = "", shadow: this.shadow = false,
+      assume: this.assume = false, preference: this.preference = 0, from: this.from = 0, until: this.until = 0,
+    } = described);
+    [this.key, this.dependsOn] = [described.key ?? [], described.depends_on ?? []].map((names) => names.map(String));
+    this.limits = (described.limits ?? []).map((limit: Json) => {
+      const status = verdict && statusAt(verdict, limit.place); // a description leaves the names to it
+      return new KnownLimit(limit, status?.limitName ?? limit.name, status?.algorithm ?? limit.algorithm);
+    });
     this.partial = Boolean(described.partial) && !described.exact;
-    this.dependsOn = described.depends_on ?? [];
-    this.access = described.access ?? "";
-    this.failMode = described.fail_mode ?? "";
-    this.undescribed = Boolean(described.undescribed);
-    this.match = Object.entries(described.match ?? {}).map(([name, expr]) => [name, compile(String(expr))]);
-    this.routes = (described.routes ?? []).map(({ method = "", path, rank = 0 }: Json) => ({ method, path: compile(path), rank }));
+    this.match = expressionsOf(described.match).filter(([name]) => name !== TIER);
+    this.tier = described.match?.[TIER] && new Expression(described.match[TIER]);
+    this.routes = (described.routes ?? []).map(({ method = "", path, rank = 0 }: Json) => ({ method, path: new Expression(path), rank }));
     this.steps = new Map(Object.entries(described.steps ?? {}).map(([name, words]) => [name, String(words).split(", ")]));
+    this.templates = new Map(expressionsOf(described.templates));
+    this.sources = new Map(Object.entries<string>(rules.sources ?? {}).filter(([name]) => this.key.includes(name)));
+    this.response = described.response && readVerdict({ response: { status: 429, ...described.response } }).response;
   }
 
-  get isPlan(): boolean {
-    return this.dependsOn.includes("client.tier");
-  }
-
-  /** Whether one of its limits is 0. A balance is not: it depends on the caller's grants. */
-  get admitsNothing(): boolean {
-    return this.limits.some(({ limit, prepaid }) => limit === 0 && !prepaid);
-  }
-
-  /** The lowest rate of its limits, in hits a second. It is 0 if it has a balance or fails closed. */
-  get generosity(): number {
-    if (this.failMode === "closed") return 0;
-    const counted = this.limits.filter(({ algorithm }) => algorithm !== "concurrency");
-    return Math.min(...counted.map(({ limit, window }) => (window ? limit / window : 0)));
-  }
-
-  /**
-   * Reports whether a verdict describes the policy as it is known. An equal version does not show that, because a
-   * stateless cluster that starts over numbers its versions from 1 again.
-   */
+  /** Reports whether a verdict describes the policy as it is known. */
   isCurrent(described: Json, verdict: Verdict): boolean {
-    if (this.version !== verdict.policyVersion || !sameDescription(this.described, described)) return false;
+    if (!sameDescription(this.described, described)) return false;
     this.described = described; // the next verdicts probably share this object
     return this.limits.every(({ name, algorithm }, i) => {
       const status = statusAt(verdict, described.limits[i].place);
@@ -184,17 +201,40 @@ export class KnownPolicy {
     });
   }
 
-  /** Reports whether a request has the key and meets the conditions that the client can evaluate. */
+  /** Reports whether a request has the key and meets the conditions, apart from its tier and the time. */
   fits(ask: Ask): boolean {
     const { attributes } = ask;
-    return this.key.every((name) => attributes.has(name)) &&
-      this.match.every(([name, expr]) => attributes.has(name) && this.matches(expr, name, attributes.get(name) ?? "")) &&
+    return this.match.every(([name, expr]) => attributes.has(name) && this.matches(expr, name, attributes.get(name) ?? "")) &&
+      this.key.every((name) => (this.templates.has(name) ? this.keyValue(name, ask) : this.sentValue(name, ask))) &&
       (this.routes.length === 0 || this.routeOf(ask) !== undefined);
+  }
+
+  /** Reports whether the policy may apply now to a caller with a tier, which is undefined if it is not known. */
+  isOn(tier?: string): boolean {
+    const onTime = this.from <= Date.now() / 1000 && Date.now() / 1000 < (this.until || Infinity);
+    return onTime && (!this.tier || tier === undefined || (tier !== "" && this.tier.regExp.test(tier)));
+  }
+
+  /** Reports whether the policy applies to a request of which no verdict has shown that. */
+  isAssumed({ attributes }: Ask): boolean {
+    return this.assume && Object.entries(this.described.assume_if ?? {}).every(([name, has]) => attributes.has(name) === has);
+  }
+
+  /** Reports whether a verdict with this policy leaves open whether a request meets the conditions of another. */
+  displaces(other: KnownPolicy, ask: Ask): boolean {
+    if (this.id === other.id || other.access) return this.id === other.id || this.access === "block";
+    return Boolean(this.access) || (this.group === other.group && this.rankFor(ask) < other.rankFor(ask));
+  }
+
+  /** Returns the attributes by which a request fits. Without its method, a path would fit further routes. */
+  reads(): string[] {
+    const names = [...this.key, ...this.match.map(([name]) => name), ...this.sources.values()];
+    return this.routes.length > 0 || this.described.match?.path ? [...names, "method", "path"] : names;
   }
 
   /** Returns the policy's rank in its group for a request. */
   rankFor(ask: Ask): number {
-    return this.routeOf(ask)?.rank ?? this.rank;
+    return this.routeOf(ask)?.rank ?? this.described.rank ?? 0;
   }
 
   /** Returns the first of the described routes that a request matches. */
@@ -205,21 +245,25 @@ export class KnownPolicy {
     return this.routes.find((route) => hasMethod(route) && this.matches(route.path, "path", path));
   }
 
-  /** Returns an id for some attributes. By default, a path loses its parameters if the policy has limits. */
-  idBy(names: string[], { attributes }: Ask, stripPath = this.limits.length > 0, stepsOf?: Map<string, string[]>): string {
-    let id = `${this.id.length} ${this.id}`;
-    for (const name of names) {
-      const [sent, steps] = [attributes.get(name) ?? "", stepsOf?.get(name)];
-      const stepped = steps ? normalised(sent, steps) : sent;
-      const value = stripPath && name === "path" ? withoutParameters(stepped) : stepped;
-      id += `${value.length} ${value}`;
-    }
-    return id.length <= MAX_ID ? id : sha256(bytesOf(id));
+  private sentValue(name: string, { attributes }: Ask): string {
+    return attributes.get(name) ?? attributes.get(this.sources.get(name) ?? "") ?? "";
   }
 
-  /** Returns the id of a request's key, whose attributes it normalises. */
+  /** Returns an attribute of the key, normalised. It is empty if no template fits. */
+  private keyValue(name: string, ask: Ask): string {
+    const sent = name === "path" ? withoutParameters(this.sentValue(name, ask)) : this.sentValue(name, ask);
+    const [steps, templates] = [this.steps.get(name), this.templates.get(name)];
+    const value = steps ? normalised(sent, steps) : sent;
+    return templates ? String(templates.regExp.exec(value)?.findIndex((group, i) => i > 0 && group !== undefined) ?? "") : value;
+  }
+
   keyId(ask: Ask): string {
-    return this.idBy(this.key, ask, undefined, this.steps);
+    let id = `${this.id.length} ${this.id}`;
+    for (const name of this.key) {
+      const value = this.keyValue(name, ask);
+      id += `${value.length} ${value}`;
+    }
+    return bounded(id);
   }
 
   /**
@@ -227,7 +271,7 @@ export class KnownPolicy {
    * For an unlimited policy it must do both, unless the condition names the semicolon. A method may also meet it
    * in upper case, and a host in lower case.
    */
-  private matches(expr: RegExp, name: string, value: string): boolean {
+  private matches({ regExp: expr }: Expression, name: string, value: string): boolean {
     const asSent = expr.test(value);
     if (name === "method") return asSent || expr.test(value.toUpperCase());
     if (name === "host") return asSent || expr.test(value.toLowerCase());
@@ -244,16 +288,6 @@ export function policyOfLimit(domain: string, limit: Limit): KnownPolicy {
   const [count, period] = parseRate(limit.rate);
   const most = isBucket(algorithm) && count && burst ? burst : count;
   const window = algorithm === "concurrency" || !count ? 0 : (period / 1000) * (most / count);
-  const known = new KnownLimit({ limit: most, window, ttl: period / 1000 }, limitName(limit), algorithm);
-  return new KnownPolicy(`${domain} ${known.name} ${toText("the key", limit.key)}`, { name: "_inline" }, [known]);
-}
-
-/** Stands in for a description that the node has omitted: a limit holds for exactly these attributes. */
-export function describeByItself(ask: Ask, verdict: Verdict): Json[] {
-  const key = [...ask.attributes.keys()];
-  return [verdict, ...verdict.others].flatMap(({ policy, limitName: name, algorithm, limit, window, mode }, place) => {
-    if (!policy || mode === "shadow") return [];
-    const limits = [{ place, limit, window, prepaid: algorithm === "fixed_window" && !window && limit > 0 }];
-    return { name: policy, group: `${policy}/${name}`, key, partial: true, depends_on: key, undescribed: true, limits };
-  });
+  const known = { name: limitName(limit), algorithm, limit: most, window, ttl: period / 1000 };
+  return new KnownPolicy(`${domain} ${known.name} ${toText("the key", limit.key)}`, { name: "_inline", limits: [known] });
 }

@@ -1,15 +1,18 @@
-// noAnswer: "local" decides by the last verdicts. docs/sdks.md has the rules.
+// noAnswer: "local" decides by the rules and the last verdicts, as docs/internals/writing-a-client.md describes.
 
 import type { Costs } from "./account.js";
 import { Backlog, Report, seconds } from "./backlog.js";
 import { lacksAnswer, Result } from "./batch.js";
 import { Sent, sentChecks } from "./check-id.js";
 import type { Count } from "./count.js";
-import { WeirError } from "./errors.js";
-import type { Ask, KnownPolicy } from "./known.js";
-import { Charge, Memory } from "./memory.js";
-import { Json, readStatus, readVerdict, Verdict } from "./verdict.js";
+import type { Domain } from "./domain.js";
+import { NoRules, Refused, WeirError } from "./errors.js";
+import type { Fetcher } from "./fetcher.js";
+import type { Ask } from "./known.js";
+import { Charge, Choice, Memory } from "./memory.js";
+import { descriptions, Json, readStatus, readVerdict, Verdict } from "./verdict.js";
 
+const ASSUMED_RETRY = 5; // most seconds to wait after a denial by a policy that may not be the caller's
 const MARKED = { degraded: true, degraded_reason: "no_answer" };
 const UNAVAILABLE: Json = { allowed: false, reason: "unavailable" };
 
@@ -22,8 +25,8 @@ class Admitted {
   private report?: Report;
 
   constructor(
-    private readonly backlog: Backlog, private readonly estimate: Ask, private readonly charges: Charge[],
-    private readonly at: number, sent?: Sent,
+    private readonly backlog: Backlog, private readonly domain: Domain, private readonly estimate: Ask,
+    private readonly charges: Charge[], private readonly at: number, sent?: Sent,
   ) {
     this.ask = estimate;
     this.owe(sent);
@@ -40,7 +43,7 @@ class Admitted {
 
   private owe(sent?: Sent): void {
     const onlyPermits = this.charges.length > 0 && this.charges.every(({ limit }) => limit.algorithm === "concurrency");
-    if (!onlyPermits) this.report = this.backlog.add(this.ask, this.charges, this.at, sent);
+    if (!onlyPermits) this.report = this.backlog.add(this.domain, this.ask, this.charges.map(({ limit }) => limit), this.at, sent);
   }
 
   /** Returns the request that would have had some costs. */
@@ -71,7 +74,8 @@ export const admitted = new WeakMap<Verdict, Admitted>();
 const needsNode = ({ policy, limit }: Charge) => policy.failMode === "closed" || (limit.prepaid && policy.failMode !== "open");
 
 /** Returns the JSON of the verdict on a request that no count decides. */
-function withoutCounts([first]: KnownPolicy[], charges: Charge[]): Json | undefined {
+function withoutCounts(chosen: Choice[], charges: Charge[]): Json | undefined {
+  const first = chosen.at(0)?.policy;
   if (first?.access === "block") return { allowed: false, reason: "blocked", by: first.name };
   if (first?.access) return { allowed: true, reason: "exempt", by: first.name };
   if (charges.some(needsNode)) return UNAVAILABLE;
@@ -89,26 +93,37 @@ function byCounts(charges: Charge[], waits: number[], permits: string[], now: nu
     }),
   })).sort(({ status: a }, { status: b }) => length(b.retryAfter) - length(a.retryAfter) || a.remaining - b.remaining);
   return {
-    ...readVerdict({ reason: status.allowed ? "ok" : "limited", policy_version: policy.version }), ...status,
+    ...readVerdict({ reason: status.allowed ? "ok" : "limited" }), ...status,
     others: rest.map((other) => other.status), response: status.allowed ? undefined : policy.response,
   };
 }
 
 /** The memory and the backlog of one client. */
 export class Local {
-  readonly memory = new Memory();
+  /** A peek may have other numbers than the key's checks, so its verdict is kept apart from theirs. */
+  private readonly peeks: Memory;
 
-  /** With startsClosed, the requests of a domain are denied until it has had a verdict. */
+  /** With startsClosed, the requests of a domain are denied until it has rules or a verdict. */
   constructor(
-    readonly backlog: Backlog, private readonly onError: (error: WeirError) => void, private readonly startsClosed: boolean,
-  ) {}
+    readonly memory: Memory, readonly fetcher: Fetcher, readonly backlog: Backlog,
+    private readonly onError: (error: WeirError) => void, private readonly startsClosed: boolean,
+  ) {
+    this.peeks = new Memory(memory.source, memory.warn, memory.domains);
+  }
+
+  forget(ask: Ask): void {
+    for (const memory of [this.memory, this.peeks]) memory.forget(ask);
+  }
 
   /** Counts permits for another ttl. Returns the seconds until the first expires, or 0 if one is no longer held. */
   renew(permits: string[]): number {
     return Math.min(...permits.map((permit) => this.memory.renew(permit, seconds())));
   }
 
-  /** Has nodes decide requests and remembers their verdicts. It decides those that get no answer. */
+  /**
+   * Has nodes decide requests and remembers their verdicts. It decides those that get no answer. It throws Refused for a key
+   * that was never accepted. If that holds only for some requests, those are denied.
+   */
   async check(asks: Ask[], send: Send, together: boolean): Promise<Result[]> {
     let results: Result[];
     try {
@@ -117,10 +132,21 @@ export class Local {
       if (!lacksAnswer(error)) throw error;
       results = asks.map(() => error);
     }
+    if (!results.some(lacksAnswer)) return results;
+    const refused = asks.map(({ domain }) => this.memory.domain(domain))
+      .flatMap(({ rules, accepted }, i) => (results[i].constructor === Refused && !rules && !accepted ? i : []));
+    for (const i of refused) {
+      const mistake = new Refused(`the key is refused, and the client has no rules: ${(results[i] as Refused).message}`);
+      this.onError(mistake);
+      if (refused.length === asks.length) throw mistake;
+      results[i] = readVerdict({ ...MARKED, ...UNAVAILABLE });
+    }
     const cause = results.find(lacksAnswer);
     if (!cause) return results;
     const Kind = cause.constructor as typeof WeirError;
-    this.onError(new Kind(`requests are limited by the last verdicts: ${cause.message}`));
+    this.onError(!this.startsClosed && asks.some((ask, i) => lacksAnswer(results[i]) && this.lacksPolicies(ask)) ?
+      new NoRules(`requests pass without a limit, because the client has no rules: ${cause.message}`) :
+      new Kind(`requests are limited by the last verdicts: ${cause.message}`));
     const unanswered = [...results.keys()].filter((i) => lacksAnswer(results[i]));
     for (const group of together ? [unanswered] : unanswered.map((i) => [i])) {
       const sent = group.map((i) => sentChecks.get(results[i])?.[i]);
@@ -136,33 +162,49 @@ export class Local {
     const asked = seconds();
     const results = await send({ describe: true });
     results.forEach((result, i) => {
-      if (!(result instanceof WeirError)) this.memory.learn(asks[i], result, asked, seconds());
+      if (result instanceof WeirError || result.reason === "unavailable") return;
+      const [ask, description] = [asks[i], descriptions.get(result)];
+      descriptions.delete(result); // the garbage collector is slow to free the values of a WeakMap
+      (ask.peek ? this.peeks : this.memory).learn(ask, result, description, asked, seconds());
+      if (!ask.limit) this.fetcher.see(this.memory.domain(ask.domain), description);
     });
     return results;
+  }
+
+  private lacksPolicies(ask: Ask): boolean {
+    const { rules, version } = this.memory.domain(ask.domain);
+    return !ask.limit && !rules && version === undefined;
   }
 
   /** Takes the hits of all requests or of none. */
   private decide(asks: Ask[], sent: (Sent | undefined)[]): Verdict[] {
     const now = seconds();
     const sums = new Map<Count, number>(); // the costs of requests that meet one count add up
-    const parts = asks.map((ask) => {
-      const policies = this.memory.choose(ask);
-      const charges = this.memory.charges(policies, ask, now);
-      const waits = charges.map(({ policy, limit, count }) => {
+    const judge = (ask: Ask, memory: Memory) => {
+      const chosen = memory.choose(ask);
+      const charges = memory.charges(chosen, ask, now);
+      const waits = charges.map(({ policy, limit, count, assumed }) => {
         const cost = limit.cost(ask) + (ask.peek ? 0 : sums.get(count) ?? 0);
         if (!ask.peek) sums.set(count, cost);
-        return policy.failMode === "open" && Number.isFinite(cost) ? 0 : count.retryAfter(cost, now);
+        const wait = policy.failMode === "open" && Number.isFinite(cost) ? 0 : count.retryAfter(cost, now);
+        return assumed && (wait < 0 || wait > ASSUMED_RETRY) ? ASSUMED_RETRY : wait;
       });
-      const awaitsFirstVerdict = this.startsClosed && !ask.limit && !this.memory.knows(ask.domain);
-      return { ask, charges, waits, uncounted: awaitsFirstVerdict ? UNAVAILABLE : withoutCounts(policies, charges) };
+      const uncounted = this.startsClosed && this.lacksPolicies(ask) ? UNAVAILABLE : withoutCounts(chosen, charges);
+      const told = charges.some(({ count }) => count.toldAt);
+      return { ask, charges, waits, uncounted, told, fits: uncounted?.allowed ?? !waits.some(Boolean) };
+    };
+    const parts = asks.map((ask) => { // earlier peeks decide a peek if they deny it, or if checks have told nothing
+      const own = judge(ask, this.memory);
+      const peeked = ask.peek && own.fits ? judge(ask, this.peeks) : own;
+      return (!peeked.fits && peeked.uncounted !== UNAVAILABLE) || (peeked.told && !own.told) ? peeked : own;
     });
-    const taken = parts.every(({ ask, waits, uncounted }) => ask.peek || (uncounted?.allowed ?? !waits.some(Boolean)));
+    const taken = parts.every(({ ask, fits }) => ask.peek || fits);
     return parts.map(({ ask, charges, waits, uncounted }, i) => {
-      const counts = taken && !ask.peek;
+      const [counts, domain] = [taken && !ask.peek, this.memory.domain(ask.domain)];
       const permits = charges.map((charge) => (counts ? this.memory.take(charge, charge.limit.cost(ask), now) : ""));
       const verdict = uncounted ? readVerdict({ ...MARKED, ...uncounted }) : byCounts(charges, waits, permits, now);
-      verdict.local = true;
-      if (counts) admitted.set(verdict, new Admitted(this.backlog, ask, charges, now, sent[i]));
+      [verdict.local, verdict.policyVersion] = [true, ask.limit ? 0 : domain.version ?? 0];
+      if (counts) admitted.set(verdict, new Admitted(this.backlog, domain, ask, charges, now, sent[i]));
       return verdict;
     });
   }

@@ -1,12 +1,14 @@
 // What the last verdicts said, for noAnswer: "local". docs/sdks.md has the rules. Times are in seconds.
 
 import { Count, Permit } from "./count.js";
-import { Ask, describeByItself, KnownLimit, KnownPolicy, policyOfLimit, statusAt } from "./known.js";
+import { Domain, RulesSource } from "./domain.js";
+import { messageOf } from "./errors.js";
+import { Ask, callerId, KnownLimit, KnownPolicy, policyOfLimit, statusAt, TIER } from "./known.js";
 import { newId } from "./request.js";
-import { descriptions, Json, Verdict } from "./verdict.js";
+import { Json, LimitStatus, reread, Verdict } from "./verdict.js";
 
-const MAX_DOMAINS = 1024;
-const MAX_POLICIES = 256; // of a domain
+export const MAX_DOMAINS = 1024;
+const MAX_DEPENDENCIES = 64; // of a domain
 const MAX_ENTRIES = 50_000; // of each table
 const EVICTION_SAMPLE = 8; // entries, of which a full table evicts the least used one
 const LOW_PRESSURE = 0.05; // an entry that has used less of its limits ends the sample
@@ -15,30 +17,30 @@ const LEAST_TTL = 1; // of a permit that the client gives; a denial shows only a
 /** Begins a permit that the client has given by itself, of which no node is told. */
 export const LOCAL_PREFIX = "local:";
 
-/** The counts of a policy's limits for one key, or whether a policy applies, or a permit. */
+/** The counts of a key by the names of their limits, or what verdicts have shown of a caller, or a permit. */
 interface Entry {
-  counts: Count[];
-  applies?: boolean;
+  counts?: Map<string, Count>;
+  applies?: Map<string, boolean>; // by the ids of partial policies
   blocked?: boolean;
+  tier?: string;
   permit?: Permit;
 }
 
-/** One limit that applies to a request, with the count of the request's key. */
-export interface Charge {
+/** A policy that applies. It is assumed if a node might choose another one, or none. */
+export interface Choice {
   policy: KnownPolicy;
+  assumed?: boolean;
+}
+
+/** One limit that applies to a request, with the count of the request's key. */
+export interface Charge extends Choice {
   limit: KnownLimit;
   count: Count;
 }
 
-/** Returns the first item with the lowest score. */
-function lowest<T>(items: T[], score: (item: T) => number): T {
-  const scores = items.map(score);
-  return items[scores.indexOf(Math.min(...scores))];
-}
-
 /** Says how much would be lost with an entry. */
 const pressureOf = ({ blocked, counts, permit }: Entry, now: number): number =>
-  Math.max(blocked || (permit && permit.expires > now) ? 2 : 0, ...counts.map((count) => count.pressure(now)));
+  Math.max(blocked || (permit && permit.expires > now) ? 2 : 0, ...[...counts?.values() ?? []].map((count) => count.pressure(now)));
 
 class Table extends Map<string, Entry> {
   /** It stands at the oldest entry. It is made at the first eviction, since it keeps replaced storage alive. */
@@ -48,12 +50,6 @@ class Table extends Map<string, Entry> {
     if (this.size >= MAX_ENTRIES && !this.has(id)) this.evict(now);
     this.set(id, entry);
     return entry;
-  }
-
-  /** Returns the entry of a key, if it has a count for each limit of its policy. */
-  of(id: string, policy: KnownPolicy): Entry | undefined {
-    const entry = this.get(id);
-    return entry?.counts.length === policy.limits.length ? entry : undefined;
   }
 
   /** The entries of the sample that stay become the newest, so that the next sample has the oldest of the others. */
@@ -77,86 +73,119 @@ class Table extends Map<string, Entry> {
   }
 }
 
-const unused = (policy: KnownPolicy): Entry => ({ counts: policy.limits.map(() => new Count()) });
+function countIn(entry: Entry, { name }: KnownLimit): Count {
+  entry.counts ??= new Map();
+  return entry.counts.get(name) ?? entry.counts.set(name, new Count()).get(name) as Count;
+}
 
 export class Memory {
-  /** Those of each domain that has had a verdict, in the order of their ranks. */
-  private readonly policies = new Map<string, KnownPolicy[]>();
   /** The counts that nodes gave are apart from those of other keys, which therefore cannot evict them. */
   private readonly told = new Table();
   private readonly assumed = new Table();
-  /** Whether a partial policy applied, by the attributes that it depends on. */
+  /** Whether partial policies applied, by the attributes that they depend on. */
   private readonly applies = new Table();
+  /** The callers that have had a verdict, with the tiers of their records. */
+  private readonly tiers = new Table();
   /** Those that the client holds. */
   private readonly permits = new Table();
 
-  learn(ask: Ask, verdict: Verdict, asked: number, now: number): void {
-    if (verdict.reason === "unavailable") return;
-    const learnCounts = (policy: KnownPolicy, limits: Json[]) => {
+  constructor(
+    readonly source?: RulesSource, readonly warn?: (message: string) => void, readonly domains = new Map<string, Domain>(),
+  ) {}
+
+  /** Returns what is known of a domain. A new one begins with the rules of the source, and may evict another. */
+  domain(name: string): Domain {
+    const domain = this.domains.get(name) ?? new Domain(name);
+    if (this.domains.has(name)) return domain;
+    if (this.domains.size === MAX_DOMAINS) this.domains.delete(this.domains.keys().next().value as string);
+    this.domains.set(name, domain);
+    try {
+      const rules = this.source?.read(name);
+      if (rules !== undefined) domain.setRules(rules, 0); // without their tag, so that a node's rules replace them in any case
+    } catch (error) {
+      this.warn?.(`${this.source?.name(name)} is ignored: ${messageOf(error)}`);
+    }
+    return domain;
+  }
+
+  learn(ask: Ask, verdict: Verdict, description: Json | undefined, asked: number, now: number): void {
+    const learnCount = (policy: KnownPolicy, limit: KnownLimit, status: LimitStatus) => {
       const id = policy.keyId(ask);
-      const { counts } = this.told.of(id, policy) ?? this.told.put(id, this.assumed.of(id, policy) ?? unused(policy), now);
+      const count = countIn(this.told.get(id) ?? this.told.put(id, this.assumed.get(id) ?? {}, now), limit);
       if (this.assumed.size > 0) this.assumed.delete(id);
-      limits.forEach(({ place }, i) => {
-        const [status, limit] = [statusAt(verdict, place), policy.limits[i]];
-        counts[i].learn(status, limit.cost(ask), asked, now);
-        if (ask.limit?.options.anchor) counts[i].leaveGrid();
-        if (status.algorithm === "concurrency") limit.ttl = Math.max(limit.ttl, status.reset);
-        if (status.permit) this.hold(status.permit, counts[i], limit.cost(ask), status.reset, now);
-      });
+      count.learn(status, limit.cost(ask), asked, now);
+      if (ask.limit?.options.anchor) count.leaveGrid();
+      if (status.algorithm === "concurrency") limit.ttl = Math.max(limit.ttl, status.reset);
+      if (status.permit) this.hold(status.permit, count, limit.cost(ask), status.reset, now);
     };
-    if (ask.limit) return learnCounts(policyOfLimit(ask.domain, ask.limit), [{ place: 0 }]);
-    this.addDomain(ask.domain);
-    const description: Json[] | undefined = descriptions.get(verdict)?.policies;
-    descriptions.delete(verdict); // the garbage collector is slow to free the values of a WeakMap
-    const applied = (description ?? describeByItself(ask, verdict)).map((described) => {
-      const policy = this.learnPolicy(ask.domain, described, verdict);
-      policy.seenAt = now;
-      if (!verdict.allowed && verdict.policy === policy.name) policy.response = verdict.response;
-      if (policy.partial && this.learnApplies(policy, ask, true, now)) policy.callers++;
-      if (described.limits) learnCounts(policy, described.limits);
-      return policy;
+    const [domain, tag, inline] = [this.domain(ask.domain), description?.rules, ask.limit && policyOfLimit(ask.domain, ask.limit)];
+    domain.accepted = true;
+    if (inline) return learnCount(inline, inline.limits[0], verdict);
+    domain.version = verdict.policyVersion;
+    const places: number[] = [];
+    const applied: KnownPolicy[] = (description?.policies ?? []).map((described: Json) => {
+      const policy = domain.learnPolicy(described, verdict, tag);
+      described.limits?.forEach(({ place }: Json, i: number) => {
+        places.push(place);
+        learnCount(policy, policy.limits[i], statusAt(verdict, place));
+      });
+      return domain.policy(policy.id);
     });
-    if (description) this.learnAbsent(ask, applied, now);
+    [verdict, ...verdict.others].forEach((status, place) => {
+      const rule = domain.byName.get(status.policy);
+      const limit = rule?.limits.find(({ name }) => name === status.limitName);
+      if (!rule || !limit || status.mode === "shadow" || places.includes(place) || reread.has(verdict)) return;
+      applied.push(rule);
+      learnCount(rule, limit, status);
+    });
+    if (tag) domain.clientAttribute = description?.client_attribute ?? "";
+    if (description && !tag) { // a node of v0.11.0 has no rules that would show the removal of a policy
+      for (const p of domain.described.values()) if (!p.partial && this.passedOver(domain, p, ask, applied)) domain.described.delete(p.id);
+    } else if (ask.attributes.has(domain.clientAttribute)) {
+      this.tiers.put(callerId([domain.clientAttribute], ask), { tier: description?.tier }, now);
+    }
+    this.learnConditions(domain, ask, applied, now);
   }
 
   /** Returns the known policies that apply to a request. A record or list that decides is the only one. */
-  choose(ask: Ask): KnownPolicy[] {
-    if (ask.limit) return [policyOfLimit(ask.domain, ask.limit)];
-    const chosen = new Map<string, KnownPolicy>(); // by group
-    const uncertain = [];
-    const fitting = (this.policies.get(ask.domain) ?? []).filter((policy) => policy.fits(ask));
-    for (const policy of fitting.sort((a, b) => a.rankFor(ask) - b.rankFor(ask))) {
-      if (chosen.has(policy.group)) continue;
-      const applies = this.appliesTo(policy, ask);
-      if (applies && policy.access) return [policy];
-      if (applies) chosen.set(policy.group, policy);
-      const mayBePlan = policy.limits.length > 0 && !policy.undescribed && !policy.admitsNothing;
-      if (applies === undefined && mayBePlan) uncertain.push(policy);
+  choose(ask: Ask): Choice[] {
+    if (ask.limit) return [{ policy: policyOfLimit(ask.domain, ask.limit) }];
+    const domain = this.domain(ask.domain);
+    const tier = this.tierOf(domain, ask);
+    const chosen = new Map<string, Choice>(); // by group
+    const plans = new Map<string, KnownPolicy | undefined>(); // the preferred one of each group in which an unknown tier may matter
+    let allowed: Choice[] | undefined;
+    for (const policy of domain.fitting(ask)) {
+      const { group, access } = policy;
+      if (policy.shadow || !policy.isOn(tier) || (chosen.has(group) && !access)) continue;
+      const [shown, plan] = [this.shown(policy, ask), plans.get(group)];
+      if (!(shown ?? policy.isAssumed(ask))) continue;
+      if (access === "block") return [{ policy }];
+      if (access) allowed = [{ policy }];
+      else if (policy.tier && tier === undefined && !this.counted(policy, ask)) plans.set(group, policy.preference > (plan?.preference ?? 0) ? policy : plan);
+      else chosen.set(group, { policy: plan && !policy.tier ? plan : policy, assumed: !shown || plans.has(group) });
     }
-    return this.withMostGenerous(chosen, uncertain, ask);
+    for (const [group, policy] of plans) if (policy && !chosen.has(group)) chosen.set(group, { policy, assumed: true });
+    return allowed ?? [...chosen.values()];
   }
 
-  charges(policies: KnownPolicy[], ask: Ask, now: number): Charge[] {
-    return policies.filter((policy) => policy.limits.length > 0).flatMap((policy) => {
+  /** Returns the limits of some policies with the counts of a request. A peek adds no count and changes none. */
+  charges(chosen: Choice[], ask: Ask, now: number): Charge[] {
+    return chosen.filter(({ policy }) => policy.limits.length > 0).flatMap(({ policy, assumed }) => {
       const id = policy.keyId(ask);
-      const entry = this.told.of(id, policy) ?? this.assumed.of(id, policy) ?? this.assumed.put(id, unused(policy), now);
-      return policy.limits.map((limit, i) => {
-        const count = entry.counts[i];
+      const entry = this.told.get(id) ?? this.assumed.get(id) ?? (ask.peek ? {} : this.assumed.put(id, {}, now));
+      return policy.limits.map((limit) => {
+        const count = ask.peek ? countIn(entry, limit).copy() : countIn(entry, limit);
         if (ask.limit || !count.toldAt) count.renumber(limit); // the newest numbers decide
-        return { policy, limit, count };
+        return { policy, limit, count, assumed: assumed && !count.toldAt };
       });
     });
   }
 
   forget(ask: Ask): void {
-    for (const policy of this.choose(ask)) {
+    for (const { policy } of this.choose(ask)) {
       for (const table of [this.told, this.assumed]) table.delete(policy.keyId(ask));
     }
-  }
-
-  /** Reports whether a domain has had a verdict. */
-  knows(domain: string): boolean {
-    return this.policies.has(domain);
   }
 
   /** Counts a request that the client admits by itself, and returns its permit if it gets one. */
@@ -188,91 +217,46 @@ export class Memory {
   private hold(token: string, count: Count, places: number, ttl: number, now: number): void {
     const permit = { places, ttl, expires: now + ttl, count };
     count.hold(permit, now);
-    this.permits.put(token, { counts: [], permit }, now);
+    this.permits.put(token, { permit }, now);
   }
 
-  private addDomain(domain: string): void {
-    if (this.knows(domain)) return;
-    if (this.policies.size === MAX_DOMAINS) this.policies.delete([...this.policies.keys()][0]);
-    this.policies.set(domain, []);
-  }
-
-  /** Records whether a partial policy applies to the caller of a request, and reports whether that is new. */
-  private learnApplies(policy: KnownPolicy, ask: Ask, applies: boolean, now: number): boolean {
-    const id = policy.idBy(policy.dependsOn, ask);
-    if (this.applies.get(id)?.applies === applies) return false;
-    this.applies.put(id, { counts: [], applies, blocked: policy.access === "block" }, now);
-    return true;
-  }
-
-  private learnPolicy(domain: string, described: Json, verdict: Verdict): KnownPolicy {
-    const { group = "", name, access = "", limits = [] } = described;
-    const [id, known] = [`${domain} ${group} ${name} ${access} `, this.policies.get(domain) ?? []];
-    const earlier = known.find((policy) => policy.id === id);
-    if (earlier?.isCurrent(described, verdict)) return earlier;
-    const policy = new KnownPolicy(id, described, limits.map((limit: Json) => {
-      const { limitName, algorithm } = statusAt(verdict, limit.place);
-      return new KnownLimit(limit, limitName, algorithm);
-    }), verdict.policyVersion);
-    if (earlier) [policy.response, policy.optional] = [earlier.response, earlier.optional];
-    if (earlier) [policy.callers, policy.planless] = [earlier.callers, earlier.planless];
-    const replaced = earlier ?? (known.length === MAX_POLICIES ? lowest(known, (other) => other.seenAt) : undefined);
-    this.policies.set(domain, [...known.filter((other) => other !== replaced), policy].sort((a, b) => a.rank - b.rank));
-    return policy;
-  }
-
-  /** Draws conclusions from the known policies that fit a request and were not applied to it. */
-  private learnAbsent(ask: Ask, applied: KnownPolicy[], now: number): void {
-    const known = this.policies.get(ask.domain) ?? [];
-    for (const policy of known.filter((other) => !applied.includes(other))) {
-      const outranks = (p: KnownPolicy) => p.access || (p.group === policy.group && p.rankFor(ask) < policy.rankFor(ask));
-      if (policy.access) {
-        this.applies.delete(policy.idBy(policy.dependsOn, ask));
-      } else if (!policy.fits(ask) || applied.some(outranks)) {
-        continue;
-      } else if (policy.partial && !policy.undescribed) {
-        policy.optional ||= applied.every((p) => p.group !== policy.group);
-        const planless = !applied.some((p) => p.isPlan || p.group === policy.group);
-        if (this.learnApplies(policy, ask, false, now) && planless) policy.planless++;
-      } else {
-        known.splice(known.indexOf(policy), 1);
-      }
+  /** Records which partial policies have applied. Of the others, it looks only at those that it would apply. */
+  private learnConditions(domain: Domain, ask: Ask, applied: KnownPolicy[], now: number): void {
+    for (const policy of applied) if (policy.partial) this.record(domain, policy, ask, true, now);
+    const shown = domain.dependencies.flatMap((names) => [...this.applies.get(callerId(names, ask))?.applies ?? []])
+      .map(([id, applies]) => applies && domain.policy(id));
+    for (const policy of [...shown, ...domain.assumed]) {
+      if (policy && this.passedOver(domain, policy, ask, applied)) this.record(domain, policy, ask, false, now);
     }
   }
 
-  /**
-   * Adds the most generous policy that may apply in each group in which the caller's plan is not known. A group with an
-   * optional policy is an exception for some callers, and is left out, except for its plans. Of the optional plans
-   * that are alone in their groups, a caller without another plan gets the most generous. Plans are left out too if
-   * most callers have had none.
-   */
-  private withMostGenerous(chosen: Map<string, KnownPolicy>, uncertain: KnownPolicy[], ask: Ask): KnownPolicy[] {
-    const known = [...chosen.values()].filter((policy) => policy.partial || this.counted(policy, ask));
-    const lacked = new Set(uncertain.filter((policy) => policy.optional).map((policy) => policy.group));
-    const withPlan = uncertain.reduce((sum, { isPlan, callers }) => sum + (isPlan ? callers : 0), 0);
-    const lonePlans = [];
-    for (const policy of uncertain.filter((p) => !lacked.has(p.group) || (p.isPlan && p.planless <= withPlan))) {
-      const other = chosen.get(policy.group);
-      if (policy.optional && this.aloneInGroup(policy, ask)) {
-        lonePlans.push(policy);
-      } else if (!other || (!known.includes(other) && policy.generosity > other.generosity)) {
-        chosen.set(policy.group, policy);
-      }
-    }
-    const all = [...chosen.values()];
-    const needsPlan = lonePlans.length > 0 && !all.some((policy) => policy.isPlan);
-    return needsPlan ? [...all, lowest(lonePlans, (plan) => -plan.generosity)] : all;
+  /** Reports whether a policy would be among those that applied if a request had met its conditions. */
+  private passedOver(domain: Domain, policy: KnownPolicy, ask: Ask, applied: KnownPolicy[]): boolean {
+    return !applied.some((other) => other.displaces(policy, ask)) && policy.fits(ask) && policy.isOn(this.tierOf(domain, ask) ?? "");
   }
 
-  private aloneInGroup(policy: KnownPolicy, ask: Ask): boolean {
-    return !this.policies.get(ask.domain)?.some((other) => other !== policy && other.group === policy.group && other.fits(ask));
+  private record(domain: Domain, { id, dependsOn, access }: KnownPolicy, ask: Ask, applies: boolean, now: number): void {
+    const isListed = domain.dependencies.some((names) => names.join() === dependsOn.join());
+    if (applies && !isListed) domain.dependencies = [...domain.dependencies.slice(1 - MAX_DEPENDENCIES), dependsOn];
+    const caller = callerId(dependsOn, ask);
+    const entry = this.applies.get(caller) ?? this.applies.put(caller, {}, now);
+    if (entry.applies?.get(id) === applies) return;
+    entry.applies = new Map([...entry.applies ?? []].filter(([other]) => domain.policy(other))).set(id, applies);
+    if (access === "block") entry.blocked = applies;
+  }
+
+  /** Returns the caller's tier. It is not known if the request names none, and the caller may have a record. */
+  private tierOf({ clientAttribute }: Domain, ask: Ask): string | undefined {
+    const entry = ask.attributes.has(clientAttribute) ? this.tiers.get(callerId([clientAttribute], ask)) : {};
+    return entry?.tier ?? ask.attributes.get(TIER) ?? (entry && "");
   }
 
   /** Reports whether a policy applies to a request that fits it, or undefined if no verdict has shown that. */
-  private appliesTo(policy: KnownPolicy, ask: Ask): boolean | undefined {
+  private shown(policy: KnownPolicy, ask: Ask): boolean | undefined {
     if (!policy.partial) return true;
-    if (policy.access === "block" && this.applies.has(policy.idBy(policy.dependsOn, ask, true))) return true;
-    return this.applies.get(policy.idBy(policy.dependsOn, ask))?.applies ?? (this.counted(policy, ask) || undefined);
+    const recorded = (stripPath: boolean) => this.applies.get(callerId(policy.dependsOn, ask, stripPath))?.applies?.get(policy.id);
+    const restricts = policy.limits.length > 0 || policy.access === "block"; // path parameters must not avoid it
+    return recorded(false) ?? ((restricts && recorded(true)) || this.counted(policy, ask) || undefined);
   }
 
   private counted(policy: KnownPolicy, ask: Ask): boolean {

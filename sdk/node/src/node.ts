@@ -16,6 +16,8 @@ export interface Message {
   route: string;
   body: string;
   key: string;
+  /** The value of the header Weir-Rules. */
+  tags?: string;
   deadline: number;
   /** It gets an answer that comes after the deadline. */
   late?: (reply: Reply) => void;

@@ -62,7 +62,7 @@ export class RateLimitStore {
     const local = this.localHits.get(key)?.pop();
     if (local) return admitted.get(local)?.settle(NOTHING);
     const refunded = this.client.refund(this.limit(key))
-      .then(() => this.client.local && this.client.peek(this.limit(key))); // the client then remembers the lower count
+      .then(() => this.client.recount(this.limit(key)));
     await this.client.detach(refunded, "a hit was not given back", { degradedReason: "" });
   }
 

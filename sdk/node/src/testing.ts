@@ -6,6 +6,7 @@ import { resolve as resolvePath } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { BaseClient } from "./client.js";
 import { Link, Message, Node, Reply } from "./node.js";
+import { testUrls } from "./rules-file.js";
 
 class NoNode extends Node implements Link {
   async connect(): Promise<Link> {
@@ -22,7 +23,7 @@ class NoNode extends Node implements Link {
 /** A client that allows everything without a node. Its verdicts have the reason "exempt". */
 export class UnlimitedClient extends BaseClient {
   constructor() {
-    super({ nodes: "http://localhost", domain: "test" }, (url) => new NoNode(url, {}), false);
+    super({ nodes: "http://localhost", domain: "test", noAnswer: "open" }, (url) => new NoNode(url, {}), false);
   }
 }
 
@@ -36,7 +37,7 @@ export interface ServeOptions {
 }
 
 export interface Server {
-  /** The value for a client's option nodes. */
+  /** The value for a client's option nodes. Such a client saves no rules unless it names a file. */
   url: string;
   stop(): Promise<void>;
 }
@@ -77,6 +78,7 @@ export async function serve(options: ServeOptions | string = {}): Promise<Server
   const deadline = performance.now() + 60_000;
   while (running && performance.now() < deadline) {
     const ready = /, HTTP (\S+),.*^ready$/ms.exec(output);
+    if (ready) testUrls.add(`http://${ready[1]}`);
     if (ready) return { url: `http://${ready[1]}`, stop };
     await sleep(10);
   }

@@ -102,10 +102,14 @@ export const readVerdict = (j: Json): Verdict => ({
 /** @internal The descriptions of the verdicts that have one. */
 export const descriptions = new WeakMap<Verdict, Json>();
 
+/** @internal The verdicts whose limits may be those of other readings of the path. */
+export const reread = new WeakSet<Verdict>();
+
 /** @internal It is readVerdict for an answer that may have a description. */
 export function readDescribed(j: Json): Verdict {
   const verdict = readVerdict(j);
   if (j.description) descriptions.set(verdict, j.description);
+  if (j.path_readings) reread.add(verdict);
   return verdict;
 }
 

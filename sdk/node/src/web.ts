@@ -22,7 +22,10 @@ export { limitStep } from "./step.js";
 export type { Incoming, StepOptions } from "./step.js";
 export type { LimitStatus, RecordChange, Usage, UsageRow, Verdict } from "./verdict.js";
 
-export type ClientOptions = BaseOptions;
+export interface ClientOptions extends BaseOptions {
+  /** With "local": the output of `weir policy rules`, as text or parsed. The client limits by it until a node responds. */
+  rules?: string | object;
+}
 
 const TRUSTED_TIME = 1000; // milliseconds after an answer in which a node is not probed
 /** The codes of failures that come before a request is written. */
@@ -56,9 +59,9 @@ class FetchNode extends Node implements Link {
     return this;
   }
 
-  exchange({ route, body, key, deadline, late, background }: Message): Promise<Reply> {
+  exchange({ route, body, key, tags, deadline, late, background }: Message): Promise<Reply> {
     const [method, path] = route.split(" ");
-    const headers = { "Content-Type": "application/json", ...(key && { Authorization: `Bearer ${key}` }) };
+    const headers = { "Content-Type": "application/json", ...(key && { Authorization: `Bearer ${key}` }), ...(tags && { "Weir-Rules": tags }) };
     const call = new AbortController();
     const reply = fetch(this.parts.origin + path,
       { method, headers, body: body || undefined, redirect: "manual", signal: call.signal, ...UNCACHED })
@@ -80,7 +83,9 @@ class FetchNode extends Node implements Link {
 /** A client that calls nodes with fetch. Requests do not share calls, which some runtimes forbid. */
 export class Client extends BaseClient {
   constructor(options: ClientOptions) {
-    super(options, (url) => new FetchNode(url, options), false);
+    const { rules, domain } = options;
+    const read = (name: string) => (name !== domain ? undefined : typeof rules === "string" ? JSON.parse(rules) : rules);
+    super(options, (url) => new FetchNode(url, options), false, () => ({ name: () => "the option rules", read }));
     if ("tls" in options) this.onError(new WeirError("tls is ignored: fetch trusts the authorities of its runtime"));
   }
 

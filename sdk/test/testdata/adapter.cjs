@@ -23,7 +23,7 @@ const operations = {
     clients.set(client, new Client({
       nodes: nodes.map((node) => `${ca ? "https" : "http"}://${node}`), ...(ca && { tls: trusted.get(client) }),
       domain: "outage", timeout: 1000 * timeout, noAnswer: mode === "local" ? undefined : mode,
-      beforeFirstVerdict: mode === "local" ? "closed" : "open", onError() {},
+      beforeFirstVerdict: mode === "local" ? "closed" : "open", onError() {}, rulesFile: "",
     }));
   },
   trust(_, __, { client, ca }) {

@@ -79,7 +79,7 @@ async def perform(call: dict[str, Any]) -> list[Verdict]:
                 [f"{scheme}://{node}" for node in call["nodes"]], domain="outage", timeout=call["timeout"],
                 no_answer=None if call["mode"] == "local" else call["mode"],  # "local" is the default
                 before_first_verdict="closed" if call["mode"] == "local" else "open",
-                on_error=lambda _: None, tls=trusted.get(call["client"]))
+                on_error=lambda _: None, rules_file="", tls=trusted.get(call["client"]))
         case "check":
             verdict = await invoke(weir.check, subject)
             await invoke(weir.release, verdict)

@@ -7,20 +7,24 @@ import re
 import threading
 import time
 from collections import OrderedDict
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 
 from ._batch import Result, decide
+from ._call import Call
 from ._check_id import Sent
 from ._cluster import REPEAT_TIME, Cluster
-from ._errors import BadRequest, WeirError
+from ._domain import Domain
+from ._errors import BadRequest, Refused, Unavailable, WeirError
 from ._io import IO, Blocking, run
-from ._known import Ask
-from ._memory import Charge
+from ._joining import Joining
+from ._known import Ask, KnownLimit
+from ._memory import MAX_DOMAINS
 from ._reason import needs_upgrade
-from ._request import MAX_HITS, encode
+from ._request import MAX_HITS, encode, to_json
 
 MAX_REPORTS = 100_000
 MAX_SIZE = 32 << 20  # characters of their JSON
+CROWDED = 0.5  # the share of those bounds from which on requests are joined more widely
 MAX_BATCH, MAX_BATCH_SIZE = 500, 400 << 10
 TIMEOUT = 2  # seconds for a batch, unless the client's timeout is longer
 RETRY = 1  # seconds
@@ -29,10 +33,11 @@ MAX_COST = MAX_HITS // 2  # from which on a report takes no further requests
 
 
 class Report:
-    """Requests with the same attributes, or the refund of one that was reported."""
+    """Requests that nodes count alike, or the refund of one that was reported."""
 
-    def __init__(self, text: str, at: float, refund: bool = False) -> None:
+    def __init__(self, text: str, at: float, expires: float, refund: bool = False) -> None:
         self.text, self.at, self.refund, self.key = text, at, refund, os.urandom(16).hex()
+        self.expires, self.join_id = expires, b""  # at expires, all limits that it is known to meet have forgotten it
         self.requests, self.hits, self.cost = 0, 0, 0.0
         self.check_id = ""  # of its only request, if a node may have counted that
         self.sent = False  # a node may have counted it, so it must not change any more
@@ -49,11 +54,8 @@ def may_pass_later(result: Result) -> bool:
     return isinstance(result, WeirError) or result.reason == "unavailable"
 
 
-def room_for(charges: Sequence[Charge]) -> float:
-    """Returns the share of the bounds that a request may fill. A flood must not displace hits that are billed."""
-    if any(charge.limit.metered for charge in charges):
-        return 2
-    return 1 if charges else 0.5
+def text_of(ask: Ask, attributes: dict[str, str]) -> str:
+    return encode(ask.domain, ask.limit or attributes, 1, {}).replace(',"hits":1', "", 1)[1:]
 
 
 UNSENT: set["Backlog"] = set()  # those that have reports, also if the program has dropped their clients
@@ -70,26 +72,35 @@ class Backlog:
         self.cluster, self.report = cluster, report
         self.lock = threading.Lock()  # guards all below, and the reports
         self.reports: OrderedDict[str, Report] = OrderedDict()  # by their keys, until a node has confirmed them
-        self.latest: dict[str, Report] = {}  # by their texts
+        self.latest: dict[bytes, Report] = {}  # those that further requests may join
+        self.unbilled: dict[str, tuple[float, float]] = {}  # the first and last lost request that may be metered
         self.size, self.lost, self.sending = 0, 0, False
         self.retry_until = 0.0  # flush retries until then
         self.exit_io = Blocking()  # no event loop runs at the exit
 
-    def add(self, ask: Ask, charges: Sequence[Charge], at: float, sent: Sent | None = None) -> Report | None:
+    def filled(self) -> float:
+        return max(len(self.reports) / MAX_REPORTS, self.size / MAX_SIZE)
+
+    def add(self, domain: Domain, ask: Ask, limits: list[KnownLimit], at: float, sent: Sent | None) -> Report | None:
         """Returns the report that has the request, or None if there is no room."""
-        text = encode(ask.domain, ask.limit or ask.attributes, 1, {}).replace(',"hits":1', "", 1)[1:]
-        cost = max([ask.hits, 1, *(charge.limit.cost(ask) for charge in charges)])
+        cost = max([ask.hits, 1, *(limit.cost(ask) for limit in limits)])
         with self.lock:
-            filled, report = max(len(self.reports) / MAX_REPORTS, self.size / MAX_SIZE), self.latest.get(text)
-            apart = report and filled < 0.5 and abs(at - report.at) >= 1
-            if sent and filled < room_for(charges):  # it shares no report, unless there is no room
-                report = self.push(Report(text, sent.at))
+            filled = self.filled()
+            joining = Joining(domain, ask, limits, filled >= CROWDED, at)
+            report = self.latest.get(joining.id)
+            apart = report and abs(at - report.at) >= 1 and (filled < CROWDED or at >= report.expires)
+            if sent and filled < min(joining.room, 1):  # it shares no report, unless there is no room
+                report = self.push(Report(text_of(ask, ask.attributes), sent.at, joining.expires))
                 report.check_id = sent.id
             elif not report or report.sent or apart or report.cost + cost > MAX_COST:
-                if filled >= room_for(charges):
+                if filled >= joining.room:
                     self.lost += 1
+                    first, last = self.unbilled.get(ask.domain, (at, at))
+                    if joining.may_be_metered and (ask.domain in self.unbilled or len(self.unbilled) < MAX_DOMAINS):
+                        self.unbilled[ask.domain] = min(first, at), max(last, at)
                     return None
-                report = self.latest[text] = self.push(Report(text, at))
+                report = self.push(Report(text_of(ask, joining.attributes), at, joining.expires))
+                report.join_id, self.latest[joining.id] = joining.id, report
             report.requests, report.hits, report.cost = report.requests + 1, report.hits + ask.hits, report.cost + cost
             return report
 
@@ -102,8 +113,8 @@ class Backlog:
     def drop(self, report: Report) -> None:
         if self.reports.pop(report.key, None):
             self.size -= len(report.text)
-        if self.latest.get(report.text) is report:
-            del self.latest[report.text]
+        if self.latest.get(report.join_id) is report:
+            del self.latest[report.join_id]
         if not self.reports:
             UNSENT.discard(self)
 
@@ -111,7 +122,7 @@ class Backlog:
         """Takes one request out of its report, or refunds it if that may have been counted."""
         with self.lock:
             if report.sent:
-                refund = self.push(Report(report.text, 0, refund=True))
+                refund = self.push(Report(report.text, 0, report.expires, refund=True))
                 refund.requests, refund.hits = 1, hits
                 return
             report.requests, report.hits = report.requests - 1, report.hits - hits
@@ -159,6 +170,9 @@ class Backlog:
 
     def oldest(self) -> list[Report]:
         with self.lock:
+            now = time.monotonic()
+            for report in [r for r in self.reports.values() if r.expires <= now] if self.filled() >= CROWDED else ():
+                self.drop(report)  # it would change no count
             reports = list(itertools.islice(self.reports.values(), MAX_BATCH))
             sizes = itertools.accumulate((len(report.text) for report in reports), initial=0)
             reports = [report for report, before in zip(reports, sizes) if before < MAX_BATCH_SIZE]
@@ -169,8 +183,23 @@ class Backlog:
             self.report(WeirError(f"{lost} requests will not be reported: too many others wait for a node"))
         return reports
 
+    async def report_losses(self, io: IO) -> None:
+        """Has nodes mark the rows that lack requests. A backlog that has lost some has many batches to send."""
+        for domain, (first, last) in self.unbilled.copy().items():
+            now = time.monotonic()
+            body = to_json({"domain": domain, "first_age": now - first, "last_age": now - last})
+            try:
+                await self.cluster.call(io, Call("POST /v1/loss", body, True), now + max(self.cluster.timeout, TIMEOUT))
+            except WeirError as error:
+                if isinstance(error, (Unavailable, Refused)):  # any other error would recur
+                    return
+            with self.lock:
+                if self.unbilled.get(domain) == (first, last):
+                    del self.unbilled[domain]
+
     async def send(self, io: IO) -> bool:
         """Sends the oldest reports, and reports whether none of them has to be sent again."""
+        await self.report_losses(io)  # first, so that nobody reads the rows as complete
         reports, now = self.oldest(), time.monotonic()
         checks, deadline = [report.json(now) for report in reports], now + max(self.cluster.timeout, TIMEOUT)
         try:

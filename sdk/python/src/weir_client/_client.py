@@ -17,6 +17,7 @@ from ._http import Node
 from ._io import run
 from ._key import KeyFile, KeyFunction, checked
 from ._request import Attributes, Limit, Request, Subject, Value
+from ._rules_file import RulesFiles
 from ._verdict import LimitStatus, RecordChange, Usage, Verdict
 from ._wait import FoundCost
 
@@ -74,16 +75,19 @@ class BaseClient:
                  tls: ssl.SSLContext | None = None, plaintext_key: bool = False,
                  on_error: Callable[[WeirError], None] | None = None,
                  no_answer: Literal["open", "closed", "local"] | None = None,
-                 before_first_verdict: Literal["open", "closed"] = "open") -> None:
+                 before_first_verdict: Literal["open", "closed"] = "open",
+                 rules_file: str | PathLike[str] | None = None) -> None:
         """Makes a client, which connects at its first call.
 
         nodes          URLs of the nodes' HTTP ports, as a list or separated by commas
         timeout        seconds for a verdict, over all nodes
         no_answer      what happens if no node answers or the key is refused: "local", the default, goes on limiting by
-                       the last verdicts and reports later what it has admitted; "open" allows, and "closed" denies
+                       the domain's rules and reports later what it has admitted; "open" allows, "closed" denies
         fail_open      in place of no_answer: True is "open", and False is "closed"
         before_first_verdict
-                       with "local": whether requests pass ("open") or are denied ("closed") until a node has answered
+                       with "local": whether requests pass ("open") or are denied ("closed") without rules or a verdict
+        rules_file     with "local": the file that keeps the rules for a start in an outage, in which {domain} stands
+                       for the domain; the default is in the user's cache directory, and "" turns it off
         key            an API key or a token, or a function that returns it for each call
         key_file       a file with the key, which is read again once a second
         tls            the authorities of the nodes, and perhaps a client certificate
@@ -103,9 +107,12 @@ class BaseClient:
         source: str | KeyFunction = key if callable(key) else checked(key or "")
         if key_file:
             source = KeyFile(key_file)
-        cluster = Cluster([Node(url.strip(), bool(source), tls, plaintext_key) for url in urls], timeout, source)
-        self._core = Core(cluster, isinstance(self, Client), domain, no_answer != "closed", on_error or ErrorLog(),
-                          no_answer == "local", before_first_verdict == "closed")
+        urls, blocking, report = [url.strip() for url in urls], isinstance(self, Client), on_error or ErrorLog()
+        in_loop = not blocking and callable(key)
+        cluster = Cluster([Node(url, bool(source), tls, plaintext_key) for url in urls], timeout, source, in_loop)
+        files = RulesFiles(rules_file, urls, report) if no_answer == "local" else None
+        self._core = Core(cluster, blocking, domain, no_answer != "closed", report, files,
+                          before_first_verdict == "closed")
 
 
 class Client(BaseClient):

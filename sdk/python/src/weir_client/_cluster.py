@@ -42,9 +42,11 @@ async def await_late(connection: Connection, expect: str, late: Callable[[Json],
 class Cluster:
     """The nodes of a client. Threads share it without a lock: a lost update costs one more attempt."""
 
-    def __init__(self, nodes: list[Node], timeout: float, key: str | KeyFunction) -> None:
+    def __init__(self, nodes: list[Node], timeout: float, key: str | KeyFunction, in_loop: bool = False) -> None:
         self.nodes, self.timeout = nodes, timeout  # the preferred node is the first
         self.key, self.next_detour = key, 0.0
+        self.in_loop, self.last_key = in_loop, ""  # a key function that needs its event loop is not called by polls
+        self.tags = ""  # of the rules that nodes have given, with commas
         self.names = [Name(node) for node in nodes if has_name(node)]
         self.failed_at, self.next_rebalance = 0.0, 0.0
         self.seed = os.urandom(8).hex()
@@ -105,7 +107,7 @@ class Cluster:
     async def call(self, io: IO, call: Call, deadline: float = 0) -> Json:
         """Tries each node once."""
         left = deadline - time.monotonic() if deadline else self.timeout
-        key = await present(self.key)
+        key = self.last_key = self.last_key if call.polls and self.in_loop else await present(self.key)
         now = time.monotonic()
         deadline = now + left  # renewing a token must not count as a node's timeout
         if self.names:
@@ -277,7 +279,7 @@ class Failover:
         self.open.append(attempt)
         self.arrived += 1
         try:
-            attempt.connection.send(node.message(call.route, body, self.key), patience)
+            attempt.connection.send(node.message(call.route, body, self.key, self.cluster.tags), patience)
         except OSError as error:
             self.broke(attempt, error)
 

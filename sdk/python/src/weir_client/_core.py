@@ -19,9 +19,11 @@ from ._errors import BadRequest, Denied, Refused, Unavailable, UnknownOutcome, W
 from ._io import IO, Blocking, Job, Looping
 from ._known import ask_of
 from ._local import Local
+from ._memory import Memory
 from ._outbox import Outbox
 from ._renewal import Renewer
 from ._request import COST, MAX_HITS, Limit, Request, Subject, encode, to_json
+from ._rules_file import RulesFiles
 from ._verdict import Json, LimitStatus, RecordChange, Usage, UsageRow, Verdict, read_verdict
 from ._watch import CountWatch
 
@@ -62,10 +64,12 @@ def verdict_of(result: Result) -> Verdict:
 
 class Core:
     def __init__(self, cluster: Cluster, blocking: bool, domain: str, fail_open: bool,
-                 report: Callable[[WeirError], None], falls_back: bool = False, starts_closed: bool = False) -> None:
+                 report: Callable[[WeirError], None], files: RulesFiles | None = None,
+                 starts_closed: bool = False) -> None:
+        """files is given in the mode "local"."""
         self.cluster, self.blocking, self.domain = cluster, blocking, domain
         self.fail_open, self.report = fail_open, report
-        self.own_local = Local(Backlog(cluster, report), starts_closed) if falls_back else None
+        self.own_local = Local(Backlog(cluster, report), starts_closed, Memory(files, {})) if files else None
         self.batchers: dict[asyncio.AbstractEventLoop | None, Batcher] = {}
         self.renewer = Renewer(cluster, report, self.renew_locally)
         self.unmatched = 0
@@ -191,6 +195,8 @@ class Core:
                                   f"check the domain {self.domain} and the names of the attributes"))
 
     def no_answer(self, error: WeirError) -> Verdict:
+        if self.local:  # that mode decides all requests but those of a key that nodes have never accepted
+            raise error
         self.report(type(error)(f"requests {'pass without a limit' if self.fail_open else 'are denied'}: {error}"))
         return Verdict(allowed=self.fail_open, reason="no_policy" if self.fail_open else "unavailable",
                        degraded=True, degraded_reason="no_answer")
@@ -341,6 +347,7 @@ class Core:
             await self.io.sleep(0.01)
         await self.outbox.flush("closed")
         if self.local:
+            self.local.fetcher.stop()
             await self.local.backlog.flush(self.io)
         for node in list(self.io.idle):
             self.io.disconnect(node)

@@ -18,12 +18,20 @@ class Refused(WeirError):
     """The nodes do not accept the credential, or it lacks the role or the domain."""
 
 
+class KeyFailed(Refused):
+    """The function for the key has failed, so no node was asked."""
+
+
 class Unavailable(WeirError):
     """No node answered in time."""
 
 
 class UnknownOutcome(Unavailable):
     """A call that is not safe to repeat got no answer. It may have had its effect."""
+
+
+class NoRules(Unavailable):
+    """Requests pass without a limit, because no node responds and the client has no rules. It goes to on_error."""
 
 
 class Denied(WeirError):
@@ -50,4 +58,5 @@ class ErrorLog:
             self.seen, self.until = set(), time.monotonic() + 60
         if str(error) not in self.seen and len(self.seen) < 16:
             self.seen.add(str(error))
-            logging.getLogger("weir").warning("weir: %s", error)
+            level = logging.ERROR if isinstance(error, NoRules) else logging.WARNING
+            logging.getLogger("weir").log(level, "weir: %s", error)

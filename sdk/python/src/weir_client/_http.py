@@ -41,8 +41,9 @@ class Node:
         node.address = address
         return node
 
-    def message(self, route: str, body: str, key: str) -> bytes:
+    def message(self, route: str, body: str, key: str, tags: str = "") -> bytes:
         fields = f"{self.fields}Authorization: Bearer {key}\r\n" if key else self.fields
+        fields += f"Weir-Rules: {tags}\r\n" if tags else ""
         return f"{route} HTTP/1.1\r\n{fields}Content-Length: {len(body)}\r\n\r\n{body}".encode("ascii")
 
 

@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable
 from os import PathLike
 from typing import TypeVar, cast
 
-from ._errors import Refused
+from ._errors import KeyFailed
 
 T = TypeVar("T")
 KeyFunction = Callable[[], str | Awaitable[str]]
@@ -51,4 +51,4 @@ async def present(key: str | KeyFunction) -> str:
     try:
         return checked(await resolved(key()))
     except Exception as error:
-        raise Refused(f"the function for the key has failed: {error!r:.200}") from error
+        raise KeyFailed(f"the function for the key has failed: {error!r:.200}") from error

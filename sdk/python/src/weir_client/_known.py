@@ -1,10 +1,12 @@
-"""Policies as verdicts have described them, and requests as nodes see them."""
+"""Policies as rules and verdicts describe them, and requests as nodes see them."""
 
+import functools
 import hashlib
 import ipaddress
 import math
 import re
-from collections.abc import Hashable, Sequence
+import time
+from collections.abc import Callable, Hashable, Sequence
 from typing import NamedTuple
 
 from ._count import BUCKETS, TOLERANCE
@@ -12,6 +14,7 @@ from ._request import COST, Limit, Subject, encode_attributes, limit_name, parse
 from ._verdict import Json, LimitStatus, Verdict
 
 MAX_ID = 128  # characters of values, beyond which an id has their hash
+TIER = "client.tier"
 
 
 class Ask(NamedTuple):
@@ -77,26 +80,39 @@ class Steps:
         return f"ipv{address.version}/{bits} {int(address) >> (address.max_prefixlen - bits)}"
 
 
+class Expression:
+    """A regular expression for whole values. It is compiled at its first use, and an invalid one matches nothing."""
+
+    def __init__(self, text: str) -> None:
+        self.text = str(text)
+
+    @functools.cached_property
+    def meets(self) -> Callable[[str], re.Match[str] | None]:
+        try:
+            return re.compile(self.text, re.DOTALL).fullmatch
+        except re.error:
+            return lambda _: None
+
+
 class Route(NamedTuple):
     """The routes of a policy that share a method and a rank. An empty method stands for every method."""
 
     method: str
-    path: re.Pattern[str]
+    path: Expression
     rank: int
 
 
 class KnownLimit:
-    """A limit with the numbers that it has for a key without overrides."""
+    """A limit with the numbers that it has for a key without overrides. A description leaves its names to a status."""
 
-    def __init__(self, described: Json, name: str, algorithm: str) -> None:
-        self.name, self.algorithm = name, algorithm
-        self.limit: int = described["limit"]
-        self.window: float = described["window"]
-        self.prepaid: bool = described.get("prepaid", False)
-        self.fixed_cost: int | None = described.get("fixed_cost")
-        self.weights: dict[str, float] = described.get("weights", {})
-        self.metered: bool = described.get("metered", False)
-        self.ttl: float = described.get("ttl", 0)  # the longest for which verdicts have shown a permit to last
+    def __init__(self, described: Json, status: LimitStatus | None) -> None:
+        self.name = status.limit_name if status else str(described["name"])
+        self.algorithm = status.algorithm if status else str(described["algorithm"])
+        self.limit, self.window = int(described.get("limit", 0)), float(described.get("window", 0))
+        self.prepaid, self.metered = bool(described.get("prepaid")), bool(described.get("metered"))
+        self.fixed_cost = int(described["fixed_cost"]) if "fixed_cost" in described else None
+        self.weights: dict[str, float] = {name: float(price) for name, price in described.get("weights", {}).items()}
+        self.ttl = float(described.get("ttl", 0))  # without rules, the longest for which a verdict's permit has lasted
 
     def cost(self, ask: Ask) -> float:
         """Returns what a request costs the limit. A cost that nodes would refuse is infinite."""
@@ -111,36 +127,53 @@ class KnownLimit:
         return max(math.ceil(total - TOLERANCE), 0) if math.isfinite(total) else math.inf
 
 
-class KnownPolicy:
-    """A policy, the record or list that allowed or blocked a request, or a Limit."""
+def policy_id(domain: str, described: Json) -> Hashable:
+    """Leaves out the name of the group, so that an edit of that keeps the counts."""
+    return domain, described.get("group", "").partition("/")[0], described["name"], described.get("access")
 
-    def __init__(self, id: Hashable, described: Json, limits: list[KnownLimit], version: int = 0) -> None:
-        self.id, self.limits, self.version, self.seen_at = id, limits, version, 0.0
-        self.name: str = described["name"]
-        self.group: str = described.get("group", "")
-        self.rank: int = described.get("rank", 0)
-        self.key: list[str] = described.get("key", [])
-        self.match = {name: re.compile(expr, re.DOTALL) for name, expr in described.get("match", {}).items()}
-        self.routes = [Route(one.get("method", ""), re.compile(one["path"], re.DOTALL), one.get("rank", 0))
-                       for one in described.get("routes", [])]
-        self.partial: bool = described.get("partial", False) and not described.get("exact", False)
-        self.depends_on: list[str] = described.get("depends_on", [])
-        self.access: str = described.get("access", "")
-        self.fail_mode: str = described.get("fail_mode", "")
-        self.undescribed: bool = described.get("undescribed", False)  # the verdict had no description
-        self.steps = {name: Steps(words.split(", ")) for name, words in described.get("steps", {}).items()}
-        self.optional = False  # a verdict on a request that fits it has had no policy of its group
-        self.callers = 0  # those that have had it
-        self.planless = 0  # the callers that fitted it, and had neither a plan nor a policy of its group
-        self.response: Json | None = None  # of its last denial
-        self.described = described
+
+class KnownPolicy:
+    """A policy of some rules or of a verdict, the record or list that allowed or blocked a request, or a Limit."""
+
+    def __init__(self, id: Hashable, described: Json, rules: Json = {}, verdict: Verdict | None = None) -> None:
+        get, self.id, self.described = described.get, id, described
+        self.limits = [KnownLimit(one, None if verdict is None else status_at(verdict, one["place"]))
+                       for one in get("limits", ())]
+        self.name, self.group, self.rank = str(described["name"]), str(get("group", "")), int(get("rank", 0))
+        self.key, self.depends_on = tuple(map(str, get("key", ()))), tuple(map(str, get("depends_on", ())))
+        self.match = {name: Expression(text) for name, text in get("match", {}).items()}
+        self.tier = self.match.pop(TIER, None)
+        self.routes = [Route(one.get("method", ""), Expression(one["path"]), int(one.get("rank", 0)))
+                       for one in get("routes", ())]
+        self.partial, self.shadow = bool(get("partial") and not get("exact")), bool(get("shadow"))
+        self.access, self.fail_mode = str(get("access", "")), str(get("fail_mode", ""))
+        self.assume, self.assume_if = bool(get("assume")), dict(get("assume_if", {}))
+        self.preference, self.start, self.until = int(get("preference", 0)), int(get("from", 0)), int(get("until", 0))
+        self.steps = {name: Steps(words.split(", ")) for name, words in get("steps", {}).items()}
+        self.templates = {name: Expression(text) for name, text in get("templates", {}).items()}
+        self.sources = {name: str(source) for name, source in rules.get("sources", {}).items() if name in self.key}
+        self.response: Json | None = {"status": 429} | get("response", {}) if "response" in described else None
+        self.is_newer = False  # it is described and replaces its rule, because the rules are outdated
 
     def fits(self, ask: Ask) -> bool:
-        """Reports whether a request has the key and meets the conditions that the client can evaluate."""
+        """Reports whether a request has the key and meets the conditions, apart from its tier and the time."""
         values = ask.attributes
-        return (all(name in values for name in self.key)
-                and all(name in values and self.matches(expr, name, values[name]) for name, expr in self.match.items())
+        for name, expr in self.match.items():
+            if name not in values or not self.matches(expr, name, values[name]):
+                return False
+        return (all(name in values or self.sources.get(name) in values for name in self.key)
+                and all(self.key_value(name, ask) for name in self.templates)
                 and (not self.routes or self.route_of(ask) is not None))
+
+    def is_on(self, tier: str | None) -> bool:
+        """Reports whether the policy may apply now to a caller with a tier, which is None if it is not known."""
+        on_time = self.start <= time.time() < (self.until or math.inf)
+        return on_time and (not self.tier or tier is None or bool(tier and self.tier.meets(tier)))
+
+    def reads(self) -> list[str]:
+        """Returns the attributes by which a request fits. Without its method, a path would fit further routes."""
+        route = ("method", "path") if self.routes or "path" in self.match else ()
+        return [*self.key, *self.match, *self.sources.values(), *route]
 
     def route_of(self, ask: Ask) -> Route | None:
         """Returns the first of the described routes that a request matches."""
@@ -156,16 +189,19 @@ class KnownPolicy:
         route = self.route_of(ask)
         return route.rank if route else self.rank
 
-    def outranks(self, other: "KnownPolicy", ask: Ask) -> bool:
+    def displaces(self, other: "KnownPolicy", ask: Ask) -> bool:
+        """Reports whether a verdict with this policy leaves open whether a request meets the conditions of another."""
+        if self.id == other.id or other.access:
+            return self.id == other.id or self.access == "block"
         return bool(self.access) or (self.group == other.group and self.rank_for(ask) < other.rank_for(ask))
 
-    def matches(self, expr: re.Pattern[str], name: str, value: str) -> bool:
+    def matches(self, expr: Expression, name: str, value: str) -> bool:
         """Reports whether a value meets its condition. As on a node, a path may do so as sent or without parameters.
 
         For an unlimited policy it must do both, unless the condition names the semicolon. A method may also
         meet it in upper case, and a host in lower case.
         """
-        meets = expr.fullmatch
+        meets = expr.meets
         if name in ("method", "host"):
             return bool(meets(value) or meets(value.upper() if name == "method" else value.lower()))
         if name != "path" or ";" not in value:
@@ -176,27 +212,21 @@ class KnownPolicy:
         names_semicolon = not meets(value.replace(";", "\0"))
         return as_sent and (stripped or names_semicolon)
 
-    def id_by(self, names: Sequence[str], ask: Ask, strip_path: bool = False, normalise: bool = False) -> Hashable:
-        """Returns an id for some attributes. A path loses its parameters if the policy has limits, or on request."""
-        values = []
-        for name in names:
-            value = ask.attributes.get(name, "")
-            if normalise and name in self.steps:
-                value = self.steps[name].apply(value)
-            values.append(without_parameters(value) if name == "path" and (strip_path or self.limits) else value)
-        return self.id, short(tuple(values))
+    def key_value(self, name: str, ask: Ask) -> str:
+        """Returns an attribute of the key, normalised. It is empty if no template fits."""
+        value = ask.attributes.get(name) or ask.attributes.get(self.sources.get(name, ""), "")
+        value = without_parameters(value) if name == "path" else value
+        value = self.steps[name].apply(value) if name in self.steps else value
+        if name not in self.templates:
+            return value
+        found = self.templates[name].meets(value)
+        return str(found.lastindex) if found else ""
 
     def key_id(self, ask: Ask) -> Hashable:
-        """Returns the id of a request's key, whose attributes it normalises."""
-        return self.id_by(self.key, ask, normalise=True)
+        return self.id, short(tuple([self.key_value(name, ask) for name in self.key]))
 
     def is_current(self, described: Json, verdict: Verdict) -> bool:
-        """Reports whether a verdict describes the policy as it is known.
-
-        An equal version does not show that: a stateless cluster that starts over numbers its versions from 1 again.
-        """
-        if self.version != verdict.policy_version:
-            return False
+        """Reports whether a verdict describes the policy as it is known."""
         if described != self.described and without_places(described) != without_places(self.described):
             return False
         for limit, newer in zip(self.limits, described.get("limits", ())):
@@ -204,23 +234,6 @@ class KnownPolicy:
             if limit.name != status.limit_name or limit.algorithm != status.algorithm:
                 return False
         return True
-
-    @property
-    def is_plan(self) -> bool:
-        return "client.tier" in self.depends_on
-
-    @property
-    def admits_nothing(self) -> bool:
-        """Whether one of its limits is 0. A balance is not: it depends on the caller's grants."""
-        return any(one.limit == 0 and not one.prepaid for one in self.limits)
-
-    @property
-    def generosity(self) -> float:
-        """The lowest rate of its limits, in hits a second. It is 0 if it has a balance or fails closed."""
-        if self.fail_mode == "closed":
-            return 0
-        rates = [one.limit / one.window if one.window else 0 for one in self.limits if one.algorithm != "concurrency"]
-        return min(rates, default=math.inf)
 
 
 def policy_of_limit(domain: str, limit: Limit) -> KnownPolicy:
@@ -231,15 +244,13 @@ def policy_of_limit(domain: str, limit: Limit) -> KnownPolicy:
     elif limit.algorithm in BUCKETS and count and limit.burst:
         most, window = limit.burst, window * limit.burst / count
     id = domain, name, short((to_bytes("the key", limit.key).decode("latin-1"),))
-    numbers = {"limit": most, "window": window, "ttl": period / 1000}
-    return KnownPolicy(id, {"name": "_inline"}, [KnownLimit(numbers, name, limit.algorithm)])
+    numbers = {"name": name, "algorithm": limit.algorithm, "limit": most, "window": window, "ttl": period / 1000}
+    return KnownPolicy(id, {"name": "_inline", "limits": [numbers]})
 
 
-def describe_by_itself(ask: Ask, verdict: Verdict) -> list[Json]:
-    """Stands in for a description that the node has omitted: a limit holds for exactly these attributes."""
-    names = list(ask.attributes)
-    return [{"name": s.policy, "group": f"{s.policy}/{s.limit_name}", "key": names, "partial": True,
-             "depends_on": names, "undescribed": True,
-             "limits": [{"place": place, "limit": s.limit, "window": s.window,
-                         "prepaid": s.algorithm == "fixed_window" and not s.window and s.limit > 0}]}
-            for place, s in enumerate((verdict, *verdict.others)) if s.policy and s.mode != "shadow"]
+def caller_id(names: tuple[str, ...], ask: Ask, strip_path: bool = False) -> Hashable:
+    """Returns the id of some attributes of a request, perhaps without the parameters of its path."""
+    values = [ask.attributes.get(name, "") for name in names]
+    if strip_path:
+        values = [without_parameters(value) if name == "path" else value for name, value in zip(names, values)]
+    return ask.domain, names, short(tuple(values))

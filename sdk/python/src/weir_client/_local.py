@@ -1,4 +1,4 @@
-"""no_answer="local": deciding by the last verdicts. docs/sdks.md has the rules."""
+"""no_answer="local": deciding by the rules and the last verdicts, as docs/internals/writing-a-client.md describes."""
 
 import math
 import os
@@ -10,13 +10,15 @@ from decimal import Decimal
 from ._backlog import Backlog, Report
 from ._batch import Result
 from ._check_id import Sent, sent_in
-from ._errors import Refused, Unavailable
+from ._errors import NoRules, Refused, Unavailable
+from ._fetcher import Fetcher
 from ._io import IO
-from ._known import Ask, KnownPolicy
-from ._memory import Charge, Memory
+from ._known import Ask
+from ._memory import Charge, Choice, Memory
 from ._verdict import Json, LimitStatus, Verdict
 
 MARKED: Json = {"degraded": True, "degraded_reason": "no_answer"}
+ASSUMED_RETRY = 5  # most seconds to wait after a denial by a policy that may not be the caller's
 
 Send = Callable[[Json], Awaitable[Sequence[Result]]]  # it sends requests with further flags
 
@@ -30,12 +32,13 @@ class Admitted:
 
     def owe(self, sent: Sent | None = None) -> Report | None:
         only_permits = self.charges and all(charge.limit.algorithm == "concurrency" for charge in self.charges)
-        return None if only_permits else self.local.backlog.add(self.ask, self.charges, self.at, sent)
+        domain, limits = self.local.memory.domain(self.ask.domain), [charge.limit for charge in self.charges]
+        return None if only_permits else self.local.backlog.add(domain, self.ask, limits, self.at, sent)
 
     def settle(self, cost: Json) -> None:
         with self.local.lock:
             settled, now = self.settled(cost), time.monotonic()
-            for _, limit, count in self.charges:
+            for _, limit, count, _ in self.charges:
                 count.take(limit.cost(settled) - limit.cost(self.ask), now)
             if self.report:
                 self.local.backlog.withdraw(self.report, self.ask.hits)
@@ -59,36 +62,38 @@ class Admitted:
         return ask._replace(attributes=ask.attributes | texts, hits=ask.hits if hits is None else math.ceil(hits))
 
 
-def without_counts(policies: Sequence[KnownPolicy], charges: Sequence[Charge]) -> Verdict | None:
+def without_counts(chosen: Sequence[Choice], charges: Sequence[Charge]) -> Verdict | None:
     """Returns the verdict on a request that no count decides."""
-    if policies and policies[0].access:
-        blocked = policies[0].access == "block"
-        return Verdict(allowed=not blocked, reason="blocked" if blocked else "exempt", by=policies[0].name, **MARKED)
+    if chosen and (first := chosen[0][0]).access:
+        blocked = first.access == "block"
+        return Verdict(allowed=not blocked, reason="blocked" if blocked else "exempt", by=first.name, **MARKED)
     if any(charge.needs_node for charge in charges):
         return Verdict(allowed=False, reason="unavailable", **MARKED)
-    return None if charges else Verdict(reason="exempt" if policies else "no_policy", **MARKED)
+    return None if charges else Verdict(reason="exempt" if chosen else "no_policy", **MARKED)
 
 
 def by_counts(charges: Sequence[Charge], waits: Sequence[float], permits: Sequence[str], now: float) -> Verdict:
     """Returns the verdict of the longest denial, or else of the limit with the least room."""
     statuses = []
-    for (policy, limit, count), wait, permit in zip(charges, waits, permits):
+    for (policy, limit, count, _), wait, permit in zip(charges, waits, permits):
         status = LimitStatus(not wait, policy.name, limit.name, retry_after=wait, permit=permit, **MARKED)
         count.describe(status, now)
         statuses.append((status, policy))
     statuses.sort(key=lambda pair: (pair[0].retry_after >= 0, -pair[0].retry_after, pair[0].remaining))
     (first, policy), *rest = statuses
-    return Verdict(**vars(first), reason="ok" if first.allowed else "limited", policy_version=policy.version,
-                   others=[status for status, _ in rest], response=None if first.allowed else policy.response)
+    return Verdict(**vars(first), reason="ok" if first.allowed else "limited", others=[status for status, _ in rest],
+                   response=None if first.allowed else policy.response)
 
 
 class Local:
     """The memory and the backlog of one client in one process."""
 
-    def __init__(self, backlog: Backlog, starts_closed: bool, memory: Memory | None = None) -> None:
-        self.pid, self.memory, self.backlog = os.getpid(), memory or Memory(), backlog
-        self.starts_closed = starts_closed  # the requests of a domain are denied until it has had a verdict
-        self.lock = threading.Lock()  # guards the memory
+    def __init__(self, backlog: Backlog, starts_closed: bool, memory: Memory) -> None:
+        self.pid, self.memory, self.backlog = os.getpid(), memory, backlog
+        self.peeks = Memory(memory.files, memory.domains)  # a peek may have other numbers than the key's checks
+        self.starts_closed = starts_closed  # the requests of a domain are denied until it has rules or a verdict
+        self.lock = threading.RLock()  # guards the memories; on_error may be called while it is held
+        self.fetcher = Fetcher(backlog.cluster, memory, self.lock)
 
     def forked(self) -> "Local":
         """Returns that of a child process, which keeps policies and counts. Reports and permits stay the parent's."""
@@ -97,15 +102,25 @@ class Local:
         return Local(Backlog(self.backlog.cluster, self.backlog.report), self.starts_closed, self.memory)
 
     async def check(self, io: IO, asks: Sequence[Ask], send: Send, together: bool) -> Sequence[Result]:
-        """Has nodes decide requests and remembers their verdicts. It decides those that get no answer."""
+        """Has nodes decide requests and remembers their verdicts. It decides those that get no answer.
+
+        It raises Refused for a key that was never accepted. If that holds only for some requests, those are denied.
+        """
         try:
             results = list(await self.remembered(asks, send))
         except (Unavailable, Refused) as error:
             results = [error] * len(asks)
         errors = {i: result for i, result in enumerate(results) if isinstance(result, (Unavailable, Refused))}
+        refused = [i for i, error in errors.items() if type(error) is Refused and self.is_new(asks[i])]
+        for i in refused:
+            self.backlog.report(mistake := Refused(f"the key is refused, and the client has no rules: {errors.pop(i)}"))
+            if len(refused) == len(asks):
+                raise mistake
+            results[i] = Verdict(allowed=False, reason="unavailable", **MARKED)
         for group in [list(errors)] if together and errors else [[i] for i in errors]:
-            cause = errors[group[0]]
-            self.backlog.report(type(cause)(f"requests are limited by the last verdicts: {cause}"))
+            cause, unlimited = errors[group[0]], not self.starts_closed and self.lacks_policies(asks[group[0]])
+            self.backlog.report(NoRules(f"requests pass without a limit, because the client has no rules: {cause}")
+                                if unlimited else type(cause)(f"requests are limited by the last verdicts: {cause}"))
             sent = [sent_in(errors[i], i) for i in group]
             for i, verdict in zip(group, self.decide([asks[i] for i in group], sent)):
                 results[i] = verdict
@@ -118,13 +133,24 @@ class Local:
         results = await send({"describe": True})
         with self.lock:
             for ask, result in zip(asks, results):
-                if isinstance(result, Verdict):
-                    self.memory.learn(ask, result, asked, time.monotonic())
+                if isinstance(result, Verdict) and result.reason != "unavailable":
+                    (self.peeks if ask.peek else self.memory).learn(ask, result, asked, time.monotonic())
+                    if not ask.limit:
+                        self.fetcher.see(self.memory.domain(ask.domain), result._description)
         return results
+
+    def is_new(self, ask: Ask) -> bool:
+        with self.lock:
+            return not (domain := self.memory.domain(ask.domain)).rules and not domain.accepted
+
+    def lacks_policies(self, ask: Ask) -> bool:
+        with self.lock:
+            return not ask.limit and not (domain := self.memory.domain(ask.domain)).rules and domain.version is None
 
     def forget(self, ask: Ask) -> None:
         with self.lock:
             self.memory.forget(ask)
+            self.peeks.forget(ask)
 
     def release(self, permits: Sequence[str]) -> None:
         with self.lock:
@@ -140,9 +166,7 @@ class Local:
         """Takes the hits of all requests or of none."""
         with self.lock:
             now = time.monotonic()
-            chosen = [self.memory.choose(ask) for ask in asks]
-            charged = [self.memory.charges(policies, ask, now) for policies, ask in zip(chosen, asks)]
-            uncounted = list(map(self.without_counts, asks, chosen, charged))
+            uncounted, charged = zip(*(self.choose(ask, now) for ask in asks))
             waits = self.waits(asks, charged, now)
             fit = [not any(own) if verdict is None else verdict.allowed for verdict, own in zip(uncounted, waits)]
             taken = all(fits or ask.peek for fits, ask in zip(fit, asks))
@@ -152,13 +176,25 @@ class Local:
                 permits = [self.memory.take(one, one.limit.cost(ask), now) if counts else "" for one in charges]
                 verdict = by_counts(charges, own, permits, now) if verdict is None else verdict
                 verdict.local, verdict._admitted = True, Admitted(self, ask, charges, now, check) if counts else None
+                verdict.policy_version = 0 if ask.limit else self.memory.domain(ask.domain).version or 0
                 verdicts.append(verdict)
             return verdicts
 
-    def without_counts(self, ask: Ask, policies: Sequence[KnownPolicy], charges: Sequence[Charge]) -> Verdict | None:
-        if self.starts_closed and not ask.limit and ask.domain not in self.memory.policies:
-            return Verdict(allowed=False, reason="unavailable", **MARKED)
-        return without_counts(policies, charges)
+    def choose(self, ask: Ask, now: float) -> tuple[Verdict | None, list[Charge]]:
+        """Returns the verdict on a request if no count decides it, and its limits.
+
+        Earlier peeks decide a peek that checks would allow, if they deny it or if checks have told nothing.
+        """
+        if self.starts_closed and self.lacks_policies(ask):
+            return Verdict(allowed=False, reason="unavailable", **MARKED), []
+        found = []
+        for memory in (self.memory, self.peeks) if ask.peek else (self.memory,):
+            charges = memory.charges(chosen := memory.choose(ask), ask, now)
+            found.append((verdict := without_counts(chosen, charges), charges))
+            if ask.peek and (any(self.waits([ask], [charges], now)[0]) if verdict is None else
+                             not verdict and (memory is self.memory or verdict.reason == "blocked")):
+                return found[-1]
+        return next((one for one in found if any(charge.counted.told_at for charge in one[1])), found[0])
 
     def waits(self, asks: Sequence[Ask], charged: Sequence[Sequence[Charge]], now: float) -> list[list[float]]:
         """Returns the retry time of each charge. The costs of requests that meet one count add up."""
@@ -166,10 +202,11 @@ class Local:
         waits: list[list[float]] = []
         for ask, charges in zip(asks, charged):
             waits.append([])
-            for policy, limit, count in charges:
+            for policy, limit, count, assumed in charges:
                 cost = limit.cost(ask)
                 if not ask.peek:
                     cost = sums[id(count)] = sums.get(id(count), 0) + cost
                 fails_open = policy.fail_mode == "open" and math.isfinite(cost)
-                waits[-1].append(0 if fails_open else count.retry_after(cost, now))
+                wait = 0 if fails_open else count.retry_after(cost, now)
+                waits[-1].append(ASSUMED_RETRY if assumed and not 0 <= wait <= ASSUMED_RETRY else wait)
         return waits

@@ -1,34 +1,40 @@
 """What the last verdicts said, for no_answer="local". docs/sdks.md has the rules."""
 
+import copy
 import os
 from collections import OrderedDict
 from collections.abc import Hashable, Sequence
 from typing import NamedTuple
 
 from ._count import Count, Permit
-from ._known import Ask, KnownLimit, KnownPolicy, describe_by_itself, policy_of_limit, status_at
-from ._verdict import Json, Verdict
+from ._domain import Domain
+from ._known import TIER, Ask, KnownLimit, KnownPolicy, caller_id, policy_of_limit, status_at
+from ._rules_file import RulesFiles
+from ._verdict import LimitStatus, Verdict
 
 MAX_DOMAINS = 1024
-MAX_POLICIES = 256  # of a domain
+MAX_DEPENDENCIES = 64  # of a domain
 MAX_ENTRIES = 50_000  # of each table
 EVICTION_SAMPLE = 8  # entries, of which a full table evicts the least used one
 LOW_PRESSURE = 0.05  # an entry that has used less of its limits ends the sample
 LOCAL_PREFIX = "local:"  # begins a permit that the client has given by itself, of which no node is told
 LEAST_TTL = 1  # seconds of such a permit; a denial shows only a part of a limit's ttl
 
+Choice = tuple[KnownPolicy, bool]  # a policy that applies, and whether a node might choose another one or none
+
 
 class Entry(NamedTuple):
-    """The counts of a policy's limits for one key, or whether a policy applies, or a permit."""
+    """The counts of a key by the names of their limits, or what verdicts have shown of a caller, or a permit."""
 
-    counts: Sequence[Count] = ()
-    applies: bool = False
+    counts: dict[str, Count] = {}
+    applies: dict[Hashable, bool] = {}  # by the ids of partial policies
     blocked: bool = False
+    tier: str | None = None
     permit: Permit | None = None
 
     def pressure(self, now: float) -> float:
         held = self.permit is not None and self.permit.expires > now
-        return max([2.0 if self.blocked or held else 0.0, *(count.pressure(now) for count in self.counts)])
+        return max([2.0 if self.blocked or held else 0.0, *(count.pressure(now) for count in self.counts.values())])
 
 
 class Table(OrderedDict[Hashable, Entry]):
@@ -55,6 +61,7 @@ class Charge(NamedTuple):
     policy: KnownPolicy
     limit: KnownLimit
     counted: Count
+    assumed: bool  # a node might choose another policy
 
     @property
     def needs_node(self) -> bool:
@@ -65,82 +72,62 @@ class Charge(NamedTuple):
 class Memory:
     """Its user holds a lock."""
 
-    def __init__(self) -> None:
-        self.policies: dict[str, list[KnownPolicy]] = {}  # of each domain that has had a verdict, by their ranks
+    def __init__(self, files: RulesFiles, domains: dict[str, Domain]) -> None:
+        self.files, self.domains = files, domains
         # The counts that nodes gave are apart from those of other keys, which therefore cannot evict them.
         self.told, self.assumed = Table(), Table()
-        self.applies = Table()  # whether a partial policy applied, by the attributes that it depends on
+        self.applies = Table()  # whether partial policies applied, by the attributes that they depend on
+        self.tiers = Table()  # the callers that have had a verdict, with the tiers of their records
         self.permits = Table()  # those that the client holds
 
+    def domain(self, name: str) -> Domain:
+        """Returns what is known of a domain. A new one begins with the rules of its file, and may evict another."""
+        if name not in self.domains:
+            if len(self.domains) == MAX_DOMAINS:
+                del self.domains[next(iter(self.domains))]
+            self.files.load(self.domains.setdefault(name, Domain(name)))
+        return self.domains[name]
+
     def learn(self, ask: Ask, verdict: Verdict, asked: float, now: float) -> None:
-        if verdict.reason == "unavailable":
-            return
+        domain, description = self.domain(ask.domain), verdict._description or {}
+        domain.accepted, tag = True, description.get("rules", 0)
         if ask.limit:
-            return self.learn_counts(policy_of_limit(ask.domain, ask.limit), [{"place": 0}], ask, verdict, asked, now)
-        if ask.domain not in self.policies and len(self.policies) == MAX_DOMAINS:
-            del self.policies[next(iter(self.policies))]
-        self.policies.setdefault(ask.domain, [])
-        description, applied = verdict._description, []
-        for described in description["policies"] if description else describe_by_itself(ask, verdict):
-            policy = self.learn_policy(ask.domain, described, verdict)
-            policy.seen_at = now
-            applied.append(policy)
-            if not verdict and verdict.policy == policy.name:
-                policy.response = dict(verdict.response) if verdict.response else None
-            if policy.partial and self.learn_applies(policy, ask, True, now):
-                policy.callers += 1
-            if policy.limits:
-                self.learn_counts(policy, described["limits"], ask, verdict, asked, now)
-        if description:
-            self.learn_absent(ask, applied, now)
+            inline = policy_of_limit(ask.domain, ask.limit)
+            return self.learn_count(inline, inline.limits[0], ask, verdict, asked, now)
+        domain.version, applied, places = verdict.policy_version, [], set()
+        for described in description.get("policies", ()):
+            policy = domain.learn_policy(described, verdict, tag)
+            applied.append(domain.policy(policy.id) or policy)
+            for limit, numbers in zip(policy.limits, described.get("limits", ())):
+                places.add(numbers["place"])
+                self.learn_count(policy, limit, ask, status_at(verdict, numbers["place"]), asked, now)
+        for place, status in enumerate(() if verdict._path_readings else (verdict, *verdict.others)):
+            if place not in places and status.mode != "shadow" and (rule := domain.by_name.get(status.policy)):
+                applied.append(rule)
+                for limit in (limit for limit in rule.limits if limit.name == status.limit_name):
+                    self.learn_count(rule, limit, ask, status, asked, now)
+        if tag:
+            domain.client_attribute = description.get("client_attribute", "")
+        elif description:  # a node of v0.11.0 has no rules that would show the removal of a policy
+            domain.described = {id: policy for id, policy in domain.described.items()
+                                if policy.partial or not self.passed_over(domain, policy, ask, applied)}
+        if domain.client_attribute in ask.attributes and (tag or not description):
+            self.tiers.put(caller_id((domain.client_attribute,), ask), Entry(tier=description.get("tier")), now)
+        self.learn_conditions(domain, ask, applied, now)
 
-    def learn_applies(self, policy: KnownPolicy, ask: Ask, applies: bool, now: float) -> bool:
-        """Records whether a partial policy applies to the caller of a request, and reports whether that is new."""
-        id = policy.id_by(policy.depends_on, ask)
-        if id in self.applies and self.applies[id].applies == applies:
-            return False
-        self.applies.put(id, Entry((), applies, policy.access == "block"), now)
-        return True
-
-    def learn_policy(self, domain: str, described: Json, verdict: Verdict) -> KnownPolicy:
-        id = domain, described.get("group"), described["name"], described.get("access")
-        known, earlier = self.policies.get(domain, []), None
-        for other in known:
-            if other.id == id:
-                if other.is_current(described, verdict):
-                    return other
-                earlier = other
-        own = []
-        for limit in described.get("limits", ()):
-            status = status_at(verdict, limit["place"])
-            own.append(KnownLimit(limit, status.limit_name, status.algorithm))
-        policy = KnownPolicy(id, described, own, verdict.policy_version)
-        if earlier:
-            policy.response, policy.optional = earlier.response, earlier.optional
-            policy.callers, policy.planless = earlier.callers, earlier.planless
-        elif len(known) == MAX_POLICIES:
-            earlier = min(known, key=lambda other: other.seen_at)
-        self.policies[domain] = sorted([*(p for p in known if p is not earlier), policy], key=lambda p: p.rank)
-        return policy
-
-    def learn_counts(self, policy: KnownPolicy, limits: Sequence[Json], ask: Ask, verdict: Verdict, asked: float,
-                     now: float) -> None:
+    def learn_count(self, policy: KnownPolicy, limit: KnownLimit, ask: Ask, status: LimitStatus, asked: float,
+                    now: float) -> None:
         id = policy.key_id(ask)
-        entry = self.told.get(id)
-        if not entry or len(entry.counts) != len(limits):
-            entry = self.assumed.pop(id, None)  # it may have permits
-            if not entry or len(entry.counts) != len(limits):
-                entry = Entry([Count() for _ in limits])
-            self.told.put(id, entry, now)
-        for count, limit, described in zip(entry.counts, policy.limits, limits):
-            status = status_at(verdict, described["place"])
-            count.learn(status, limit.cost(ask), asked, now)
-            if ask.limit and ask.limit.anchor:  # its later windows follow no grid
-                count.window_end = 0
-            if status.algorithm == "concurrency":
-                limit.ttl = max(limit.ttl, status.reset)
-            if status.permit:
-                self.hold(status.permit, Permit(limit.cost(ask), status.reset, now + status.reset, count), now)
+        if not (entry := self.told.get(id)):
+            self.told.put(id, entry := self.assumed.pop(id, None) or Entry({}), now)  # it may have permits
+        count = entry.counts.get(limit.name) or entry.counts.setdefault(limit.name, Count())
+        count.learn(status, limit.cost(ask), asked, now)
+        if ask.limit and ask.limit.anchor:  # its later windows follow no grid
+            count.window_end = 0
+        if status.algorithm == "concurrency":
+            limit.ttl = max(limit.ttl, status.reset)
+        if status.permit:
+            self.hold(status.permit, Permit(limit.cost(ask), status.reset, now + status.reset, count), now)
 
     def hold(self, token: str, permit: Permit, now: float) -> None:
         """Counts a permit until it is released or expires."""
@@ -173,94 +160,94 @@ class Memory:
         permit.expires = now + permit.ttl
         return permit.ttl
 
-    def learn_absent(self, ask: Ask, applied: list[KnownPolicy], now: float) -> None:
-        """Draws conclusions from the known policies that fit a request and were not applied to it."""
-        for policy in [p for p in self.policies.get(ask.domain, ()) if p not in applied]:
-            if policy.access:
-                self.applies.pop(policy.id_by(policy.depends_on, ask), None)
-            elif not policy.fits(ask) or any(p.outranks(policy, ask) for p in applied):
-                continue
-            elif policy.partial and not policy.undescribed:
-                policy.optional |= all(p.group != policy.group for p in applied)
-                if self.learn_applies(policy, ask, False, now):
-                    policy.planless += not any(p.is_plan or p.group == policy.group for p in applied)
-            else:
-                self.policies[ask.domain].remove(policy)
+    def learn_conditions(self, domain: Domain, ask: Ask, applied: list[KnownPolicy], now: float) -> None:
+        """Records which partial policies have applied. Of the others, it looks only at those that it would apply."""
+        for policy in (policy for policy in applied if policy.partial):
+            self.record(domain, policy, ask, True, now)
+        shown = [domain.policy(id) for names in domain.dependencies
+                 for id, applies in self.applies.get(caller_id(names, ask), Entry()).applies.items() if applies]
+        for other in (*shown, *domain.assumed):
+            if other and self.passed_over(domain, other, ask, applied):
+                self.record(domain, other, ask, False, now)
 
-    def choose(self, ask: Ask) -> list[KnownPolicy]:
+    def passed_over(self, domain: Domain, policy: KnownPolicy, ask: Ask, applied: list[KnownPolicy]) -> bool:
+        """Reports whether a policy would be among those that applied if a request had met its conditions."""
+        return (not any(other.displaces(policy, ask) for other in applied) and policy.fits(ask)
+                and policy.is_on(self.tier_of(domain, ask) or ""))
+
+    def record(self, domain: Domain, policy: KnownPolicy, ask: Ask, applies: bool, now: float) -> None:
+        if applies and policy.depends_on not in domain.dependencies:
+            domain.dependencies = [*domain.dependencies[1 - MAX_DEPENDENCIES:], policy.depends_on]
+        caller = caller_id(policy.depends_on, ask)
+        entry = self.applies.get(caller, Entry())
+        if entry.applies.get(policy.id) != applies:
+            shown = {id: own for id, own in entry.applies.items() if domain.policy(id)} | {policy.id: applies}
+            blocked = applies if policy.access == "block" else entry.blocked
+            self.applies.put(caller, Entry(applies=shown, blocked=blocked), now)
+
+    def tier_of(self, domain: Domain, ask: Ask) -> str | None:
+        """Returns the caller's tier. It is not known if the request names none, and the caller may have a record."""
+        if domain.client_attribute not in ask.attributes:
+            return ask.attributes.get(TIER, "")
+        entry = self.tiers.get(caller_id((domain.client_attribute,), ask))
+        return entry.tier if entry and entry.tier is not None else ask.attributes.get(TIER, "" if entry else None)
+
+    def choose(self, ask: Ask) -> list[Choice]:
         """Returns the known policies that apply to a request. A record or list that decides is the only one."""
         if ask.limit:
-            return [policy_of_limit(ask.domain, ask.limit)]
-        chosen: dict[str, KnownPolicy] = {}  # by group
-        uncertain = []
-        fitting = [policy for policy in self.policies.get(ask.domain, ()) if policy.fits(ask)]
-        for policy in sorted(fitting, key=lambda p: p.rank_for(ask)):
-            if policy.group in chosen:
+            return [(policy_of_limit(ask.domain, ask.limit), False)]
+        domain, allowed = self.domain(ask.domain), None
+        tier = self.tier_of(domain, ask)
+        chosen: dict[str, Choice] = {}  # by group
+        plans: dict[str, KnownPolicy | None] = {}  # the preferred one of each group in which an unknown tier may matter
+        for policy in domain.fitting(ask):
+            if policy.shadow or not policy.is_on(tier) or (policy.group in chosen and not policy.access):
                 continue
-            applies = self.applies_to(policy, ask)
-            if applies and policy.access:
-                return [policy]
-            if applies:
-                chosen[policy.group] = policy
-            elif applies is None and policy.limits and not policy.undescribed and not policy.admits_nothing:
-                uncertain.append(policy)
-        return self.with_most_generous(chosen, uncertain, ask)
+            shown, plan = self.shown(policy, ask), plans.get(policy.group)
+            assumed = policy.assume and all((name in ask.attributes) == has for name, has in policy.assume_if.items())
+            if not (assumed if shown is None else shown):
+                continue
+            if policy.access == "block":
+                return [(policy, False)]
+            if policy.access:
+                allowed = policy
+            elif policy.tier and tier is None and not self.counted(policy, ask):
+                plans[policy.group] = policy if policy.preference > (plan.preference if plan else 0) else plan
+            else:
+                chosen[policy.group] = plan if plan and not policy.tier else policy, not shown or policy.group in plans
+        rest = [(plan, True) for group, plan in plans.items() if plan and group not in chosen]
+        return [(allowed, False)] if allowed else [*chosen.values(), *rest]
 
-    def with_most_generous(self, chosen: dict[str, KnownPolicy], uncertain: Sequence[KnownPolicy],
-                           ask: Ask) -> list[KnownPolicy]:
-        """Adds the most generous policy that may apply in each group in which the caller's plan is not known.
-
-        A group with an optional policy is an exception for some callers, and is left out, except for its plans. Of the
-        optional plans that are alone in their groups, a caller without another plan gets the most generous. Plans are
-        left out too if most callers have had none.
-        """
-        known = {group for group, policy in chosen.items() if policy.partial or self.counted(policy, ask)}
-        lacked = {policy.group for policy in uncertain if policy.optional}
-        with_plan = sum(policy.callers for policy in uncertain if policy.is_plan)
-        lone_plans = []
-        for policy in (p for p in uncertain if p.group not in lacked or (p.is_plan and p.planless <= with_plan)):
-            other = chosen.get(policy.group)
-            if policy.optional and self.alone_in_group(policy, ask):
-                lone_plans.append(policy)
-            elif other is None or (policy.group not in known and policy.generosity > other.generosity):
-                chosen[policy.group] = policy
-        if lone_plans and not any(policy.is_plan for policy in chosen.values()):
-            return [*chosen.values(), max(lone_plans, key=lambda plan: plan.generosity)]
-        return list(chosen.values())
-
-    def alone_in_group(self, policy: KnownPolicy, ask: Ask) -> bool:
-        return not any(other is not policy and other.group == policy.group and other.fits(ask)
-                       for other in self.policies[ask.domain])
-
-    def applies_to(self, policy: KnownPolicy, ask: Ask) -> bool | None:
+    def shown(self, policy: KnownPolicy, ask: Ask) -> bool | None:
         """Reports whether a policy applies to a request that fits it, or None if no verdict has shown that."""
         if not policy.partial:
             return True
-        entry = self.applies.get(policy.id_by(policy.depends_on, ask))
-        if not entry and policy.access == "block":
-            entry = self.applies.get(policy.id_by(policy.depends_on, ask, strip_path=True))
-        return entry.applies if entry else self.counted(policy, ask) or None
+        as_sent, stripped = (self.applies.get(caller_id(policy.depends_on, ask, strip), Entry()).applies.get(policy.id)
+                             for strip in (False, True))
+        restricts = bool(policy.limits) or policy.access == "block"  # path parameters must not avoid it
+        return as_sent if as_sent is not None else (restricts and stripped) or self.counted(policy, ask) or None
 
     def counted(self, policy: KnownPolicy, ask: Ask) -> bool:
         return bool(policy.key) and policy.key_id(ask) in self.told
 
-    def charges(self, policies: Sequence[KnownPolicy], ask: Ask, now: float) -> list[Charge]:
+    def charges(self, chosen: Sequence[Choice], ask: Ask, now: float) -> list[Charge]:
+        """Returns the limits of some policies with the counts of a request. A peek adds no count and changes none."""
         charges = []
-        for policy in (policy for policy in policies if policy.limits):
+        for policy, assumed in (choice for choice in chosen if choice[0].limits):
             id = policy.key_id(ask)
-            entry = self.told.get(id)
-            if not entry or len(entry.counts) != len(policy.limits):
-                entry = self.assumed.get(id)
-            if not entry or len(entry.counts) != len(policy.limits):
-                entry = Entry([Count() for _ in policy.limits])
-                self.assumed.put(id, entry, now)
-            for limit, count in zip(policy.limits, entry.counts):
+            entry = self.told.get(id) or self.assumed.get(id)
+            if not entry and not ask.peek:
+                self.assumed.put(id, entry := Entry({}), now)
+            counts = entry.counts if entry else {}
+            for limit in policy.limits:
+                count = counts.get(limit.name) or counts.setdefault(limit.name, Count())
                 if ask.limit or not count.told_at:  # the newest numbers decide
+                    count = copy.copy(count) if ask.peek else count
                     count.renumber(limit.algorithm, limit.limit, limit.window)
-                charges.append(Charge(policy, limit, count))
+                charges.append(Charge(policy, limit, count, assumed and not count.told_at))
         return charges
 
     def forget(self, ask: Ask) -> None:
-        for policy in self.choose(ask):
+        for policy, _ in self.choose(ask):
             for table in self.told, self.assumed:
                 table.pop(policy.key_id(ask), None)

@@ -57,11 +57,12 @@ class Verdict(LimitStatus):
     borrowed: bool = False  # it is allowed beyond one of its limits, because a cap had room to spare
     repeated: bool = False  # a limit knew the idempotency key, perhaps from a retry, and did not count the call again
     metered: bool = field(default=False, repr=False)  # the ledger shows the reservation until it is settled
-    if TYPE_CHECKING:  # neither is a field of the dataclass
+    if TYPE_CHECKING:  # these are no fields of the dataclass
+        _path_readings: bool = field(default=False, init=False)
         _description: Json | None = field(default=None, init=False)
         _admitted: "Admitted | None" = field(default=None, init=False)
     else:
-        _description = _admitted = None
+        _path_readings = _description = _admitted = None
 
     def __bool__(self) -> bool:
         return self.allowed
@@ -75,7 +76,7 @@ class Verdict(LimitStatus):
 def read_verdict(data: Json) -> Verdict:
     description = data.pop("description", None)
     verdict = Verdict.from_json(data)
-    verdict._description = description
+    verdict._description, verdict._path_readings = description, "path_readings" in data
     verdict.others = [LimitStatus.from_json(other) for other in data.get("others", ())]
     return verdict
 

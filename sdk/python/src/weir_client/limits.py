@@ -13,7 +13,7 @@ from limits.aio import storage as async_storage
 from limits.limits import GRANULARITIES
 
 from ._client import AsyncClient, BaseClient, Client
-from ._errors import BadRequest, WeirError
+from ._errors import BadRequest, Refused, WeirError
 from ._io import run
 from ._request import MAX_HITS, Limit, parse_rate
 from ._verdict import Verdict
@@ -126,8 +126,10 @@ class _Counts:
         await self.core.reset(_moving(key))
 
     async def is_answered(self) -> bool:
-        verdict = await self.core.check(Limit("health", "1/s"), 1, peek=True)
-        return verdict.degraded_reason != "no_answer"
+        try:
+            return (await self.core.check(Limit("health", "1/s"), 1, peek=True)).degraded_reason != "no_answer"
+        except Refused:
+            return False
 
 
 class WeirStorage(storage.Storage, storage.MovingWindowSupport, storage.SlidingWindowCounterSupport):

@@ -19,6 +19,7 @@ from ._cluster import Cluster
 from ._core import Core
 from ._errors import ErrorLog
 from ._io import IO
+from ._rules_file import TEST_URLS
 from ._verdict import Json
 
 
@@ -58,6 +59,7 @@ def serve(policies: str | Path | None = None, *, binary: str = "weir", args: Seq
     """Runs `weir serve` on free ports, and yields its URL once it is ready.
 
     policies is a file or folder, and args are further flags. The WEIR_ variables of this process are ignored.
+    Clients of the URL save no rules unless they name a file.
     """
     ports = [f"--{name}-addr=127.0.0.1:0" for name in ("grpc", "http", "peer", "gossip")]
     command = [_find(binary), "serve", *ports, *(["--policies", str(policies)] if policies else []), *args]
@@ -71,6 +73,7 @@ def serve(policies: str | Path | None = None, *, binary: str = "weir", args: Seq
                     if process.poll() is not None or time.monotonic() > deadline:
                         raise RuntimeError(f"{binary} serve did not become ready: {log.read_text('utf-8')}")
                     time.sleep(0.01)
-                yield f"http://{ready[1].decode()}"
+                TEST_URLS.add(url := f"http://{ready[1].decode()}")
+                yield url
             finally:
                 process.kill()
