@@ -182,7 +182,7 @@ test("a silent node is skipped and found again", async () => {
   const weir = connect(relay, { timeout: 100 });
   for (let i = 0; i < 20; i++) assert((await weir.check(newBudget())).allowed);
   assert((await calls()).length < 10);
-  assert.match(weir.errors[0], /limited by the last verdicts.*timed out/);
+  assert.match(weir.errors[0], /pass without a limit, because the client has no rules.*timed out/);
   await setFaults();
   await eventually(async () => (await weir.check(newBudget())).reason === "ok");
 });

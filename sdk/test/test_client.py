@@ -176,7 +176,7 @@ def test_a_silent_node_is_skipped_and_found_again(connect, relay, budget):
     relay.faults = ["drips"] * 20
     weir = connect(relay.url, timeout=0.1)
     assert all(weir.check(budget) for _ in range(20)) and len(relay.calls) < 10
-    assert "limited by the last verdicts" in str(weir.errors[0])
+    assert "pass without a limit, because the client has no rules" in str(weir.errors[0])
     relay.faults = []
     eventually(lambda: weir.check(budget).reason, "ok")
 
@@ -187,7 +187,7 @@ def test_a_reservation_that_is_not_answered_in_time_costs_what_is_settled(connec
     relay.faults = [fault]
     weir = connect(relay.url, timeout=0.1, no_answer=mode)
     weir.reserve(budget, 60).settle(7)
-    assert ("pass without a limit" if mode == "open" else "limited by the last verdicts") in str(weir.errors)
+    assert ("pass without a limit:" if mode == "open" else "because the client has no rules:") in str(weir.errors)
     eventually(lambda: weir.peek(budget).remaining, 93)
 
 

@@ -151,7 +151,7 @@ export class Backlog {
   /** Sends what nodes take, with retries until the last settlement is REPEAT_TIME old. */
   async drain(): Promise<void> {
     const until = this.retryUntil;
-    while (this.reports.size > 0) {
+    while (this.reports.size + this.unbilled.size > 0) {
       if (await this.send()) continue;
       if (performance.now() >= until) return;
       await sleep(RETRY);
@@ -169,6 +169,7 @@ export class Backlog {
   /** Drops all reports, and logs their number. */
   giveUp(ending: string): void {
     let left = 0;
+    this.unbilled.clear();
     for (const report of this.reports) {
       left += report.requests;
       this.drop(report);
@@ -193,7 +194,7 @@ export class Backlog {
 
   private sendAfter(time: number, run: number): void {
     if (run !== this.run) return;
-    this.busyUntil = this.reports.size > 0 ? performance.now() + time : 0;
+    this.busyUntil = this.reports.size + this.unbilled.size > 0 ? performance.now() + time : 0;
     if (this.busyUntil === 0) return;
     const sent = new Promise((resolve) => after(time, () => resolve(this.sendNow(run)), true));
     // A runtime is not kept alive throughout a long outage. A later check resumes the reports.
@@ -221,12 +222,12 @@ export class Backlog {
     return reports;
   }
 
-  /** Has nodes mark the rows that lack requests. A backlog that has lost some has many batches to send. */
+  /** Has nodes mark the rows that lack requests. */
   private async reportLosses(): Promise<void> {
     for (const [domain, times] of [...this.unbilled]) {
       const body = JSON.stringify({ domain, first_age: seconds() - times[0], last_age: seconds() - times[1] });
-      const outcome = await this.cluster.call({ route: "POST /v1/loss", body, repeatable: true }, this.deadline).catch((error) => error);
-      if (lacksAnswer(outcome)) return; // any other error would recur
+      const call = { route: "POST /v1/loss", body, repeatable: true, optional: true };
+      if (await this.cluster.call(call, this.deadline).then(() => false, lacksAnswer)) return; // any other error would recur
       if (this.unbilled.get(domain) === times) this.unbilled.delete(domain);
     }
   }
@@ -235,7 +236,7 @@ export class Backlog {
   private async send(): Promise<boolean> {
     if (this.unbilled.size > 0) await this.reportLosses(); // first, so that nobody reads the rows as complete
     let reports = this.oldest();
-    if (reports.length === 0) return true;
+    if (reports.length === 0) return this.unbilled.size === 0;
     let results: Result[];
     try {
       const ids = reports.map((report) => report.checkId);

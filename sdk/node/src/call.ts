@@ -12,6 +12,7 @@ export interface Call {
   repeatable?: boolean; // whether it may be sent again after it may have arrived
   expect?: string; // a field that the answer must have
   sent?: boolean;
+  optional?: boolean; // whether status 404, of a node that lacks the call, counts as an empty answer
   background?: boolean; // whether the process may end while it waits
   late?: (data: Json) => void; // gets an answer that comes after the call has timed out
   early?: (data: Json) => void; // gets the answer of a repeat whose denials wait for the earlier attempt

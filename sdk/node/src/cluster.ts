@@ -248,7 +248,8 @@ class Failover {
     const attempt: Attempt = { node, kept: Boolean(kept), asked, patience };
     this.open.push(attempt);
     this.arrived++;
-    link.exchange({ route: call.route, body, key, deadline, late, tags: this.cluster.tags, background: call.background }).then((reply) => {
+    const { route, background } = call;
+    link.exchange({ route, body, key, deadline, late, background, tags: this.cluster.tags }).then((reply) => {
       attempt.reply = reply;
       node.timeouts = 0;
       node.heard = performance.now();
@@ -285,7 +286,7 @@ class Failover {
     let data: Json;
     try {
       if (!reply) throw attempt.error;
-      data = read(reply, this.call.expect);
+      data = this.call.optional && reply.status === 404 ? {} : read(reply, this.call.expect);
     } catch (error) {
       if (error instanceof WeirError) { // no node would mend it, but the other attempt may bring a verdict
         this.refusal = error;

@@ -35,8 +35,8 @@ export function joiningOf(domain: Domain, ask: Ask, charged: KnownLimit[], crowd
   const narrows = crowded && room >= QUOTA && all.length > 0;
   const lasting = new Set(all.filter((policy) => roomFor(policy.limits) >= QUOTA).map(({ group }) => group));
   const policies = all.filter(({ group }) => !narrows || lasting.has(group));
-  const compared = policies.flatMap((policy) => [...policy.dependsOn, ...policy.limits.flatMap(({ weights }) => weights.map(([name]) => name))])
-    .concat(domain.rules?.report_by ?? []);
+  const costs = policies.flatMap((policy) => policy.limits).flatMap(({ weights }) => weights.map(([name]) => name));
+  const compared = costs.concat(domain.rules?.report_by ?? [], ...policies.map(({ dependsOn }) => dependsOn));
   const kept = narrows ? compared.concat(...policies.map((policy) => policy.reads())) : undefined;
   const alike = unknown || ask.limit ? textOf(ask) :
     [policies.map((policy) => [policy.keyId(ask), policy.rankFor(ask)]), compared.map((name) => ask.attributes.get(name))];

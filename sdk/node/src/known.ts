@@ -184,7 +184,8 @@ export class KnownPolicy {
     this.partial = Boolean(described.partial) && !described.exact;
     this.match = expressionsOf(described.match).filter(([name]) => name !== TIER);
     this.tier = described.match?.[TIER] && new Expression(described.match[TIER]);
-    this.routes = (described.routes ?? []).map(({ method = "", path, rank = 0 }: Json) => ({ method, path: new Expression(path), rank }));
+    this.routes = (described.routes ?? [])
+      .map(({ method = "", path, rank = 0 }: Json) => ({ method, path: new Expression(path), rank }));
     this.steps = new Map(Object.entries(described.steps ?? {}).map(([name, words]) => [name, String(words).split(", ")]));
     this.templates = new Map(expressionsOf(described.templates));
     this.sources = new Map(Object.entries<string>(rules.sources ?? {}).filter(([name]) => this.key.includes(name)));

@@ -140,7 +140,9 @@ export class Memory {
     });
     if (tag) domain.clientAttribute = description?.client_attribute ?? "";
     if (description && !tag) { // a node of v0.11.0 has no rules that would show the removal of a policy
-      for (const p of domain.described.values()) if (!p.partial && this.passedOver(domain, p, ask, applied)) domain.described.delete(p.id);
+      for (const [id, policy] of domain.described) {
+        if (!policy.partial && this.passedOver(domain, policy, ask, applied)) domain.described.delete(id);
+      }
     } else if (ask.attributes.has(domain.clientAttribute)) {
       this.tiers.put(callerId([domain.clientAttribute], ask), { tier: description?.tier }, now);
     }
@@ -161,8 +163,9 @@ export class Memory {
       const [shown, plan] = [this.shown(policy, ask), plans.get(group)];
       if (!(shown ?? policy.isAssumed(ask))) continue;
       if (access === "block") return [{ policy }];
+      const mayBePlan = policy.tier && tier === undefined && !this.counted(policy, ask);
       if (access) allowed = [{ policy }];
-      else if (policy.tier && tier === undefined && !this.counted(policy, ask)) plans.set(group, policy.preference > (plan?.preference ?? 0) ? policy : plan);
+      else if (mayBePlan) plans.set(group, policy.preference > (plan?.preference ?? 0) ? policy : plan);
       else chosen.set(group, { policy: plan && !policy.tier ? plan : policy, assumed: !shown || plans.has(group) });
     }
     for (const [group, policy] of plans) if (policy && !chosen.has(group)) chosen.set(group, { policy, assumed: true });

@@ -61,7 +61,9 @@ class FetchNode extends Node implements Link {
 
   exchange({ route, body, key, tags, deadline, late, background }: Message): Promise<Reply> {
     const [method, path] = route.split(" ");
-    const headers = { "Content-Type": "application/json", ...(key && { Authorization: `Bearer ${key}` }), ...(tags && { "Weir-Rules": tags }) };
+    const headers = {
+      "Content-Type": "application/json", ...(key && { Authorization: `Bearer ${key}` }), ...(tags && { "Weir-Rules": tags }),
+    };
     const call = new AbortController();
     const reply = fetch(this.parts.origin + path,
       { method, headers, body: body || undefined, redirect: "manual", signal: call.signal, ...UNCACHED })

@@ -135,7 +135,7 @@ class Backlog:
 
     def send_soon(self, io: IO) -> None:
         with self.lock:
-            if self.sending or not self.reports:
+            if self.sending or not (self.reports or self.unbilled):
                 return
             self.sending = True
         io.watch(self.send_all(io))
@@ -143,7 +143,7 @@ class Backlog:
     async def send_all(self, io: IO) -> None:
         try:
             confirmed = False
-            while self.reports:
+            while self.reports or self.unbilled:
                 await io.sleep(0 if confirmed else RETRY)
                 confirmed = await self.send(io)
         except BaseException:  # its event loop ends, and the next check starts it again
@@ -155,7 +155,7 @@ class Backlog:
     async def flush(self, io: IO, ending: str = "closed") -> None:
         """Sends what nodes take, with retries until the last settlement is REPEAT_TIME old, and gives up the rest."""
         retry_until = self.retry_until
-        while self.reports:
+        while self.reports or self.unbilled:
             if await self.send(io):
                 continue
             if time.monotonic() >= retry_until:
@@ -163,7 +163,7 @@ class Backlog:
             await io.sleep(RETRY)
         with self.lock:
             left = sum(report.requests for report in self.reports.values())
-            self.reports, self.latest, self.size = OrderedDict(), {}, 0
+            self.reports, self.latest, self.unbilled, self.size = OrderedDict(), {}, {}, 0
             UNSENT.discard(self)
         if left:
             self.report(WeirError(f"{ending} before {left} requests that were admitted without a node were reported"))
@@ -184,12 +184,13 @@ class Backlog:
         return reports
 
     async def report_losses(self, io: IO) -> None:
-        """Has nodes mark the rows that lack requests. A backlog that has lost some has many batches to send."""
+        """Has nodes mark the rows that lack requests."""
         for domain, (first, last) in self.unbilled.copy().items():
             now = time.monotonic()
             body = to_json({"domain": domain, "first_age": now - first, "last_age": now - last})
+            call = Call("POST /v1/loss", body, True, optional=True)
             try:
-                await self.cluster.call(io, Call("POST /v1/loss", body, True), now + max(self.cluster.timeout, TIMEOUT))
+                await self.cluster.call(io, call, now + max(self.cluster.timeout, TIMEOUT))
             except WeirError as error:
                 if isinstance(error, (Unavailable, Refused)):  # any other error would recur
                     return
@@ -218,4 +219,4 @@ class Backlog:
                     self.reports.move_to_end(report.key)
         for error_text in {str(result) for result in results if isinstance(result, WeirError)}:
             self.report(WeirError(f"a late report was refused: {error_text}"))
-        return not any(map(may_pass_later, results))
+        return not any(map(may_pass_later, results)) if reports else not self.unbilled

@@ -25,6 +25,7 @@ class Call:
     unanswered: bool = False  # whether an attempt may have counted although it brought no answer
     answer: Json | None = None  # what the callers have got, which late must not give back
     answered_by: tuple[Node, ...] = ()  # nodes that the call skips if it is made again
+    optional: bool = False  # whether status 404, of a node that lacks the call, counts as an empty answer
     polls: bool = False  # whether it runs in the thread that fetches rules
     shared: bool = False  # whether its checks have different callers
     # It is set if a shared call has returned a repeat's answer for the sake of its allows. It returns the final answer.

@@ -306,7 +306,7 @@ class Failover:
         self.io.keep(node, attempt.connection, answer.reusable)
         node.timeouts, node.heard = 0, time.monotonic()
         try:
-            data = read(answer, self.call.expect)
+            data = {} if self.call.optional and answer.status == 404 else read(answer, self.call.expect)
         except WeirError as error:
             self.refused(error)
             return None

@@ -106,8 +106,8 @@ class KnownLimit:
     """A limit with the numbers that it has for a key without overrides. A description leaves its names to a status."""
 
     def __init__(self, described: Json, status: LimitStatus | None) -> None:
-        self.name = status.limit_name if status else str(described["name"])
-        self.algorithm = status.algorithm if status else str(described["algorithm"])
+        self.name = str(described["name"]) if status is None else status.limit_name
+        self.algorithm = str(described["algorithm"]) if status is None else status.algorithm
         self.limit, self.window = int(described.get("limit", 0)), float(described.get("window", 0))
         self.prepaid, self.metered = bool(described.get("prepaid")), bool(described.get("metered"))
         self.fixed_cost = int(described["fixed_cost"]) if "fixed_cost" in described else None
