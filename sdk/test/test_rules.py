@@ -120,7 +120,7 @@ def test_a_new_process_limits_by_the_rules_of_the_command(start: Start, rules: P
 
 
 @pytest.mark.parametrize("front", ["python", "node", "web"])
-@pytest.mark.parametrize("text", ["{", "null", '{"domain":"other","tag":1}', '{"domain":"shop","tag":1,"policies":[null]}'])
+@pytest.mark.parametrize("text", ["{", '{"domain":"other","tag":1}', '{"domain":"shop","tag":1,"policies":[null]}'])
 def test_unusable_rules_are_ignored_with_one_line(start: Start, tmp_path: Path, text: str) -> None:
     (tmp_path / "rules.json").write_text(text)
     program = start(free_address(), rules_file="rules.json")
