@@ -22,7 +22,8 @@ const calls = () => fetch(relay).then((response) => response.json());
 function connect(nodes, options) {
   const errors = [];
   const onError = (error) => errors.push(error.message);
-  return Object.assign(new Client({ nodes, domain: "site", timeout: 10000, onError, rulesFile: "", ...options }), { errors });
+  const client = new Client({ nodes, domain: "site", timeout: 10000, onError, rulesFile: "", ...options });
+  return Object.assign(client, { errors });
 }
 
 async function eventually(holds) {
@@ -218,7 +219,8 @@ test("a key is renewed", async () => {
     .map((source) => connect(url, { tls, ...source }));
   await Promise.all(clients.map((weir) => assert.rejects(weir.check(newBudget()), Refused)));
   writeFileSync(keyFile, key);
-  await Promise.all(clients.map((weir) => eventually(async () => (await weir.check(newBudget()).catch(String)).reason === "ok")));
+  const accepts = (weir) => weir.check(newBudget()).then(({ reason }) => reason === "ok", () => false);
+  await Promise.all(clients.map((weir) => eventually(() => accepts(weir))));
 });
 
 test("limiters without a route count by themselves, in all processes", async () => {
