@@ -10,7 +10,6 @@ from urllib.parse import urlencode
 from ._call import Call
 from ._cluster import Cluster
 from ._domain import Domain
-from ._errors import WeirError
 from ._io import Blocking
 from ._memory import Memory
 from ._verdict import Json
@@ -63,7 +62,7 @@ class Fetcher:
             domain.fetched_at, self.due[domain] = now, now + max(POLL, len(domains))
         route = "GET /v1/rules?" + urlencode({"domain": domain.name, "tag": domain.tag})
         call, deadline = Call(route, "", True, "tag", polls=True), now + max(self.cluster.timeout, TIMEOUT)
-        with contextlib.suppress(WeirError):  # the checks themselves report that
+        with contextlib.suppress(Exception):  # the checks themselves report a failure, and the thread must go on
             rules = await self.cluster.call(self.io, call, deadline)
             if changed := not rules.get("unchanged"):
                 with self.lock:
