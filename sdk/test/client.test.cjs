@@ -22,7 +22,8 @@ const calls = () => fetch(relay).then((response) => response.json());
 function connect(nodes, options) {
   const errors = [];
   const onError = (error) => errors.push(error.message);
-  return Object.assign(new Client({ nodes, domain: "site", timeout: 10000, onError, ...options }), { errors });
+  const client = new Client({ nodes, domain: "site", timeout: 10000, onError, rulesFile: "", ...options });
+  return Object.assign(client, { errors });
 }
 
 async function eventually(holds) {
@@ -182,7 +183,7 @@ test("a silent node is skipped and found again", async () => {
   const weir = connect(relay, { timeout: 100 });
   for (let i = 0; i < 20; i++) assert((await weir.check(newBudget())).allowed);
   assert((await calls()).length < 10);
-  assert.match(weir.errors[0], /limited by the last verdicts.*timed out/);
+  assert.match(weir.errors[0], /pass without a limit, because the client has no rules.*timed out/);
   await setFaults();
   await eventually(async () => (await weir.check(newBudget())).reason === "ok");
 });
@@ -216,10 +217,10 @@ test("a key is renewed", async () => {
   writeFileSync(keyFile, "expired");
   const clients = [{ key: async () => readFileSync(keyFile, "utf8") }, { keyFile }]
     .map((source) => connect(url, { tls, ...source }));
-  const refused = await Promise.all(clients.map((weir) => weir.check(newBudget())));
-  assert(refused.every((verdict) => verdict.degradedReason === "no_answer"));
+  await Promise.all(clients.map((weir) => assert.rejects(weir.check(newBudget()), Refused)));
   writeFileSync(keyFile, key);
-  await Promise.all(clients.map((weir) => eventually(async () => (await weir.check(newBudget())).reason === "ok")));
+  const accepts = (weir) => weir.check(newBudget()).then(({ reason }) => reason === "ok", () => false);
+  await Promise.all(clients.map((weir) => eventually(() => accepts(weir))));
 });
 
 test("limiters without a route count by themselves, in all processes", async () => {

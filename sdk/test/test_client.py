@@ -1,6 +1,7 @@
 """Both Python clients. The last tests run those of the Node.js package against the same nodes."""
 
 import asyncio
+import contextlib
 import enum
 import json
 import os
@@ -175,7 +176,7 @@ def test_a_silent_node_is_skipped_and_found_again(connect, relay, budget):
     relay.faults = ["drips"] * 20
     weir = connect(relay.url, timeout=0.1)
     assert all(weir.check(budget) for _ in range(20)) and len(relay.calls) < 10
-    assert "limited by the last verdicts" in str(weir.errors[0])
+    assert "pass without a limit, because the client has no rules" in str(weir.errors[0])
     relay.faults = []
     eventually(lambda: weir.check(budget).reason, "ok")
 
@@ -186,7 +187,7 @@ def test_a_reservation_that_is_not_answered_in_time_costs_what_is_settled(connec
     relay.faults = [fault]
     weir = connect(relay.url, timeout=0.1, no_answer=mode)
     weir.reserve(budget, 60).settle(7)
-    assert ("pass without a limit" if mode == "open" else "limited by the last verdicts") in str(weir.errors)
+    assert ("pass without a limit:" if mode == "open" else "because the client has no rules:") in str(weir.errors)
     eventually(lambda: weir.peek(budget).remaining, 93)
 
 
@@ -194,11 +195,18 @@ def test_a_key_is_renewed(connect, secure, budget, tmp_path):
     url, ca, key = secure
     tls, file = ssl.create_default_context(cafile=ca), tmp_path / "key"
     file.write_text("expired")
-    clients = [connect(url, tls=tls, key=file.read_text), connect(url, tls=tls, key_file=file)]
-    assert [weir.check(budget).degraded_reason for weir in clients] == ["no_answer"] * 2
-    file.write_text(key)
+    clients = [connect(url, tls=tls, key=file.read_text), connect(url, tls=tls, key_file=file, rules_file="")]
     for weir in clients:
-        eventually(lambda: weir.check(budget).reason, "ok")
+        with pytest.raises(Refused, match="has no rules"):
+            weir.check(budget)
+    file.write_text(key)
+
+    def reason(weir):
+        with contextlib.suppress(Refused):
+            return weir.check(budget).reason
+
+    for weir in clients:
+        eventually(lambda: reason(weir), "ok")
     file.unlink()
     assert [weir.check(budget).degraded_reason for weir in clients] == ["no_answer", ""]
     assert "the function for the key has failed" in str(clients[0].errors[-1])
