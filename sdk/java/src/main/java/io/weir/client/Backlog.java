@@ -16,6 +16,9 @@ final class Backlog {
     /** The characters of all reports. */
     private static final double MAX_SIZE = 32 << 20;
 
+    /** The share of those bounds from which on requests are joined more widely. */
+    private static final double CROWDED = 0.5;
+
     private static final int MAX_BATCH = 500;
 
     /** The characters of a batch, each of up to three bytes. */
@@ -30,10 +33,15 @@ final class Backlog {
     /** A report with this cost takes no further requests. */
     private static final double MAX_COST = Check.MAX_HITS / 2.0;
 
-    /** Requests with the same attributes, or the refund of one that was reported. */
+    /** Requests that a node counts alike, or the refund of one that was reported. */
     static final class Report {
         private final String subject;
         private final double at;
+
+        /** When all limits that it may meet have forgotten it. */
+        private final double expires;
+
+        private String joinId = "";
 
         /** The id of its only request, if a node may have counted that. */
         private final String checkId;
@@ -47,7 +55,8 @@ final class Backlog {
         /** Whether a node may have counted it, so that it must not change any more. */
         private boolean sent;
 
-        private Report(String subject, double at, String checkId, boolean isRefund) {
+        private Report(String subject, double at, double expires, String checkId, boolean isRefund) {
+            this.expires = expires;
             this.subject = subject;
             this.at = at;
             this.checkId = checkId;
@@ -62,9 +71,12 @@ final class Backlog {
         }
     }
 
+    private record Span(double first, double last) {}
+
     private final String domain;
     private final Cluster cluster;
     private final Returns returns;
+    private final KnownPolicies policies;
 
     /** Makes a last attempt if the program ends without closing the client. */
     private final Thread exitHook = new Thread(() -> flush("exited"), "weir-client-exit");
@@ -75,13 +87,18 @@ final class Backlog {
     /** It has each report until a node has confirmed it, the oldest first. */
     private final Set<Report> reports = new LinkedHashSet<>();
 
-    private final Map<String, Report> latestBySubject = new HashMap<>();
+    private final Map<String, Report> latestByJoinId = new HashMap<>();
     private long size;
     private long dropped;
+
+    /** The times of dropped requests that may be metered, until a node has marked their rows. */
+    private @Nullable Span unbilled;
+
     private boolean scheduled;
     private boolean closed;
 
-    Backlog(String domain, Cluster cluster, Returns returns, Object lock) {
+    Backlog(String domain, Cluster cluster, Returns returns, KnownPolicies policies, Object lock) {
+        this.policies = policies;
         this.domain = domain;
         this.cluster = cluster;
         this.returns = returns;
@@ -96,24 +113,28 @@ final class Backlog {
             cluster.background.warn("a request that was admitted without a node is not reported: the client is closed");
             return null;
         }
-        String subject = check.subject(domain);
         double cost = (double) Math.max(check.hits, 1);
         for (Charge charge : charges) {
             cost = Math.max(cost, charge.limit().cost(check));
         }
-        double filled = Math.max(reports.size() / MAX_REPORTS, size / MAX_SIZE);
-        boolean hasRoom = filled < roomFor(charges);
-        Report report = latestBySubject.get(subject);
-        boolean apart = report != null && filled < 0.5 && Math.abs(at - report.at) >= 1;
-        if (!checkId.isEmpty() && hasRoom) {
-            report = push(new Report(subject, at, checkId, false));
-        } else if (report == null || report.sent || apart || report.cost + cost > MAX_COST) {
-            if (!hasRoom) {
+        double filled = filled();
+        Joining joining = new Joining(policies, check, charges, filled >= CROWDED, at);
+        Report report = latestByJoinId.get(joining.id);
+        boolean inTime = report != null && (Math.abs(at - report.at) < 1 || (filled >= CROWDED && at < report.expires));
+        if (!checkId.isEmpty() && filled < Math.min(joining.room, 1)) {
+            report = push(new Report(check.subject(domain), at, at + joining.lasts, checkId, false));
+        } else if (report == null || report.sent || !inTime || report.cost + cost > MAX_COST) {
+            if (filled >= joining.room) {
                 dropped++;
+                Span earlier = unbilled == null ? new Span(at, at) : unbilled;
+                unbilled = joining.mayBeMetered
+                        ? new Span(Math.min(earlier.first, at), Math.max(earlier.last, at))
+                        : unbilled;
                 return null;
             }
-            report = push(new Report(subject, at, "", false));
-            latestBySubject.put(subject, report);
+            report = push(new Report(joining.reported.subject(domain), at, at + joining.lasts, "", false));
+            report.joinId = joining.id;
+            latestByJoinId.put(joining.id, report);
         }
         report.requests++;
         report.hits += check.hits;
@@ -124,7 +145,7 @@ final class Backlog {
     /** Takes one request out of its report, or refunds it if that may have been counted. */
     void withdraw(Report report, long hits) {
         if (report.sent) {
-            Report refund = push(new Report(report.subject, 0, "", true));
+            Report refund = push(new Report(report.subject, 0, report.expires, "", true));
             refund.requests = 1;
             refund.hits = hits;
             return;
@@ -148,12 +169,9 @@ final class Backlog {
         }
     }
 
-    /** Returns the share of the bounds that a request may fill. A flood must not displace hits that are billed. */
-    private static double roomFor(List<Charge> charges) {
-        if (charges.stream().anyMatch(charge -> charge.limit().metered)) {
-            return 2;
-        }
-        return charges.isEmpty() ? 0.5 : 1;
+    /** Returns the used share of the bounds. */
+    private double filled() {
+        return Math.max(reports.size() / MAX_REPORTS, size / MAX_SIZE);
     }
 
     private Report push(Report report) {
@@ -168,11 +186,11 @@ final class Backlog {
     private void remove(Report report) {
         boolean wasQueued = reports.remove(report);
         size -= wasQueued ? report.subject.length() : 0;
-        latestBySubject.remove(report.subject, report);
+        latestByJoinId.remove(report.joinId, report);
     }
 
     private void schedule() {
-        scheduled = !reports.isEmpty();
+        scheduled = !reports.isEmpty() || unbilled != null;
         if (scheduled) {
             var _ = cluster.background.after(RETRY_DELAY, () -> {
                 sendAll();
@@ -204,6 +222,7 @@ final class Backlog {
 
     /** Sends one batch. It returns true if there was one, and none of its reports has to be sent again. */
     private boolean sendOldest() {
+        reportLoss(); // first, so that nobody reads the rows as complete
         List<Report> batch = new ArrayList<>();
         synchronized (lock) {
             takeOldest(batch);
@@ -230,7 +249,36 @@ final class Backlog {
         return finish(batch.get(place), outcomes.get(place));
     }
 
+    /** Has a node mark the rows that lack requests. */
+    private void reportLoss() {
+        Span lost;
+        synchronized (lock) {
+            lost = unbilled;
+        }
+        if (lost == null) {
+            return;
+        }
+        double now = Time.now();
+        String ages =
+                "\"first_age\":" + Json.decimal(now - lost.first) + ",\"last_age\":" + Json.decimal(now - lost.last);
+        Call call = Call.optional("POST /v1/loss", "", "{\"domain\":\"" + domain + "\"," + ages + "}");
+        try {
+            cluster.call(call, now + Math.max(cluster.timeout, LEAST_TIMEOUT));
+        } catch (WeirException e) {
+            if (e.lacksAnswer()) { // any other error would recur
+                return;
+            }
+        }
+        synchronized (lock) {
+            unbilled = lost.equals(unbilled) ? null : unbilled;
+        }
+    }
+
     private void takeOldest(List<Report> batch) {
+        if (filled() >= CROWDED) { // the reports that would change no count make room
+            double now = Time.now();
+            reports.stream().filter(report -> report.expires <= now).toList().forEach(this::remove);
+        }
         int length = 0;
         for (Report report : reports) {
             if (batch.size() == MAX_BATCH || length >= MAX_BATCH_SIZE) {

@@ -27,6 +27,11 @@ class Call {
     /** The nodes that have answered. The call skips them if it is made again. */
     final List<Node> answeredBy = new ArrayList<>();
 
+    /** The answer to an optional call, as the node has sent it. */
+    String answerText = "";
+
+    private boolean optional;
+
     /** A repeatable call may be sent again after it may have arrived. */
     Call(String route, String expected, String body, boolean repeatable) {
         this.route = route;
@@ -38,6 +43,13 @@ class Call {
     /** Returns a call that can be repeated unchanged. */
     static Call idempotent(String route, String expected, String body) {
         return new Call(route, expected, body, true);
+    }
+
+    /** Returns such a call that a node of v0.11.0 lacks. That node's answer is empty, and is no failure. */
+    static Call optional(String route, String expected, String body) {
+        Call call = idempotent(route, expected, body);
+        call.optional = true;
+        return call;
     }
 
     /** Returns the bytes of its body in memory. */
@@ -96,10 +108,13 @@ class Call {
         }
         boolean isComplete = expected.isEmpty() ? reply.body().startsWith("{") : answer.has(expected);
         if (reply.status() == 200 && isComplete) {
+            answerText = optional ? reply.body() : "";
             return answer;
         } else if (!answer.has("detail")) {
             throw new WeirException(
                     WeirException.Kind.UNAVAILABLE, "status " + reply.status() + ", and the answer is not a node's");
+        } else if (optional && reply.status() == 404) {
+            return Json.EMPTY;
         }
         WeirException.Kind kind = switch (reply.status()) {
             case 400, 409, 413 -> WeirException.Kind.BAD_REQUEST;

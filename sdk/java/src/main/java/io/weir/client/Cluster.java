@@ -48,6 +48,9 @@ final class Cluster {
     /** Bounds the attempts that stay open after their deadline. Each has a thread and a socket. */
     final Semaphore lateListeners = new Semaphore(256);
 
+    /** The tag of the rules that a node has given, or 0. Each call names it. */
+    volatile long rulesTag;
+
     private final AtomicReference<List<Node>> nodes;
     private final List<Name> names;
 
@@ -270,7 +273,7 @@ final class Cluster {
     private static @Nullable Reply ask(Node node, String route, double until) throws IOException {
         Connection connection = node.connect(until);
         try {
-            connection.write(node.request(route, "", ""));
+            connection.write(node.request(route, "", 0, ""));
             return connection.read(until);
         } finally {
             node.discard(connection);

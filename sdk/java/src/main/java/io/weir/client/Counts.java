@@ -1,8 +1,11 @@
 package io.weir.client;
 
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.List;
-import org.jspecify.annotations.Nullable;
+import java.util.Map;
+import java.util.Objects;
+import java.util.TreeMap;
 
 /** The counts and permits of the mode "local". The lock of {@link Local} guards it. */
 final class Counts {
@@ -10,30 +13,32 @@ final class Counts {
     private static final double LEAST_TTL = 1;
 
     /** Those that nodes gave are apart from those of other keys, which therefore cannot evict them. */
-    private final Table<List<Count>> told = new Table<>(Counts::pressure);
+    private final Table<Map<String, Count>> told = new Table<>(Counts::pressure);
 
-    private final Table<List<Count>> assumed = new Table<>(Counts::pressure);
+    private final Table<Map<String, Count>> assumed = new Table<>(Counts::pressure);
     private final Table<Count.Held> permits = new Table<>(permit -> permit.expires > Time.now() ? 1 : 0);
 
     /** Takes over the statuses of a policy's limits from a verdict. */
     void learn(KnownPolicy policy, Check check, List<LimitStatus> statuses, double asked, double now) {
+        if (statuses.isEmpty()) {
+            return;
+        }
         String id = policy.keyId(check);
-        List<Count> counts = find(id, policy);
-        counts = counts == null ? unused(policy) : counts;
+        Map<String, Count> counts = find(id, policy);
         assumed.remove(id);
         told.put(id, counts);
-        for (int i = 0; i < statuses.size(); i++) {
-            LimitStatus status = statuses.get(i);
-            KnownLimit limit = policy.limits.get(i);
-            counts.get(i).learn(status, limit.cost(check), asked, now);
+        for (LimitStatus status : statuses) {
+            KnownLimit limit = Objects.requireNonNullElse(policy.limit(status.name), policy.limits.getFirst());
+            Count count = counts.computeIfAbsent(limit.name, _ -> new Count());
+            count.learn(status, limit.cost(check), asked, now);
             if (check.limit != null && check.limit.firstHit()) {
-                counts.get(i).leaveGrid();
+                count.leaveGrid();
             }
             if (limit.isConcurrency()) {
                 limit.ttl = Math.max(limit.ttl, status.reset);
             }
             if (!status.permit.isEmpty()) {
-                permits.put(status.permit, counts.get(i).hold(limit.cost(check), status.reset, now));
+                permits.put(status.permit, count.hold(limit.cost(check), status.reset, now));
             }
         }
     }
@@ -43,24 +48,23 @@ final class Counts {
         return !policy.key.isEmpty() && told.get(policy.keyId(check)) != null;
     }
 
-    List<Charge> charges(List<KnownPolicy> policies, Check check) {
+    List<Charge> charges(Collection<KnownPolicy> policies, Check check) {
         List<Charge> charges = new ArrayList<>();
         for (KnownPolicy policy : policies) {
             if (policy.limits.isEmpty()) {
                 continue;
             }
             String id = policy.keyId(check);
-            List<Count> counts = find(id, policy);
-            if (counts == null) {
-                counts = unused(policy);
+            Map<String, Count> counts = find(id, policy);
+            if (told.get(id) == null) {
                 assumed.put(id, counts);
             }
-            for (int i = 0; i < counts.size(); i++) {
-                KnownLimit limit = policy.limits.get(i);
-                if (check.limit != null || counts.get(i).toldAt == 0) {
-                    counts.get(i).renumber(limit.algorithm, limit.limit, limit.window); // the newest numbers decide
+            for (KnownLimit limit : policy.limits) {
+                Count count = counts.computeIfAbsent(limit.name, _ -> new Count());
+                if (check.limit != null || count.toldAt == 0) {
+                    count.renumber(limit.algorithm, limit.limit, limit.window); // the newest numbers decide
                 }
-                charges.add(new Charge(policy, limit, counts.get(i)));
+                charges.add(new Charge(policy, limit, count));
             }
         }
         return charges;
@@ -99,21 +103,16 @@ final class Counts {
         return permit.ttl;
     }
 
-    /** Returns the counts of a key, if it has one for each limit of its policy. */
-    private @Nullable List<Count> find(String id, KnownPolicy policy) {
-        List<Count> counts = told.get(id);
-        if (counts == null || counts.size() != policy.limits.size()) {
-            counts = assumed.get(id);
-        }
-        return counts != null && counts.size() == policy.limits.size() ? counts : null;
+    /** Returns the counts of a key by the names of their limits, so that they outlast an edit of the policy. */
+    private Map<String, Count> find(String id, KnownPolicy policy) {
+        Map<String, Count> counts = told.get(id);
+        counts = counts == null ? Objects.requireNonNullElseGet(assumed.get(id), TreeMap::new) : counts;
+        counts.keySet().removeIf(name -> policy.limit(name) == null);
+        return counts;
     }
 
-    private static List<Count> unused(KnownPolicy policy) {
-        return policy.limits.stream().map(limit -> new Count()).toList();
-    }
-
-    private static double pressure(List<Count> counts) {
-        return counts.stream()
+    private static double pressure(Map<String, Count> counts) {
+        return counts.values().stream()
                 .mapToDouble(count -> count.pressure(Time.now()))
                 .max()
                 .orElse(0);

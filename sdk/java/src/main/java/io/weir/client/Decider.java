@@ -4,6 +4,7 @@ import static java.util.Objects.requireNonNull;
 
 import io.weir.client.WeirException.Kind;
 import io.weir.client.internal.Json;
+import java.lang.System.Logger.Level;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -55,7 +56,7 @@ final class Decider {
         reservations = new Batcher(cluster, returns, false);
     }
 
-    /** Decides checks in one call. Only those that are malformed get an error. */
+    /** Decides checks in one call. They get an error only if they are malformed, or the key has never worked. */
     List<Outcome> decide(List<Check> batch, Action action, boolean together) {
         double began = Time.now();
         List<Outcome> outcomes = ask(batch, action, together, 0);
@@ -97,7 +98,7 @@ final class Decider {
             }
         }
         if (local != null) {
-            local.learn(batch, outcomes, asked);
+            local.learn(batch, outcomes, action == Action.PEEK, asked);
         }
         return outcomes;
     }
@@ -134,11 +135,15 @@ final class Decider {
 
     private List<Outcome> withoutAnswer(
             List<Check> batch, List<Outcome> outcomes, Action action, boolean together, WeirException cause) {
-        String effect = failsOpen ? "pass without a limit" : "are denied";
-        cluster.background.report(new WeirException(
-                cause.kind(),
-                "requests " + (local == null ? effect : "are limited by the last verdicts") + ": "
-                        + cause.getMessage()));
+        if (local != null && local.isMistake(cause)) {
+            report(Level.ERROR, "fail, because nodes refuse the key and the client has no rules", cause);
+            return outcomes;
+        } else if (local != null && batch.stream().anyMatch(local::passesUnlimited)) {
+            report(Level.ERROR, "pass without a limit, because the client has no rules", cause);
+        } else {
+            String effect = failsOpen ? "pass without a limit" : "are denied";
+            report(Level.WARNING, local == null ? effect : "are limited by the last verdicts", cause);
+        }
         if (local != null) {
             return local.decide(batch, outcomes, action == Action.PEEK, together);
         }
@@ -147,6 +152,12 @@ final class Decider {
         return outcomes.stream()
                 .map(outcome -> outcome.lacksAnswer() ? Outcome.of(verdict) : outcome)
                 .toList();
+    }
+
+    private void report(Level level, String effect, WeirException cause) {
+        WeirException error = new WeirException(cause.kind(), "requests " + effect + ": " + cause.getMessage());
+        error.level = level;
+        cluster.background.report(error);
     }
 
     private void observe(Check check, Verdict verdict, double began) {

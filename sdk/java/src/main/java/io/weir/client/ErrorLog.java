@@ -20,8 +20,7 @@ final class ErrorLog implements Consumer<WeirException> {
         }
         boolean isNew = seen.size() < MAX_MESSAGES && seen.add(error.getMessage());
         if (isNew) {
-            LOGGER.log(
-                    System.Logger.Level.WARNING, "weir: " + error.getMessage().replaceAll("\\p{Cntrl}", "?"));
+            LOGGER.log(error.level, "weir: " + error.getMessage().replaceAll("\\p{Cntrl}", "?"));
         }
     }
 }

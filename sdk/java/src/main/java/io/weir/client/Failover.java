@@ -142,7 +142,7 @@ final class Failover {
         String body = call.body(mayHaveCounted ? Math.max(Time.now() - began, 0.001) : 0);
         Attempt attempt = new Attempt(node, connection, idle != null, moveOnAt);
         open.add(attempt);
-        attempt.start(cluster, call, node.request(call.route, key, body), deadline, open.size() == 1);
+        attempt.start(cluster, call, node.request(call.route, key, cluster.rulesTag, body), deadline, open.size() == 1);
     }
 
     private boolean enter(Node node, double until) {

@@ -3,11 +3,11 @@ package io.weir.client;
 import io.weir.client.Check.Algorithm;
 import io.weir.client.internal.Amounts;
 import io.weir.client.internal.Json;
-import java.util.HashMap;
 import java.util.Map;
+import java.util.TreeMap;
 import org.jspecify.annotations.Nullable;
 
-/** A limit as a verdict has described it, with the numbers that it has for a key without overrides. */
+/** A limit of a known policy, with the numbers that it has for a key without overrides. */
 final class KnownLimit {
     final String name;
     final @Nullable Algorithm algorithm;
@@ -17,9 +17,9 @@ final class KnownLimit {
     final boolean metered;
 
     /** The price of each cost attribute. */
-    final Map<String, Double> weights = new HashMap<>();
+    final Map<String, Double> weights = new TreeMap<>();
 
-    /** The longest time for which verdicts have shown a permit to last. */
+    /** The time for which a permit lasts. Without rules, it is the longest that verdicts have shown. */
     double ttl;
 
     private final @Nullable Double fixedCost;
@@ -31,6 +31,7 @@ final class KnownLimit {
         this.described = described;
         limit = described.number("limit");
         window = described.number("window");
+        ttl = described.number("ttl");
         prepaid = described.flag("prepaid");
         metered = described.flag("metered");
         fixedCost = described.has("fixed_cost") ? described.number("fixed_cost") : null;

@@ -4,218 +4,89 @@ import io.weir.client.internal.Json;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Comparator;
-import java.util.Iterator;
-import java.util.LinkedHashMap;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
-/**
- * The policies that verdicts have described, and the choice among them. docs/sdks.md has the rules. The lock of
- * {@link Local} guards it.
- */
+/** The rules of a node or a file, and the policies that verdicts have described. The lock of {@link Local} guards it. */
 final class KnownPolicies {
-    private static final int MAX_POLICIES = 256;
+    private static final int MAX_DESCRIBED = 256;
 
-    /** Whether a partial policy applies to a caller. A block is evicted last. */
-    private enum Applies {
-        NO,
-        YES,
-        BLOCKS,
-        UNKNOWN
-    }
+    /** It is empty until a node or a file has given rules. */
+    Json rules = Json.EMPTY;
 
-    private final Counts counts;
+    /** The tag of the rules. It is 0 unless a node has given them. */
+    long tag;
 
-    /** They are in the order of their ranks. */
-    private final List<KnownPolicy> policies = new ArrayList<>();
+    /** The attribute that names a caller's record. It is empty if no policy matches tiers. */
+    String clientAttribute = "";
 
-    private final Table<Applies> callers = new Table<>(applies -> applies == Applies.BLOCKS ? 1 : 0);
+    /** The rules that enforce, by their names. */
+    final Map<String, KnownPolicy> byName = new HashMap<>();
 
-    KnownPolicies(Counts counts) {
-        this.counts = counts;
-    }
+    /** The partial rules that apply to a caller until a verdict shows otherwise. */
+    final List<KnownPolicy> assumed = new ArrayList<>();
 
-    void learn(Check check, Verdict verdict, double asked, double now) {
-        if (check.limit != null) {
-            counts.learn(KnownPolicy.of(check.limit), check, List.of(verdict.deciding), asked, now);
-            return;
-        }
-        List<KnownPolicy> applied = new ArrayList<>();
-        for (Json described : verdict.json.object("description").list("policies", Json.class)) {
-            List<LimitStatus> statuses = new ArrayList<>();
-            for (Json limit : described.list("limits", Json.class)) {
-                statuses.add(verdict.limitAt((int) limit.number("place")));
+    /** The policies, records and lists of verdicts, by their ids. */
+    final Map<String, KnownPolicy> described = new HashMap<>();
+
+    private final Map<String, KnownPolicy> byId = new HashMap<>();
+
+    /** Replaces the rules. It forgets the described policies, which may have been removed. */
+    void setRules(Json newRules, long newTag) {
+        rules = newRules;
+        tag = newTag;
+        clientAttribute = rules.text("client_attribute");
+        byId.clear();
+        byName.clear();
+        assumed.clear();
+        described.values().removeIf(policy -> policy.access.isEmpty());
+        for (Json json : rules.list("policies", Json.class)) {
+            KnownPolicy rule = new KnownPolicy(json, rules.object("sources"), List.of());
+            byId.put(rule.id, rule);
+            if (!rule.shadow) {
+                byName.putIfAbsent(rule.name, rule); // the domain's own policy comes before that of "*"
             }
-            KnownPolicy policy = learnPolicy(described, statuses, verdict.json.number("policy_version"));
-            policy.seenAt = now;
-            if (!verdict.allowed() && verdict.deciding.policy.equals(policy.name)) {
-                policy.response = verdict.json.object("response");
+            if (!rule.shadow && json.flag("assume")) {
+                assumed.add(rule);
             }
-            Applies applies = policy.access.equals("block") ? Applies.BLOCKS : Applies.YES;
-            if (policy.partial && learnApplies(policy, check, applies)) {
-                policy.callers++;
-            }
-            if (!statuses.isEmpty()) {
-                counts.learn(policy, check, statuses, asked, now);
-            }
-            applied.add(policy);
-        }
-        if (verdict.json.has("description")) {
-            learnAbsent(check, applied);
         }
     }
 
-    /** Returns the policies that apply to a check. A record or a list that decides is the only one. */
-    List<KnownPolicy> choose(Check check) {
-        if (check.limit != null) {
-            return List.of(KnownPolicy.of(check.limit));
-        }
-        Map<String, KnownPolicy> byGroup = new LinkedHashMap<>();
-        List<KnownPolicy> uncertain = new ArrayList<>();
-        List<KnownPolicy> matching = policies.stream()
-                .filter(policy -> policy.matches(check))
-                .sorted(Comparator.comparingDouble(policy -> policy.rankFor(check)))
+    /** Returns the policy of an id that applies in an outage. A rule takes precedence unless it is outdated. */
+    @Nullable
+    KnownPolicy get(String id) {
+        KnownPolicy policy = described.get(id);
+        return policy != null && policy.isNewer ? policy : byId.getOrDefault(id, policy);
+    }
+
+    /** Returns the policies that a check matches, whatever its tier and the time are, in the order of their ranks. */
+    List<KnownPolicy> matching(Check check) {
+        return Stream.concat(byId.values().stream(), described.values().stream())
+                .filter(policy -> policy.matches(check) && policy.equals(get(policy.id)))
+                .sorted(Comparator.<KnownPolicy>comparingDouble(policy -> policy.rankFor(check))
+                        .thenComparing(policy -> policy.id))
                 .toList();
-        for (KnownPolicy policy : matching) {
-            if (byGroup.containsKey(policy.group)) {
-                continue;
-            }
-            Applies applies = appliesTo(policy, check);
-            if (applies == Applies.UNKNOWN) {
-                if (policy.mayBeAssumed()) {
-                    uncertain.add(policy);
-                }
-            } else if (applies != Applies.NO) {
-                if (!policy.access.isEmpty()) {
-                    return List.of(policy);
-                }
-                byGroup.put(policy.group, policy);
-            }
-        }
-        return withMostGenerous(byGroup, uncertain, check);
     }
 
-    /** Records whether a partial policy applies to the caller of a check, and reports whether that is new. */
-    private boolean learnApplies(KnownPolicy policy, Check check, Applies applies) {
-        String id = policy.callerId(check);
-        boolean isNew = callers.get(id) != applies;
-        callers.put(id, applies);
-        return isNew;
-    }
-
-    private KnownPolicy learnPolicy(Json described, List<LimitStatus> statuses, double version) {
-        String group = described.text("group");
-        String name = described.text("name");
-        String access = described.text("access");
-        KnownPolicy earlier = find(group, name, access);
-        if (earlier != null && earlier.isCurrent(described, statuses, version)) {
-            return earlier;
+    /** Returns the known policy of a description that came with a tag, and adds or renews it if necessary. */
+    KnownPolicy learn(Json json, List<LimitStatus> statuses, long nodeTag, double now) {
+        String id = KnownPolicy.idOf(json);
+        KnownPolicy policy = described.get(id);
+        if (policy == null && described.size() == MAX_DESCRIBED) {
+            described.remove(Collections.min(described.values(), Comparator.comparingDouble(p -> p.seenAt)).id);
         }
-        List<KnownLimit> limits = new ArrayList<>();
-        for (Json limit : described.list("limits", Json.class)) {
-            LimitStatus status = statuses.get(limits.size());
-            limits.add(new KnownLimit(limit, status.name, status.algorithm));
+        if (policy == null || !policy.isCurrent(json, statuses)) {
+            KnownPolicy earlier = byId.getOrDefault(id, policy);
+            policy = new KnownPolicy(json, Json.EMPTY, statuses);
+            policy.response = earlier == null ? policy.response : earlier.response;
+            described.put(id, policy);
         }
-        KnownPolicy policy = new KnownPolicy(group + " " + name + " " + access, described, limits, version);
-        if (earlier != null) {
-            policy.response = earlier.response;
-            policy.optional = earlier.optional;
-            policy.callers = earlier.callers;
-            policy.planless = earlier.planless;
-            policies.remove(earlier);
-        } else if (policies.size() == MAX_POLICIES) {
-            policies.remove(Collections.min(policies, Comparator.comparingDouble(other -> other.seenAt)));
-        }
-        policies.add(policy);
-        policies.sort(Comparator.comparingDouble(other -> other.rank));
+        policy.seenAt = now;
+        // Even an outdated rule says more of a partial policy than its description does.
+        policy.isNewer = (tag == 0 || nodeTag != tag) && !policy.partial;
         return policy;
-    }
-
-    private @Nullable KnownPolicy find(String group, String name, String access) {
-        for (KnownPolicy policy : policies) {
-            if (policy.name.equals(name) && policy.group.equals(group) && policy.access.equals(access)) {
-                return policy;
-            }
-        }
-        return null;
-    }
-
-    /** Draws conclusions from the known policies that match a check and were not applied to it. */
-    private void learnAbsent(Check check, List<KnownPolicy> applied) {
-        for (Iterator<KnownPolicy> known = policies.iterator(); known.hasNext(); ) {
-            KnownPolicy policy = known.next();
-            if (applied.contains(policy)) {
-                continue;
-            } else if (!policy.access.isEmpty()) {
-                callers.remove(policy.callerId(check));
-                continue;
-            }
-            if (!policy.matches(check) || policy.isOutranked(applied, check)) {
-                continue;
-            }
-            if (policy.partial) {
-                policy.optional |= applied.stream().noneMatch(other -> other.group.equals(policy.group));
-                if (learnApplies(policy, check, Applies.NO)
-                        && applied.stream().noneMatch(other -> other.isPlan() || other.group.equals(policy.group))) {
-                    policy.planless++;
-                }
-            } else {
-                known.remove();
-            }
-        }
-    }
-
-    private Applies appliesTo(KnownPolicy policy, Check check) {
-        if (!policy.partial) {
-            return Applies.YES;
-        } else if (policy.access.equals("block") && callers.get(policy.callerId(check, true)) != null) {
-            return Applies.BLOCKS;
-        }
-        Applies recorded = callers.get(policy.callerId(check));
-        if (recorded != null) {
-            return recorded;
-        }
-        return counts.isTold(policy, check) ? Applies.YES : Applies.UNKNOWN;
-    }
-
-    /**
-     * Adds the most generous policy that may apply in each group in which the caller's plan is not known. A group with an
-     * optional policy is an exception for some callers, and is left out, except for its plans. Of the optional plans
-     * that are alone in their groups, a caller without another plan gets the most generous. Plans are left out too if
-     * most callers have had none.
-     */
-    private List<KnownPolicy> withMostGenerous(
-            Map<String, KnownPolicy> byGroup, List<KnownPolicy> uncertain, Check check) {
-        List<KnownPolicy> certain = byGroup.values().stream()
-                .filter(policy -> policy.partial || counts.isTold(policy, check))
-                .toList();
-        long withPlan = uncertain.stream()
-                .filter(KnownPolicy::isPlan)
-                .mapToLong(plan -> plan.callers)
-                .sum();
-        List<KnownPolicy> lonePlans = new ArrayList<>();
-        for (KnownPolicy policy : uncertain) {
-            KnownPolicy other = byGroup.get(policy.group);
-            boolean lacked = uncertain.stream().anyMatch(one -> one.optional && one.group.equals(policy.group));
-            if (lacked && (!policy.isPlan() || policy.planless > withPlan)) {
-                continue;
-            }
-            if (policy.optional && isAloneInGroup(policy, check)) {
-                lonePlans.add(policy);
-            } else if (other == null || (!certain.contains(other) && policy.generosity() > other.generosity())) {
-                byGroup.put(policy.group, policy);
-            }
-        }
-        List<KnownPolicy> chosen = new ArrayList<>(byGroup.values());
-        if (!lonePlans.isEmpty() && chosen.stream().noneMatch(KnownPolicy::isPlan)) {
-            chosen.add(Collections.max(lonePlans, Comparator.comparingDouble(KnownPolicy::generosity)));
-        }
-        return chosen;
-    }
-
-    private boolean isAloneInGroup(KnownPolicy policy, Check check) {
-        return policies.stream()
-                .noneMatch(other -> other != policy && other.group.equals(policy.group) && other.matches(check));
     }
 }

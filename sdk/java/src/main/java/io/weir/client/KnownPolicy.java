@@ -5,17 +5,22 @@ import io.weir.client.internal.Digest;
 import io.weir.client.internal.Json;
 import java.math.BigInteger;
 import java.net.InetAddress;
+import java.util.ArrayList;
 import java.util.Comparator;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.function.UnaryOperator;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import java.util.regex.PatternSyntaxException;
 import org.jspecify.annotations.Nullable;
 
-/** A policy as a verdict has described it, a record or a list that has decided a request, or a limit in code. */
+/** A policy of the rules or of a verdict, a record or a list that has decided a request, or a limit in code. */
 final class KnownPolicy {
+    static final String TIER = "client.tier";
+
     /** An id of more characters is hashed. */
     private static final int MAX_ID = 256;
 
@@ -30,9 +35,10 @@ final class KnownPolicy {
     final String name;
     final String group;
     final double rank;
-    final double version;
+    final double preference;
+    final boolean shadow;
     final List<String> key;
-    final List<KnownLimit> limits;
+    final List<KnownLimit> limits = new ArrayList<>();
 
     /** Whether it has conditions that only nodes can evaluate. They read the attributes of dependsOn. */
     final boolean partial;
@@ -47,77 +53,74 @@ final class KnownPolicy {
 
     final boolean failsOpen;
 
-    /** The response of its last denial. */
-    Json response = Json.EMPTY;
+    /** The response of its denials. */
+    Json response;
 
     double seenAt;
 
-    /** Whether a verdict on a request that matches it has had no policy of its group. */
-    boolean optional;
+    /** Whether it is a described policy that replaces its rule, because the rules are outdated. */
+    boolean isNewer;
 
-    /** The number of callers that have had it. */
-    long callers;
+    /** The attributes of its conditions but the tier. The shortest expression is first, which is usually the fastest. */
+    private final List<String> conditions;
 
-    /** The number of callers that matched it, and had neither a plan nor a policy of its group. */
-    long planless;
-
-    private final List<Condition> conditions;
-
-    private final List<Route> routes;
-    private final Json steps;
+    private final List<Json> routes;
+    private final Json match;
     private final Json described;
 
-    private record Condition(String attribute, Pattern pattern) {}
+    /** Has the attributes that stand for the derived ones of a key, if a check lacks those. */
+    private final Json sources;
 
-    /** The routes of a policy that share a method and a rank. An empty method stands for every method. */
-    private record Route(String method, Pattern path, double rank) {
-        Route(Json described) {
-            this(
-                    described.text("method"),
-                    Pattern.compile(described.text("path"), Pattern.DOTALL),
-                    described.number("rank"));
-        }
-    }
+    /** Each expression is compiled at its first use. */
+    private final Map<String, Pattern> patterns = new HashMap<>();
 
-    KnownPolicy(String id, Json described, List<KnownLimit> limits, double version) {
-        this.id = id;
-        this.limits = limits;
-        this.version = version;
+    /** A rule names its limits itself. A description has a status for each. */
+    KnownPolicy(Json described, Json sources, List<LimitStatus> statuses) {
         this.described = described;
+        this.sources = sources;
+        id = idOf(described);
         name = described.text("name");
         group = described.text("group");
         rank = described.number("rank");
+        preference = described.number("preference");
+        shadow = described.flag("shadow");
         key = described.list("key", String.class);
         partial = described.flag("partial") && !described.flag("exact");
         dependsOn = described.list("depends_on", String.class);
         access = described.text("access");
         failsClosed = described.text("fail_mode").equals("closed");
         failsOpen = described.text("fail_mode").equals("open");
-        steps = described.object("steps");
-        conditions = compileAll(described.object("match"));
-        routes = described.list("routes", Json.class).stream().map(Route::new).toList();
-    }
-
-    /** Returns the conditions with the shortest expression first, since that is usually the fastest to evaluate. */
-    private static List<Condition> compileAll(Json expressions) {
-        return expressions.names().stream()
-                .map(name -> new Condition(name, Pattern.compile(expressions.text(name), Pattern.DOTALL)))
+        response = described.object("response");
+        routes = described.list("routes", Json.class);
+        match = described.object("match");
+        conditions = match.names().stream()
+                .filter(attribute -> !attribute.equals(TIER))
                 .sorted(Comparator.comparingInt(
-                        condition -> condition.pattern.pattern().length()))
+                        attribute -> match.text(attribute).length()))
                 .toList();
+        for (Json limit : described.list("limits", Json.class)) {
+            LimitStatus status = statuses.isEmpty() ? null : statuses.get(limits.size());
+            limits.add(
+                    status == null
+                            ? new KnownLimit(limit, limit.text("name"), Check.Algorithm.named(limit.text("algorithm")))
+                            : new KnownLimit(limit, status.name, status.algorithm));
+        }
     }
 
     static KnownPolicy of(InlineLimit limit) {
-        String id = "_inline " + limit.name() + " " + limit.key();
-        return new KnownPolicy(id, Json.of(Map.of("name", "_inline")), List.of(KnownLimit.of(limit)), 0);
+        KnownPolicy policy = new KnownPolicy(Json.of(Map.of("name", "_inline")), Json.EMPTY, List.of());
+        policy.limits.add(KnownLimit.of(limit));
+        return policy;
     }
 
-    /**
-     * Reports whether a verdict describes the policy as it is known. An equal version does not show that, because a
-     * stateless cluster that starts over numbers its versions from 1 again.
-     */
-    boolean isCurrent(Json newer, List<LimitStatus> statuses, double newerVersion) {
-        if (version != newerVersion || limits.size() != statuses.size() || !described.equalsExcept("limits", newer)) {
+    /** The id leaves out the name of the group, so that an edit of that keeps the counts. */
+    static String idOf(Json described) {
+        return described.text("group").split("/", 2)[0] + " " + described.text("name") + " " + described.text("access");
+    }
+
+    /** Reports whether a verdict describes the policy as it is known. */
+    boolean isCurrent(Json newer, List<LimitStatus> statuses) {
+        if (limits.size() != statuses.size() || !described.equalsExcept("limits", newer)) {
             return false;
         }
         List<Json> newerLimits = newer.list("limits", Json.class);
@@ -129,64 +132,91 @@ final class KnownPolicy {
         return true;
     }
 
-    boolean isPlan() {
-        return dependsOn.contains("client.tier");
-    }
-
-    /** Reports whether it may be assumed for an unknown caller. An unlimited policy and a rate of 0 may not. */
-    boolean mayBeAssumed() {
-        return !limits.isEmpty() && limits.stream().allMatch(limit -> limit.limit > 0 || limit.prepaid);
-    }
-
-    /** Returns the lowest rate of its limits, in hits a second. That of a balance is 0. */
-    double generosity() {
-        if (failsClosed) {
-            return 0;
-        }
+    @Nullable
+    KnownLimit limit(String limitName) {
         return limits.stream()
-                .filter(limit -> !limit.isConcurrency())
-                .mapToDouble(limit -> limit.window > 0 ? limit.limit / limit.window : 0)
-                .min()
-                .orElse(Double.POSITIVE_INFINITY);
+                .filter(limit -> limit.name.equals(limitName))
+                .findFirst()
+                .orElse(null);
     }
 
-    /** Reports whether a check has the key and meets the conditions that the client can evaluate. */
+    boolean hasGroupOf(KnownPolicy other) {
+        return group.equals(other.group);
+    }
+
+    boolean hasTier() {
+        return match.has(TIER);
+    }
+
+    boolean matchesTier(String tier) {
+        return !hasTier() || (!tier.isEmpty() && meets(match.text(TIER), TIER, tier));
+    }
+
+    /** Reports whether its schedule or emergency lets it apply now. */
+    boolean isOn() {
+        double now = System.currentTimeMillis() / 1000.0;
+        return now >= described.number("from") && (described.number("until") == 0 || now < described.number("until"));
+    }
+
+    /** Reports whether it wins its group for every check that it is the first to match. */
+    boolean isCertain() {
+        return access.isEmpty()
+                && !partial
+                && !shadow
+                && !hasTier()
+                && !described.has("from")
+                && !described.has("until");
+    }
+
+    /** Reports whether it applies to a caller of whom no verdict has shown that. */
+    boolean isAssumedFor(Check check) {
+        Json present = described.object("assume_if");
+        return described.flag("assume")
+                && present.names().stream()
+                        .allMatch(other -> present.flag(other) == check.attributes.containsKey(other));
+    }
+
+    /** Reports whether a check matches it by an attribute. Without its method, a path would match further routes. */
+    boolean reads(String attribute) {
+        boolean isOfRoute = attribute.equals("method") || attribute.equals("path");
+        return conditions.contains(attribute)
+                || key.stream()
+                        .anyMatch(part ->
+                                part.equals(attribute) || sources.text(part).equals(attribute))
+                || (isOfRoute && (!routes.isEmpty() || match.has("path")));
+    }
+
+    /** Reports whether a check has the key and meets the conditions, apart from the tier, the time and partial ones. */
     boolean matches(Check check) {
-        if (!check.attributes.keySet().containsAll(key)) {
-            return false;
-        }
-        for (Condition condition : conditions) {
-            if (!meets(condition.pattern, condition.attribute, check.attributes.get(condition.attribute))) {
+        for (String attribute : conditions) {
+            if (!meets(match.text(attribute), attribute, check.attributes.get(attribute))) {
                 return false;
             }
         }
-        return routes.isEmpty() || routeOf(check) != null;
+        return (routes.isEmpty() || routeOf(check) != null)
+                && key.stream().noneMatch(part -> keyValue(part, check).isEmpty());
     }
 
     /** Returns the policy's rank in its group for a check. */
     double rankFor(Check check) {
-        Route route = routeOf(check);
-        return route == null ? rank : route.rank;
+        Json route = routeOf(check);
+        return route == null ? rank : route.number("rank");
     }
 
-    /** Reports whether one of the others is a record or a list, or comes first in this policy's group. */
-    boolean isOutranked(List<KnownPolicy> others, Check check) {
-        for (KnownPolicy other : others) {
-            if (!other.access.isEmpty() || (group.equals(other.group) && other.rankFor(check) < rankFor(check))) {
-                return true;
-            }
-        }
-        return false;
+    /** Reports whether a verdict by this policy shows nothing of whether a check meets the conditions of another. */
+    boolean decidesInsteadOf(KnownPolicy other, Check check) {
+        boolean outranks = !access.isEmpty() || (hasGroupOf(other) && rankFor(check) < other.rankFor(check));
+        return id.equals(other.id) || (other.access.isEmpty() ? outranks : access.equals("block"));
     }
 
-    /** Returns the first of the described routes that a check matches. */
-    private @Nullable Route routeOf(Check check) {
+    /** Returns the first of the routes that a check matches. An empty method stands for every method. */
+    private @Nullable Json routeOf(Check check) {
         String method = check.attributes.get("method");
         String path = check.attributes.getOrDefault("path", "");
-        for (Route route : routes) {
-            boolean hasMethod = route.method.isEmpty()
-                    || (method == null ? !limits.isEmpty() : method.equalsIgnoreCase(route.method));
-            if (hasMethod && meets(route.path, "path", path)) {
+        for (Json route : routes) {
+            boolean hasMethod = route.text("method").isEmpty()
+                    || (method == null ? !limits.isEmpty() : method.equalsIgnoreCase(route.text("method")));
+            if (hasMethod && meets(route.text("path"), "path", path)) {
                 return route;
             }
         }
@@ -195,21 +225,48 @@ final class KnownPolicy {
 
     /** Returns the id of a check's key, whose attributes it normalises. */
     String keyId(Check check) {
-        return idOf(key, attribute -> normalise(valueOf(check, attribute, true), steps.text(attribute)));
+        String own = check.limit == null ? id : id + " " + check.limit.name() + " " + check.limit.key();
+        return idOf(own, key, attribute -> keyValue(attribute, check));
     }
 
-    /** Returns the id of the attributes that only nodes can evaluate. */
-    String callerId(Check check) {
-        return callerId(check, !limits.isEmpty());
+    /** Returns the id of some attributes of a check. */
+    static String callerId(List<String> attributes, Check check, boolean withoutParameters) {
+        return idOf(attributes.toString(), attributes, attribute -> valueOf(check, attribute, withoutParameters));
     }
 
-    String callerId(Check check, boolean withoutParameters) {
-        return idOf(dependsOn, attribute -> valueOf(check, attribute, withoutParameters));
+    /** Returns an attribute of the key, normalised. It is empty if the check lacks it, or if no template matches. */
+    private String keyValue(String attribute, Check check) {
+        String sent =
+                valueOf(check, check.attributes.containsKey(attribute) ? attribute : sources.text(attribute), true);
+        String value =
+                sent.isEmpty() ? "" : normalise(sent, described.object("steps").text(attribute));
+        String templates = described.object("templates").text(attribute);
+        if (templates.isEmpty() || value.isEmpty()) {
+            return value;
+        }
+        Matcher groups = pattern(templates).matcher(value);
+        int count = groups.matches() ? groups.groupCount() : 0;
+        for (int number = 1; number <= count; number++) {
+            if (groups.start(number) >= 0) {
+                return Integer.toString(number);
+            }
+        }
+        return "";
     }
 
-    private String idOf(List<String> attributes, UnaryOperator<String> values) {
+    /** An invalid expression matches nothing. */
+    private Pattern pattern(String expression) {
+        try {
+            return patterns.computeIfAbsent(expression, _ -> Pattern.compile(expression, Pattern.DOTALL));
+        } catch (PatternSyntaxException e) {
+            ErrorLog.LOGGER.log(System.Logger.Level.WARNING, "weir: policy " + name + " has a malformed condition", e);
+            return patterns.computeIfAbsent(expression, _ -> Pattern.compile("(?!)"));
+        }
+    }
+
+    private static String idOf(String prefix, List<String> attributes, UnaryOperator<String> values) {
         StringBuilder whole =
-                new StringBuilder(64).append(id.length()).append(' ').append(id);
+                new StringBuilder(64).append(prefix.length()).append(' ').append(prefix);
         for (String attribute : attributes) {
             String value = values.apply(attribute);
             whole.append(value.length()).append(' ').append(value);
@@ -233,10 +290,11 @@ final class KnownPolicy {
      * For an unlimited policy it must do both, unless the condition names the semicolon. A method may also meet it in
      * upper case, and a host in lower case.
      */
-    private boolean meets(Pattern condition, String attribute, @Nullable String value) {
+    private boolean meets(String expression, String attribute, @Nullable String value) {
         if (value == null) {
             return false;
         }
+        Pattern condition = pattern(expression);
         boolean asSent = condition.matcher(value).matches();
         if (attribute.equals("method") || attribute.equals("host")) {
             String usual = attribute.equals("method") ? value.toUpperCase(Locale.ROOT) : value.toLowerCase(Locale.ROOT);

@@ -6,18 +6,24 @@ import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.regex.PatternSyntaxException;
 import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
 
-/** The mode "local", which decides by the last verdicts. docs/sdks.md has the rules. */
+/** The mode "local", which decides by the rules and the last counts. docs/sdks.md describes it. */
 final class Local {
+    /** The longest retry time of a denial by a policy that may not be the caller's. */
+    private static final double ASSUMED_RETRY = 5;
+
     /** One check, with what the known policies say of it. The verdict's fields are null if its counts decide. */
     private record Part(
             Check check,
             List<Charge> charges,
             List<Double> waits,
             @Nullable Map<String, Object> uncounted) {
+        boolean hasToldCount() {
+            return charges.stream().anyMatch(charge -> charge.count().toldAt > 0);
+        }
+
         boolean hasRoom() {
             return uncounted == null
                     ? waits.stream().allMatch(wait -> wait == 0)
@@ -28,36 +34,65 @@ final class Local {
     /** Guards the policies, the counts, the backlog and each {@link LocalAdmission}. No call is made under it. */
     private final Object lock = new Object();
 
-    private final Counts counts = new Counts();
-    private final KnownPolicies policies = new KnownPolicies(counts);
-    private final Background background;
+    private final KnownPolicies policies = new KnownPolicies();
+    private final Memory memory = new Memory(policies);
+    private final Counts counts = memory.counts;
+
+    /** A peek may have other numbers or another tier than the key's checks, so its verdict is kept apart. */
+    private final Memory peeks = new Memory(policies);
+
     private final Backlog backlog;
+    private final RulesFetcher fetcher;
 
-    /** Whether checks of policies are denied, because no node has answered one yet. */
-    private boolean awaitsFirstVerdict;
+    /** Whether checks of policies are denied while the client knows none. */
+    private final boolean startsClosed;
 
-    Local(String domain, Cluster cluster, Returns returns, boolean startsClosed) {
-        background = cluster.background;
-        backlog = new Backlog(domain, cluster, returns, lock);
-        awaitsFirstVerdict = startsClosed;
+    /** Whether the client has rules or has had a verdict. For knowsPolicies, one on a limit in code does not count. */
+    private volatile boolean wasAccepted, knowsPolicies;
+
+    Local(String domain, Cluster cluster, Returns returns, boolean startsClosed, RulesFile file) {
+        this.startsClosed = startsClosed;
+        backlog = new Backlog(domain, cluster, returns, policies, lock);
+        policies.setRules(file.load(), 0); // without their tag, so that a node's rules replace them in any case
+        knowsPolicies = policies.rules.has("tag");
+        wasAccepted = knowsPolicies;
+        fetcher = new RulesFetcher(domain, cluster, file, rules -> {
+            synchronized (lock) {
+                policies.setRules(rules, (long) rules.number("tag"));
+            }
+        });
+    }
+
+    /** Reports whether an error is the nodes' refusal of a key that has never worked, which no outage explains. */
+    boolean isMistake(WeirException error) {
+        return !wasAccepted && error instanceof NodeError && error.kind() == WeirException.Kind.REFUSED;
+    }
+
+    /** Reports whether a check passes because the client knows no policies. */
+    boolean passesUnlimited(Check check) {
+        return !knowsPolicies && !startsClosed && check.limit == null;
     }
 
     /** Remembers the verdicts of checks that were sent at the time asked. */
-    void learn(List<Check> checks, List<Outcome> outcomes, double asked) {
-        try {
-            for (int i = 0; i < checks.size(); i++) {
-                Check check = checks.get(i);
-                Verdict verdict = outcomes.get(i).verdict();
-                if (verdict != null && verdict.reason() != Verdict.Reason.UNAVAILABLE) {
-                    synchronized (lock) {
-                        awaitsFirstVerdict &= check.limit != null;
-                        policies.learn(check, verdict, asked, Time.now());
-                    }
+    void learn(List<Check> checks, List<Outcome> outcomes, boolean peek, double asked) {
+        Memory learner = peek ? peeks : memory;
+        for (int i = 0; i < checks.size(); i++) {
+            Check check = checks.get(i);
+            Verdict verdict = outcomes.get(i).verdict();
+            if (verdict == null || verdict.reason() == Verdict.Reason.UNAVAILABLE) {
+                continue;
+            }
+            synchronized (lock) {
+                wasAccepted = true;
+                if (check.limit != null) {
+                    learner.counts.learn(
+                            KnownPolicy.of(check.limit), check, List.of(verdict.deciding), asked, Time.now());
+                } else {
+                    knowsPolicies = true;
+                    learner.learn(check, verdict, asked, Time.now());
+                    fetcher.observe(verdict);
                 }
             }
-        } catch (PatternSyntaxException e) {
-            background.warn("a policy is not applied without an answer, since its condition is malformed: "
-                    + e.getDescription());
         }
     }
 
@@ -76,7 +111,7 @@ final class Local {
                 double now = Time.now();
                 Map<Count, Double> sums = new HashMap<>();
                 List<Part> parts = group.stream()
-                        .map(i -> examine(checks.get(i), sums, now))
+                        .map(i -> peek ? examinePeek(checks.get(i), now) : examine(memory, checks.get(i), sums, now))
                         .toList();
                 boolean takes = !peek && parts.stream().allMatch(Part::hasRoom);
                 for (int i = 0; i < parts.size(); i++) {
@@ -108,7 +143,9 @@ final class Local {
 
     void forget(Check check) {
         synchronized (lock) {
-            policies.choose(check).forEach(policy -> counts.forget(policy, check));
+            for (Memory each : List.of(memory, peeks)) {
+                each.choose(check).keySet().forEach(policy -> each.counts.forget(policy, check));
+            }
         }
     }
 
@@ -116,22 +153,33 @@ final class Local {
         backlog.close();
     }
 
+    /** The verdicts on earlier peeks decide if they deny this one, or if those on checks have told nothing. */
+    private Part examinePeek(Check check, double now) {
+        Part checked = examine(memory, check, new HashMap<>(), now);
+        Part peeked = examine(peeks, check, new HashMap<>(), now);
+        boolean saysMore = peeked.hasToldCount() && (!peeked.hasRoom() || !checked.hasToldCount());
+        return checked.hasRoom() && saysMore ? peeked : checked;
+    }
+
     /** The sums have the costs of earlier checks of the same group, which add up if they meet one count. */
-    private Part examine(Check check, Map<Count, Double> sums, double now) {
-        List<KnownPolicy> chosen = policies.choose(check);
-        List<Charge> charges = counts.charges(chosen, check);
+    private Part examine(Memory by, Check check, Map<Count, Double> sums, double now) {
+        Map<KnownPolicy, Boolean> chosen = by.choose(check);
+        List<Charge> charges = by.counts.charges(chosen.keySet(), check);
         List<Double> waits = new ArrayList<>();
         for (Charge charge : charges) {
             double cost = sums.merge(charge.count(), charge.limit().cost(check), Double::sum);
             boolean failsOpen = charge.policy().failsOpen && Double.isFinite(cost);
-            waits.add(failsOpen ? 0 : charge.count().retryAfter(cost, now));
+            double wait = failsOpen ? 0 : charge.count().retryAfter(cost, now);
+            boolean isAssumed = chosen.getOrDefault(charge.policy(), false) && charge.count().toldAt == 0;
+            waits.add(isAssumed && (wait < 0 || wait > ASSUMED_RETRY) ? ASSUMED_RETRY : wait);
         }
-        return new Part(check, charges, waits, withoutCounts(check, chosen, charges));
+        return new Part(check, charges, waits, withoutCounts(check, List.copyOf(chosen.keySet()), charges));
     }
 
     /** Returns the fields of the verdict on a check that no count decides, or else null. */
     private @Nullable Map<String, Object> withoutCounts(Check check, List<KnownPolicy> chosen, List<Charge> charges) {
-        if ((awaitsFirstVerdict && check.limit == null) || charges.stream().anyMatch(Charge::needsNode)) {
+        if ((startsClosed && !knowsPolicies && check.limit == null)
+                || charges.stream().anyMatch(Charge::needsNode)) {
             return Verdict.withoutAnswer(false, "unavailable");
         } else if (!charges.isEmpty()) {
             return null;

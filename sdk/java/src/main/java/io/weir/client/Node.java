@@ -118,11 +118,12 @@ final class Node {
         return tls != null || host.equals("localhost") || (literal != null && literal.isLoopbackAddress());
     }
 
-    /** Returns the bytes of a request. The key may be empty. */
-    byte[] request(String route, String key, String body) {
+    /** Returns the bytes of a request. The key may be empty, and the tag 0. */
+    byte[] request(String route, String key, long rulesTag, String body) {
         byte[] content = body.getBytes(UTF_8);
         String authorization = key.isEmpty() ? "" : "\r\nAuthorization: Bearer " + key;
-        byte[] head = (route + " HTTP/1.1\r\nHost: " + authority + authorization
+        String rules = rulesTag == 0 ? "" : "\r\nWeir-Rules: " + rulesTag;
+        byte[] head = (route + " HTTP/1.1\r\nHost: " + authority + authorization + rules
                         + "\r\nContent-Type: application/json\r\nContent-Length: " + content.length + "\r\n\r\n")
                 .getBytes(ISO_8859_1);
         byte[] request = Arrays.copyOf(head, head.length + content.length);

@@ -204,6 +204,11 @@ public final class Verdict {
         return place > 0 && place <= others.size() ? others.get(place - 1) : deciding;
     }
 
+    /** Reports whether it has the description of a node of v0.11.0, which has no rules. */
+    boolean isFromNodeWithoutRules() {
+        return json.has("description") && json.object("description").number("rules") == 0;
+    }
+
     List<String> permits() {
         List<String> permits = new ArrayList<>();
         if (!deciding.permit.isEmpty()) {

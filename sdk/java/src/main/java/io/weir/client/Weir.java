@@ -31,8 +31,9 @@ import org.jspecify.annotations.Nullable;
  * }</pre>
  *
  * <p>Concurrent checks share a call, and fail over between the nodes. If none answers, {@link NoAnswer} decides. A
- * malformed request throws a {@link WeirException}. A method that does not declare {@link InterruptedException} ends
- * within the timeout, unless it says otherwise, and keeps an interrupt set.
+ * malformed request throws a {@link WeirException}, and so does a key that nodes refuse before a client in the mode
+ * {@code LOCAL} has rules or a verdict. A method that does not declare {@link InterruptedException} ends within the
+ * timeout, unless it says otherwise, and keeps an interrupt set.
  */
 public final class Weir implements AutoCloseable {
     /** What happens to a check if no node answers, or if the nodes refuse the key. */
@@ -41,7 +42,7 @@ public final class Weir implements AutoCloseable {
         OPEN,
         /** It is denied. */
         CLOSED,
-        /** The client goes on limiting by its last verdicts, and reports later what it has admitted. */
+        /** The client goes on limiting by its rules and its last counts, and reports later what it has admitted. */
         LOCAL
     }
 
@@ -63,7 +64,8 @@ public final class Weir implements AutoCloseable {
                 nodes, Time.seconds(builder.timeout), builder.key == null ? () -> "" : builder.key, background);
         returns = new Returns(cluster);
         boolean startsClosed = builder.beforeFirstVerdict == NoAnswer.CLOSED;
-        local = builder.noAnswer == NoAnswer.LOCAL ? new Local(domain, cluster, returns, startsClosed) : null;
+        RulesFile file = new RulesFile(builder.rulesFile, domain, builder.nodes, background::warn);
+        local = builder.noAnswer == NoAnswer.LOCAL ? new Local(domain, cluster, returns, startsClosed, file) : null;
         decider = new Decider(domain, cluster, returns, builder.noAnswer == NoAnswer.OPEN, local, builder.onVerdict);
         permits = new Permits(cluster, returns, local);
         waiter = new Waiter(domain, cluster, decider, permits, returns);
@@ -78,7 +80,7 @@ public final class Weir implements AutoCloseable {
 
     /** Returns a client that needs no node, allows everything and reports nothing, as for tests. */
     public static Weir unlimited() {
-        return new Weir(builder().domain("unlimited").onError(error -> {}), List.of());
+        return new Weir(builder().domain("unlimited").noAnswer(NoAnswer.OPEN).onError(error -> {}), List.of());
     }
 
     /** Counts a request with these attributes, if its policies have room. */
@@ -319,6 +321,7 @@ public final class Weir implements AutoCloseable {
         private Duration timeout = Duration.ofSeconds(1);
         private NoAnswer noAnswer = NoAnswer.LOCAL;
         private NoAnswer beforeFirstVerdict = NoAnswer.OPEN;
+        private @Nullable String rulesFile;
         private @Nullable Supplier<String> key;
         private boolean plaintextKey;
         private @Nullable Supplier<SSLContext> tls;
@@ -347,9 +350,18 @@ public final class Weir implements AutoCloseable {
             return this;
         }
 
-        /** With {@code LOCAL}, sets whether requests pass ({@code OPEN}, the default) until a node has answered once. */
+        /** With {@code LOCAL}, sets whether requests pass ({@code OPEN}, the default) without rules or a verdict. */
         public Builder beforeFirstVerdict(NoAnswer mode) {
             this.beforeFirstVerdict = mode;
+            return this;
+        }
+
+        /**
+         * With {@code LOCAL}, names the file that keeps the rules for a start during an outage. "{domain}" in the path
+         * stands for the domain, and "" turns the file off. The default is in the user's cache directory, except in tests.
+         */
+        public Builder rulesFile(String path) {
+            this.rulesFile = path;
             return this;
         }
 

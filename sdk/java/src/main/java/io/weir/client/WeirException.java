@@ -22,6 +22,9 @@ public class WeirException extends RuntimeException {
 
     private final Kind kind;
 
+    /** The level at which it is logged by default. */
+    System.Logger.Level level = System.Logger.Level.WARNING;
+
     /** Makes an exception of a kind. */
     public WeirException(Kind kind, String message) {
         super(message);

@@ -146,6 +146,7 @@ final class Adapter {
                         .map(node -> (call.has("ca") ? "https://" : "http://") + node)
                         .toArray(String[]::new))
                 .domain("outage")
+                .rulesFile("")
                 .timeout(Time.duration(call.number("timeout")))
                 .beforeFirstVerdict(local ? NoAnswer.CLOSED : NoAnswer.OPEN)
                 .onError(error -> {});

@@ -41,6 +41,12 @@ final class Denials {
                 List.of());
     }
 
+    static void writeMisconfigured(HttpServletResponse response) throws IOException {
+        response.setStatus(500);
+        String detail = "the rate limit of this service is misconfigured: its log has the cause";
+        writeProblem(response, "about:blank", "Internal server error", detail, List.of());
+    }
+
     static void writeUnavailable(HttpServletResponse response) throws IOException {
         response.setStatus(503);
         response.setHeader("Retry-After", "1");

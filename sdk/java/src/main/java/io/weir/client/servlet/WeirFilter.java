@@ -207,6 +207,10 @@ public final class WeirFilter implements Filter {
             }
             first.deny(request, response, e.verdict(), countsRequests);
         } catch (WeirException | IllegalArgumentException e) {
+            if (e instanceof WeirException failure && failure.kind() == WeirException.Kind.REFUSED) {
+                Denials.writeMisconfigured(response); // the client has logged the cause
+                return false;
+            }
             first.weir.warn("a request is refused as malformed: " + e.getMessage());
             Denials.writeMalformed(response);
         } catch (InterruptedException e) {

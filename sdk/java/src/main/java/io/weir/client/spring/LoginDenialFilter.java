@@ -49,7 +49,11 @@ final class LoginDenialFilter implements Filter, Ordered {
         Throwable cause = failure;
         for (int depth = 0; cause != null && depth < MAX_CAUSES && !response.isCommitted(); depth++) {
             if (cause instanceof LoginGuard.Denial denial) {
-                denials.deny(request, response, denial.verdict);
+                if (denial.verdict == null) {
+                    response.setStatus(500); // Spring Security may turn an error page into 401
+                } else {
+                    denials.deny(request, response, denial.verdict);
+                }
                 return true;
             }
             cause = cause.getCause();

@@ -5,6 +5,7 @@ import io.weir.client.DeniedException;
 import io.weir.client.Reservation;
 import io.weir.client.Verdict;
 import io.weir.client.Weir;
+import io.weir.client.WeirException;
 import io.weir.client.internal.Addresses;
 import io.weir.client.internal.Digest;
 import io.weir.client.internal.Principals;
@@ -46,11 +47,12 @@ final class LoginGuard {
     static final class Denial extends RuntimeException {
         private static final long serialVersionUID = 1;
 
-        final transient Verdict verdict;
+        /** It is null if nodes have refused the key. */
+        final transient @Nullable Verdict verdict;
 
-        Denial(DeniedException cause) {
-            super("too many failed logins", cause);
-            verdict = cause.verdict();
+        Denial(WeirException cause) {
+            super(cause instanceof DeniedException ? "too many failed logins" : "the login was not counted", cause);
+            verdict = cause instanceof DeniedException denied ? denied.verdict() : null;
         }
     }
 
@@ -215,8 +217,8 @@ final class LoginGuard {
     private Reservation reserve(List<Check> checks) {
         try {
             return weir.reserve(checks);
-        } catch (DeniedException e) {
-            throw new Denial(e);
+        } catch (WeirException e) {
+            throw e instanceof DeniedException || e.kind() == WeirException.Kind.REFUSED ? new Denial(e) : e;
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             throw new AuthenticationServiceException("the login was interrupted", e);

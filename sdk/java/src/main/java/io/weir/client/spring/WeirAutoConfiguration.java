@@ -65,6 +65,9 @@ public final class WeirAutoConfiguration {
         } else if (!properties.keyFile().isEmpty()) {
             builder.keyFile(Path.of(properties.keyFile()));
         }
+        if (properties.rulesFile() != null) {
+            builder.rulesFile(properties.rulesFile());
+        }
         if (!properties.sslBundle().isEmpty()) {
             builder.tlsSource(contextsOf(bundles.getObject(), properties.sslBundle()));
         }

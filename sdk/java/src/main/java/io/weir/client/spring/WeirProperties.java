@@ -19,6 +19,7 @@ record WeirProperties(
         @DefaultValue("1s") Duration timeout,
         @DefaultValue("local") Weir.NoAnswer noAnswer,
         @DefaultValue("open") Weir.NoAnswer beforeFirstVerdict,
+        @Nullable String rulesFile,
         @DefaultValue("") String key,
         @DefaultValue("") String keyFile,
         boolean plaintextKey,

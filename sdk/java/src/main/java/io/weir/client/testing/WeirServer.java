@@ -50,6 +50,7 @@ public final class WeirServer implements AutoCloseable {
         List<String> command = new ArrayList<>(List.of(System.getProperty("weir.binary", "weir"), "serve"));
         Stream.of("grpc", "http", "peer", "gossip").forEach(port -> command.add("--" + port + "-addr=127.0.0.1:0"));
         command.addAll(List.of(flags));
+        System.setProperty("weir.testing", "true"); // clients then have no default file of rules
         WeirServer server = null;
         try {
             Path log = Files.createTempFile("weir", ".log");
