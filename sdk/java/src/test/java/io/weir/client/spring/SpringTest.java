@@ -13,6 +13,7 @@ import io.weir.client.Check;
 import io.weir.client.Weir;
 import io.weir.client.testing.Http;
 import io.weir.client.testing.Nodes;
+import io.weir.client.testing.Relay;
 import io.weir.client.testing.WeirServer;
 import java.io.File;
 import java.io.IOException;
@@ -34,6 +35,8 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.aop.framework.autoproxy.BeanNameAutoProxyCreator;
 import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.boot.SpringApplication;
@@ -347,6 +350,28 @@ class SpringTest {
                     "spring.ssl.bundle.pem.weir.truststore.certificate=file:" + folder + "/ca.crt")) {
                 assertEquals(3, servedOfEight(port(app), List.of("/orders")));
             }
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"weir.filter.enabled=true", "weir.filter.enabled=false", "weir.login.rate=5/h"})
+    void aKeyThatIsRefusedFromTheStartGives500(String property) throws Exception {
+        try (Relay relay = new Relay(node.url());
+                var app = Shop.start(
+                        List.of(), "weir.nodes=" + relay.url(), "weir.domain=jvm", "weir.timeout=20s", property)) {
+            relay.status = 401;
+            assertEquals(
+                    500, Http.get(port(app), "/orders", basic("ann", "right")).status());
+        }
+    }
+
+    @Test
+    void aPropertyNamesTheFileOfRules(@TempDir Path folder) throws Exception {
+        Files.writeString(folder.resolve("jvm.json"), Nodes.run("weir policy rules --addr " + GRPC + " --domain jvm"));
+        String file = "weir.rules-file=" + folder + "/{domain}.json";
+        try (var app =
+                Shop.start(List.of(), "weir.nodes=http://127.0.0.1:" + Nodes.freePort(), "weir.domain=jvm", file)) {
+            assertEquals(3, servedOfEight(port(app), List.of("/me"), basic("ann", "right")));
         }
     }
 
