@@ -63,8 +63,8 @@ final class Joining {
     }
 
     /**
-     * Returns all that decides where a node counts a check. If the backlog is crowded and the check may meet a quota or a
-     * metered limit, only their groups count, and the report loses the attributes that those do not read.
+     * Returns all that decides where a node counts a check. If the backlog is crowded and the check may meet a quota
+     * or a metered limit, only their groups count, and the report loses the attributes that those do not read.
      */
     private String compare(KnownPolicies known, Check check, boolean crowded) {
         List<KnownPolicy> candidates = new ArrayList<>();

@@ -10,7 +10,7 @@ import java.util.Map;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
-/** The rules of a node or a file, and the policies that verdicts have described. The lock of {@link Local} guards it. */
+/** The rules of a node or a file, and the policies of verdicts. The lock of {@link Local} guards it. */
 final class KnownPolicies {
     private static final int MAX_DESCRIBED = 256;
 

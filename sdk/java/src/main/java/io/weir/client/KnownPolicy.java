@@ -61,7 +61,7 @@ final class KnownPolicy {
     /** Whether it is a described policy that replaces its rule, because the rules are outdated. */
     boolean isNewer;
 
-    /** The attributes of its conditions but the tier. The shortest expression is first, which is usually the fastest. */
+    /** The attributes of its conditions but the tier. The shortest expression is first, as it is usually fastest. */
     private final List<String> conditions;
 
     private final List<Json> routes;

@@ -166,8 +166,8 @@ final class Memory {
     }
 
     /**
-     * Records which partial policies have applied to a check, and which have not. It looks only at those that the client
-     * would otherwise apply to this caller, so its cost does not grow with the rules.
+     * Records which partial policies have applied to a check, and which have not. It looks only at those that the
+     * client would otherwise apply to this caller, so its cost does not grow with the rules.
      */
     private void learnConditions(Check check, List<KnownPolicy> applied) {
         for (KnownPolicy policy : applied) {

@@ -5,7 +5,7 @@ import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 
-/** Keeps the rules current. From the first verdict of a node that has rules, one worker runs it until the client closes. */
+/** Keeps the rules current. One worker runs it from the first verdict of a node with rules until close. */
 final class RulesFetcher {
     /** The least and the most seconds between two calls. */
     private static final long LEAST_PAUSE = 1;

@@ -358,7 +358,8 @@ public final class Weir implements AutoCloseable {
 
         /**
          * With {@code LOCAL}, names the file that keeps the rules for a start during an outage. "{domain}" in the path
-         * stands for the domain, and "" turns the file off. The default is in the user's cache directory, except in tests.
+         * stands for the domain, and "" turns the file off. The default is in the user's cache directory, except in
+         * tests.
          */
         public Builder rulesFile(String path) {
             this.rulesFile = path;
