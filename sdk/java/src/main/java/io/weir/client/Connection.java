@@ -12,8 +12,8 @@ import org.jspecify.annotations.Nullable;
 
 /** A connection to a node, which carries one call at a time. Any thread may close it. */
 final class Connection {
-    /** An answer may have this size, and 128 times that of its request besides. Rules have up to 1.5 MiB. */
-    private static final int BASE_ANSWER_SIZE = 2 << 20;
+    /** An answer may have this size, and 128 times that of its request besides. Rules have up to 3 MiB. */
+    private static final int BASE_ANSWER_SIZE = 4 << 20;
 
     private static final int MAX_ANSWER_SIZE = 32 << 20;
 
