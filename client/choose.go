@@ -101,7 +101,8 @@ func (m *memory) appliesTo(d *domain, p *knownPolicy, r *Request) (applies, assu
 			return true, false
 		}
 	}
-	if m.counted(p, r) {
+	byKey := !slices.ContainsFunc(p.GetDependsOn(), func(name string) bool { return !slices.Contains(p.GetKey(), name) })
+	if byKey && m.counted(p, r) { // its showing was evicted
 		return true, false
 	}
 	for name, present := range p.GetAssumeIf() {

@@ -37,6 +37,8 @@ type count struct {
 	// those that were taken since.
 	told              bool
 	toldAt, remaining float64
+	// stated is the limit that the policy had then, without the key's overrides.
+	stated uint64
 	// ownerSaid is what remained by the last verdict that was not estimated, or 0. An estimate may show a spent key as unused.
 	ownerSaid float64
 	// held are the hits that an [Async] has admitted or is asking for, and that remaining may lack.

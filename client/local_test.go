@@ -334,8 +334,12 @@ func (o *outage) sharedCases(t *testing.T, async bool) (cases []*sharedCase) {
 // blockPath sets a block list that has one path.
 func (o *outage) blockPath(t *testing.T, path string) {
 	t.Helper()
-	list := fmt.Sprintf(`{"attribute": "path", "action": "block", "entries": [{"value": %q}]}`, path)
-	url := "http://" + o.node.Addresses().HTTP + "/v1/lists/outage/closed"
+	o.putList(t, "closed", fmt.Sprintf(`{"attribute": "path", "action": "block", "entries": [{"value": %q}]}`, path))
+}
+
+func (o *outage) putList(t *testing.T, name, list string) {
+	t.Helper()
+	url := "http://" + o.node.Addresses().HTTP + "/v1/lists/outage/" + name
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodPut, url, strings.NewReader(list))
 	if err != nil {
 		t.Fatal(err)

@@ -20,6 +20,8 @@ const (
 	evictionSample = 8
 	// lowPressure is the used share of its limits below which an entry ends that sample.
 	lowPressure = 0.05
+	// monthSpread is the share by which two windows of one calendar unit may differ.
+	monthSpread = 0.2
 )
 
 // knowledge has the policies that a client knows. docs/internals/writing-a-client.md has the rules of their use.
@@ -149,7 +151,7 @@ type charge struct {
 	policy *knownPolicy
 	limit  *knownLimit
 	count  *count
-	// assumed is set if a node might choose another policy.
+	// assumed is set if a node might choose another policy, or other numbers.
 	assumed bool
 }
 
@@ -231,6 +233,7 @@ func (m *memory) learnCount(p *knownPolicy, i int, r *Request, v *Verdict, place
 	l, c := &p.limits[i], &e.counts[i]
 	cost := l.cost(r, max(r.Hits, 1))
 	c.learn(s, cost, asked, now)
+	c.stated = l.GetLimit()
 	if !v.Estimated {
 		c.ownerSaid = float64(s.Remaining)
 	}
@@ -270,13 +273,15 @@ func (m *memory) charges(policies []choice, r *Request, now float64) (charges []
 		for i := range p.limits {
 			l, c := &p.limits[i], &e.counts[i]
 			differs := c.algorithm != l.algorithm || c.limit != float64(l.GetLimit()) || c.window != l.GetWindow()
-			if differs && (r.Limit != nil || !c.told) { // the newest numbers decide
+			edited := c.stated != l.GetLimit() && math.Abs(c.window-l.GetWindow()) <= monthSpread*c.window
+			if differs && (r.Limit != nil || !c.told || edited) { // the newest numbers decide
 				if r.Peek {
 					c = new(*c)
 				}
 				c.renumber(l.algorithm, float64(l.GetLimit()), l.GetWindow())
 			}
-			charges = append(charges, charge{p.knownPolicy, l, c, p.assumed && !c.told})
+			mayBeRaised := r.Limit == nil && l.GetWindow() >= quotaWindow // by a record, or by a policy that only nodes can choose
+			charges = append(charges, charge{p.knownPolicy, l, c, !c.told && (p.assumed || mayBeRaised)})
 		}
 	}
 	return charges

@@ -98,8 +98,8 @@ func TestRulesHoldInAnOutageAndAfterARestart(t *testing.T) {
 				t.Errorf("%d requests of an unknown caller passed, retry after %v; want 10, and seconds", passed, v.RetryAfter)
 			}
 			named := requestTo("site", "client", "eve", "client.tier", "free", "path", "/api")
-			if passed, v := checkOften(t, c, 12, named); passed != 3 || v.RetryAfter < 24*time.Hour {
-				t.Errorf("%d requests of a caller that names its tier passed, retry after %v; want 3, and days", passed, v.RetryAfter)
+			if passed, v := checkOften(t, c, 12, named); passed != 3 || v.RetryAfter > 5*time.Second { // a record may raise it
+				t.Errorf("%d requests of a caller that names its tier passed, retry after %v; want 3, and seconds", passed, v.RetryAfter)
 			}
 		}
 	})
@@ -122,6 +122,35 @@ func TestAnIdleClientLearnsOfAChange(t *testing.T) {
 		if passed, _ := checkOften(t, o.local, 3, login("ann")); passed != 1 {
 			t.Errorf("%d further logins passed, want 1: the count follows the name of its limit", passed)
 		}
+	})
+}
+
+func TestAnEditOfALimitReachesKeysWithACount(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		o, r := startBehindCable(t, 1, sitePolicies), requestTo("site", "client", "ann", "path", "/api")
+		meet(t, o.local, "site")
+		checkOften(t, o.local, 4, r)
+		o.cluster.Apply(o.node, strings.Replace(sitePolicies, "3/month", "8/month", 1))
+		time.Sleep(11 * time.Second)
+		o.cut(true)
+		if passed, v := checkOften(t, o.local, 9, r); passed != 5 || v.RetryAfter < time.Hour {
+			t.Errorf("%d passed, retry after %v; want the 5 that the edit has added, and the end of the month", passed, v.RetryAfter)
+		}
+	})
+}
+
+func TestRequestsOfAnAllowListShareNoReportWithOthers(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		o := startBehindCable(t, 1, "domain: outage\npolicies: [{name: p, key: [client], meter: true, limits: [{rate: 1000/month}]}]\n")
+		meet(t, o.local, "outage")
+		o.putList(t, "office", `{"attribute": "client_ip", "action": "allow", "entries": [{"value": "192.0.2.0/24"}]}`)
+		time.Sleep(11 * time.Second)
+		o.cut(true)
+		checkOften(t, o.local, 2, requestTo("outage", "client", "acme", "client_ip", "192.0.2.1"))
+		checkOften(t, o.local, 20, requestTo("outage", "client", "acme", "client_ip", "203.0.113.9"))
+		o.cut(false)
+		poll.Eventually(t, "the late reports", func() error { return client.Recovered(o.local) })
+		o.awaitLedger(t, "acme", 20)
 	})
 }
 
@@ -156,7 +185,7 @@ func TestAFileOfRules(t *testing.T) {
 			if passed, _ := checkOften(t, o.local, 6, login("bob")); passed != 2 {
 				t.Errorf("%d passed by the node's rules, want 2", passed)
 			}
-			if saved := string(must(os.ReadFile(path))); strings.Contains(saved, `"login"`) == (name == "another domain") {
+			if saved := string(must(os.ReadFile(path))); (saved == c.text) != (c.logged > 0) { // only rules of the domain are replaced
 				t.Errorf("the file has %s", saved)
 			}
 		})

@@ -62,9 +62,6 @@ func (f *rulesFiles) path(domain string) string {
 	return strings.ReplaceAll(f.pattern, domainPlaceholder, strings.NewReplacer("/", "%2F", `\`, "%5C", ":", "%3A").Replace(domain))
 }
 
-// errOtherDomain marks a file that has the rules of another domain.
-var errOtherDomain = errors.New("write " + domainPlaceholder + " in the path, so that each domain has a file")
-
 // read returns the rules that the file of a domain has. The empty domain is the only one of the client's credential.
 func (f *rulesFiles) read(domain string) (*weirv1.GetRulesResponse, error) {
 	text, err := smallfile.Read(f.path(domain))
@@ -78,7 +75,7 @@ func (f *rulesFiles) read(domain string) (*weirv1.GetRulesResponse, error) {
 	case rules.GetDomain() == "" || rules.GetTag() == 0 || rules.GetUnchanged():
 		return nil, errors.New("it has no rules: write it with `weir policy rules`")
 	case domain != "" && rules.GetDomain() != domain:
-		return nil, fmt.Errorf("it has the rules of domain %.64q: %w", rules.GetDomain(), errOtherDomain)
+		return nil, fmt.Errorf("it has the rules of domain %.64q: write %s in the path", rules.GetDomain(), domainPlaceholder)
 	}
 	return rules, nil
 }
@@ -105,8 +102,8 @@ func (f *rulesFiles) save(domain string, rules *weirv1.GetRulesResponse, changed
 		return
 	}
 	earlier, err := f.read(domain)
-	if errors.Is(err, errOtherDomain) {
-		return
+	if info, missing := os.Stat(path); err != nil && !f.isDefault && missing == nil && info.Size() > 0 {
+		return // the user may have named a file that has something else
 	}
 	// A file that a read-only container has brought along is still of use.
 	if err := f.write(path, rules); err != nil && earlier == nil && changed && f.unsaved.due() {

@@ -50,7 +50,7 @@ func (r *Request) costOfAll(l *policy.CompiledLimit) (int64, error) {
 func confineName(caller *auth.Caller, domain string) (string, *Error) {
 	domain, refused := Confine(caller, domain)
 	if refused == nil && !bounds.IsName(domain) {
-		refused = &Error{Code: InvalidArgument, Field: "domain", Message: fmt.Sprintf("%.64q is not a name: names are %s", domain, bounds.NameRule)}
+		refused = &Error{Code: InvalidArgument, Field: "domain", Message: fmt.Sprintf("%.64q is not a name: give the domain, which has %s", domain, bounds.NameRule)}
 	}
 	return domain, refused
 }

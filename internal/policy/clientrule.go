@@ -68,8 +68,16 @@ func (r *rule) describe(f *Facts, owner, domain string, rank uint32) (changes in
 // describeConditions adds the policy's conditions to its rule. It reports false if they exclude the domain.
 func (r *rule) describeConditions(f *Facts, owner, domain string) bool {
 	spec := r.spec
-	// An exemption of "*" may name the callers of other domains.
-	isPrivate := owner == document.Global && spec.Unlimited
+	holds := true
+	if spec.When != nil {
+		r.AssumeIf, holds = holdsForStranger(spec.When, domain)
+	}
+	// An exemption of "*" may name the callers of other domains, and so may a policy whose when names domains.
+	forOthers := !holds && slices.Contains(spec.When.Names(), document.DomainAttribute)
+	if forOthers && domain != document.Global && len(spec.When.Names()) == 1 && len(spec.When.Lists()) == 0 {
+		return false
+	}
+	isPrivate := owner == document.Global && (spec.Unlimited || (forOthers && domain != document.Global))
 	// meets is whether a caller of whom nothing is known meets the conditions that only nodes evaluate.
 	meets := !slices.Contains(r.Key, reserved.AgentBot) && !slices.Contains(r.Key, reserved.AgentVerified)
 	for i := range spec.Match {
@@ -90,8 +98,6 @@ func (r *rule) describeConditions(f *Facts, owner, domain string) bool {
 	meets = r.describeTemplates() && meets
 	r.Partial = len(r.DependsOn) > 0 || spec.When != nil
 	if spec.When != nil {
-		var holds bool
-		r.AssumeIf, holds = holdsForStranger(spec.When, domain)
 		r.DependsOn, meets = append(r.DependsOn, spec.When.Names()...), meets && holds
 	}
 	if spec.Routes != nil {

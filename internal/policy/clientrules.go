@@ -72,7 +72,7 @@ func (d *domainPolicies) rules(f *Facts) *documentRules {
 func (s *Snapshot) Rules(f Facts, domain string, tag uint64) *applied.Rules {
 	d := s.domains[domain]
 	own, global := d.rules(&f), s.global.rules(&f)
-	out := &applied.Rules{Domain: domain, Tag: s.rulesTag(domain, own, global)}
+	out := &applied.Rules{Domain: domain, Tag: s.rulesTag(&f, domain, own, global)}
 	if out.Tag == tag {
 		out.Unchanged = true
 		return out
@@ -99,6 +99,11 @@ func (s *Snapshot) Rules(f Facts, domain string, tag uint64) *applied.Rules {
 	}
 	unseen := slices.Concat([]string{reserved.Tier, reserved.DryRun, urlpath.RawAttribute}, own.omittedReads, global.omittedReads)
 	for _, name := range []string{domain, document.Global} {
+		for _, list := range f.actingLists(name) {
+			if list.Access == Allow { // its requests are not billed
+				unseen = append(unseen, list.Attribute)
+			}
+		}
 		if candidate := s.candidate(name); candidate != nil {
 			for i := range candidate.policies {
 				unseen = addReads(unseen, candidate.policies[i].spec)
@@ -109,21 +114,40 @@ func (s *Snapshot) Rules(f Facts, domain string, tag uint64) *applied.Rules {
 	return out
 }
 
+// actingLists returns the lists of a domain that allow or block.
+func (f *Facts) actingLists(domain string) []ActingList {
+	if records, ok := f.Records.(interface {
+		ActingLists(domain string) []ActingList
+	}); ok {
+		return records.ActingLists(domain)
+	}
+	return nil
+}
+
 // rulesTag returns the tag of a domain's rules. It changes with a rollout too, so that clients forget the policies of its candidate.
-func (s *Snapshot) rulesTag(domain string, own, global *documentRules) uint64 {
+func (s *Snapshot) rulesTag(f *Facts, domain string, own, global *documentRules) uint64 {
 	tag := own.sum
 	if own == noRules {
-		name := fnv.New64a()
-		_, _ = name.Write([]byte(domain)) // a hash takes all
-		tag = name.Sum64()
+		tag = hashName(domain)
 	}
 	tag ^= global.sum
 	for _, name := range [...]string{domain, document.Global} {
-		if f := s.forks[name]; f != nil {
-			tag += uint64(f.Version)
+		if fork := s.forks[name]; fork != nil {
+			tag += uint64(fork.Version)
+		}
+		for _, list := range f.actingLists(name) {
+			if list.Access == Allow {
+				tag += hashName(list.Attribute)
+			}
 		}
 	}
 	return max(tag&(1<<53-1), 1) // JavaScript reads it exactly
+}
+
+func hashName(name string) uint64 {
+	h := fnv.New64a()
+	_, _ = h.Write([]byte(name)) // a hash takes all
+	return h.Sum64()
 }
 
 // compileRules makes the rules of a document for the requests of a domain. With the domain "*" they keep their conditions on it.

@@ -28,11 +28,12 @@ func describeAt(s *policy.Snapshot, f policy.Facts, request []policy.Attribute, 
 
 func TestClientsAreToldNoCredentialAndNothingOfOtherDomains(t *testing.T) {
 	s := compile(t,
-		doc("shop", "name: a, key: [], match: {api_key: [hidden-1, hidden-2]}", "name: b, match: {licence: 'hidden-*'}", "name: c, key: [], match: {api_key: '*'}"),
+		doc("shop", "name: a, key: [], match: {api_key: [hidden-1, hidden-2]}", "name: b, match: {licence: 'hidden-5678-*'}", "name: c, key: [], match: {api_key: 'h*'}"),
 		doc("*", "name: staff, group: g, match: {user: hidden-3}, limits: unlimited", "name: all, group: g",
-			"name: hidden-4, match: {domain: other}", "name: ours, match: {domain: shop}"))
+			"name: hidden-4, match: {domain: other}", "name: ours, match: {domain: shop}",
+			`name: hidden-6, when: 'attr["domain"] == "other"'`, `name: some, match: {org: hidden-7}, when: 'attr["domain"] == "other" && attr["a"] != ""'`))
 	f := policy.Facts{Secrets: credential.NewWords([]string{"licence"})}
-	rules, description := s.Rules(f, "shop", 0), describeAt(s, f, attributes("api_key", "hidden-1", "licence", "hidden-5"))
+	rules, description := s.Rules(f, "shop", 0), describeAt(s, f, attributes("api_key", "hidden-1", "licence", "hidden-5678-9"))
 	if text, _ := json.Marshal([]any{rules, description}); strings.Contains(string(text), "hidden") || len(description.Policies) != 5 {
 		t.Errorf("got %s", text)
 	}

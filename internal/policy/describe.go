@@ -55,7 +55,7 @@ func (d *domainPolicies) prepareDescriptions() {
 func (s *Snapshot) Describe(buffer *applied.Buffer, domain string, attributes []Attribute, c *Choice, tags ...uint64) *applied.Description {
 	facts, d := &c.scratch.facts, s.own(domain, &c.scratch.memo[0])
 	client, own, global := d.clientAttribute(), d.rules(facts), s.global.rules(facts)
-	tag := s.rulesTag(domain, own, global)
+	tag := s.rulesTag(facts, domain, own, global)
 	current := slices.Contains(tags, tag)
 	byNames := current && len(c.Trials) == 0 && !c.PathReadings
 	policies := make([]applied.Policy, 0, 8) // on the stack
@@ -197,9 +197,13 @@ func describeSpec(spec *document.Policy, secrets credential.Words) applied.Scope
 	return p
 }
 
+// maxKindChars is the most literal characters of a glob that names a kind of credentials, such as sk_test_*, and not one of them.
+const maxKindChars = 10
+
 // publicRegexp returns the expression for a condition, unless it has none or would show a credential.
 func publicRegexp(c *document.Condition, secrets credential.Words) (expr string, ok bool) {
-	if c.Kind != pattern.Any && (credential.KnownByName(c.Attribute) || secrets.Match(c.Attribute)) {
+	namesValues := len(c.Plain) > 0 || slices.ContainsFunc(c.Globs, func(g *pattern.Glob) bool { return g.Chars > maxKindChars })
+	if namesValues && (credential.KnownByName(c.Attribute) || secrets.Match(c.Attribute)) {
 		return "", false
 	}
 	expr, ok = c.Regexp()

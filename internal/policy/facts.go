@@ -49,6 +49,7 @@ type Place struct {
 // check: a call must not block nor allocate, and is made by many goroutines at a time.
 //
 // Records may also have a method HasRanges(domain, list string, now int64) bool. Without it, no request has agent.verified.
+// With a method ActingLists(domain string) []ActingList, clients learn by which attributes lists allow requests.
 type Records interface {
 	// Client returns what is known of a client, nil if there is no record or it has ended.
 	Client(domain, id string, now int64) *Client

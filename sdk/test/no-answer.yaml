@@ -65,3 +65,5 @@ policies:
   - {name: later, match: {path: /scheduled}, schedule: {from: 2200-01-01}, key: [client], limits: [{rate: 1/h}]}
   - {name: now, match: {path: /scheduled}, schedule: {from: 1990-01-01, until: 2200-01-01}, key: [client], limits: [{rate: 3/h}]}
   - {name: shadow, match: {path: /shadow/*}, mode: shadow, key: [client], meter: true, limits: [{rate: 5/h}]}
+  - {name: export, match: {path: /files/*}, when: 'attr["path"].endsWith("export")', key: [client], limits: [{rate: 2/h}]}
+  - {name: trial, match: {path: /kinds, api_key: sk-test-*}, key: [client], limits: [{rate: 2/h}]}

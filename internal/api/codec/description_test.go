@@ -38,4 +38,3 @@ func TestEncodedDescriptionEqualsItsMessage(t *testing.T) {
 		}
 	}
 }
-

@@ -108,6 +108,14 @@ func (s *set) find(value string, now int64) *entry {
 	return s.nets.find(ip, now)
 }
 
+// ActingLists returns the lists of one domain that allow or block. The result must not be changed.
+func (t *Table) ActingLists(domain string) []policy.ActingList {
+	if t == nil {
+		return nil
+	}
+	return t.acting[domain]
+}
+
 // ListAccess implements [policy.Records].
 func (t *Table) ListAccess(domain string, r policy.Values, now int64) *policy.ActingList {
 	if t == nil || len(t.acting) == 0 {

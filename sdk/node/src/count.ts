@@ -4,6 +4,7 @@ import type { LimitStatus } from "./verdict.js";
 
 const SLOT_SHARE = 0.01; // of a sliding limit; so many hits may share a slot, and come back with the latest of them
 const TOLD_SLOT_SHARE = 0.05; // the same for the hits of verdicts; it is larger, because all keys have those
+const MONTH_SPREAD = 0.2; // the share by which two windows of one calendar unit may differ
 const JUST_TAKEN = 0.001; // by which the reset of a sliding limit may be less than its window if it has just taken hits
 export const TOLERANCE = 1e-6; // hits; it absorbs the rounding of floats
 
@@ -18,6 +19,7 @@ export interface Permit {
 }
 
 export class Count {
+  stated = 0; // the limit that the policy had at the last verdict, without the key's overrides
   /** The time of the last verdict, or 0 without one. */
   toldAt = 0;
   private algorithm = "";
@@ -191,5 +193,10 @@ export class Count {
       hits -= slot.hits;
     }
     return hits > TOLERANCE && this.rate ? Math.max(wait, hits / this.rate) : wait;
+  }
+
+  /** Reports whether the policy has another limit for the same period than at the last verdict. */
+  isEdited({ limit, window }: { limit: number; window: number }): boolean {
+    return this.stated !== limit && Math.abs(this.window - window) <= MONTH_SPREAD * this.window;
   }
 }

@@ -114,6 +114,7 @@ export class Memory {
       const count = countIn(this.told.get(id) ?? this.told.put(id, this.assumed.get(id) ?? {}, now), limit);
       if (this.assumed.size > 0) this.assumed.delete(id);
       count.learn(status, limit.cost(ask), asked, now);
+      count.stated = limit.limit;
       if (ask.limit?.options.anchor) count.leaveGrid();
       if (status.algorithm === "concurrency") limit.ttl = Math.max(limit.ttl, status.reset);
       if (status.permit) this.hold(status.permit, count, limit.cost(ask), status.reset, now);
@@ -179,8 +180,9 @@ export class Memory {
       const entry = this.told.get(id) ?? this.assumed.get(id) ?? (ask.peek ? {} : this.assumed.put(id, {}, now));
       return policy.limits.map((limit) => {
         const count = ask.peek ? countIn(entry, limit).copy() : countIn(entry, limit);
-        if (ask.limit || !count.toldAt) count.renumber(limit); // the newest numbers decide
-        return { policy, limit, count, assumed: assumed && !count.toldAt };
+        if (ask.limit || !count.toldAt || count.isEdited(limit)) count.renumber(limit); // the newest numbers decide
+        const mayBeRaised = !ask.limit && limit.window >= 86400; // by a record, or by a policy that only nodes can choose
+        return { policy, limit, count, assumed: (assumed || mayBeRaised) && !count.toldAt };
       });
     });
   }
@@ -259,7 +261,8 @@ export class Memory {
     if (!policy.partial) return true;
     const recorded = (stripPath: boolean) => this.applies.get(callerId(policy.dependsOn, ask, stripPath))?.applies?.get(policy.id);
     const restricts = policy.limits.length > 0 || policy.access === "block"; // path parameters must not avoid it
-    return recorded(false) ?? ((restricts && recorded(true)) || this.counted(policy, ask) || undefined);
+    const byKey = policy.dependsOn.every((name) => policy.key.includes(name)); // then a count stands for an evicted record
+    return recorded(false) ?? ((restricts && recorded(true)) || (byKey && this.counted(policy, ask)) || undefined);
   }
 
   private counted(policy: KnownPolicy, ask: Ask): boolean {

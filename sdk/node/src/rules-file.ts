@@ -41,7 +41,8 @@ export function rulesFiles(given: string | undefined, urls: string[], warn: (mes
     if (given === undefined && !fs.existsSync(name(domain))) return undefined;
     const stats = fs.statSync(name(domain));
     if (!stats.isFile() || stats.size > MAX_SIZE) throw new Error("it is no file of at most 4 MiB");
-    return JSON.parse(fs.readFileSync(name(domain), "utf8").replace(/^\ufeff/, ""));
+    const bytes = fs.readFileSync(name(domain)); // Windows PowerShell redirects output as UTF-16
+    return JSON.parse(new TextDecoder(bytes[0] === 0xff ? "utf-16le" : "utf-8").decode(bytes));
   }
 
   /** Writes the rules if they have changed or their file is gone. Otherwise it marks the file as used. */
@@ -49,7 +50,7 @@ export function rulesFiles(given: string | undefined, urls: string[], warn: (mes
     const [path, folder, staged] = [name(domain), dirname(name(domain)), `${name(domain)}.${newId()}`];
     if (!changed && fs.existsSync(path)) return attempt(() => fs.utimesSync(path, new Date(), new Date()));
     const earlier = attempt(() => read(domain))?.domain;
-    if (earlier && earlier !== domain) return;
+    if (earlier !== domain && given !== undefined && attempt(() => fs.statSync(path).size)) return; // it has something else
     try {
       fs.mkdirSync(folder, { recursive: true, mode: 0o700 });
       fs.writeFileSync(staged, JSON.stringify(rules), { mode: 0o600, flag: "wx" });

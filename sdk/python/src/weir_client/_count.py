@@ -25,7 +25,7 @@ class Permit:
 
 class Count:
     __slots__ = ("algorithm", "limit", "window", "draining", "drained_at", "slots", "window_end", "denied_until",
-                 "denied_cost", "told_at", "remaining", "permits")
+                 "denied_cost", "told_at", "remaining", "stated", "permits")
 
     def __init__(self) -> None:
         self.algorithm, self.limit, self.window = "", 0, 0.0
@@ -34,6 +34,7 @@ class Count:
         self.window_end = 0.0  # of one fixed window, from which the later ones follow
         self.denied_until, self.denied_cost = 0.0, 0.0  # a denial holds for requests that cost at least as much
         self.told_at, self.remaining = 0.0, 0  # of the last verdict; told_at is 0 without one
+        self.stated = 0  # the limit that the policy had then, without the key's overrides
         self.permits: set[Permit] | None = None  # the client's own; it cannot know when those of others come back
 
     @property

@@ -14,6 +14,7 @@ from ._verdict import LimitStatus, Verdict
 
 MAX_DOMAINS = 1024
 MAX_DEPENDENCIES = 64  # of a domain
+MONTH_SPREAD = 0.2  # the share by which two windows of one calendar unit may differ
 MAX_ENTRIES = 50_000  # of each table
 EVICTION_SAMPLE = 8  # entries, of which a full table evicts the least used one
 LOW_PRESSURE = 0.05  # an entry that has used less of its limits ends the sample
@@ -122,6 +123,7 @@ class Memory:
             self.told.put(id, entry := self.assumed.pop(id, None) or Entry({}), now)  # it may have permits
         count = entry.counts.get(limit.name) or entry.counts.setdefault(limit.name, Count())
         count.learn(status, limit.cost(ask), asked, now)
+        count.stated = limit.limit
         if ask.limit and ask.limit.anchor:  # its later windows follow no grid
             count.window_end = 0
         if status.algorithm == "concurrency":
@@ -225,7 +227,8 @@ class Memory:
         as_sent, stripped = (self.applies.get(caller_id(policy.depends_on, ask, strip), Entry()).applies.get(policy.id)
                              for strip in (False, True))
         restricts = bool(policy.limits) or policy.access == "block"  # path parameters must not avoid it
-        return as_sent if as_sent is not None else (restricts and stripped) or self.counted(policy, ask) or None
+        by_key = set(policy.depends_on) <= set(policy.key) and self.counted(policy, ask)  # the record may be evicted
+        return as_sent if as_sent is not None else (restricts and stripped) or by_key or None
 
     def counted(self, policy: KnownPolicy, ask: Ask) -> bool:
         return bool(policy.key) and policy.key_id(ask) in self.told
@@ -241,10 +244,12 @@ class Memory:
             counts = entry.counts if entry else {}
             for limit in policy.limits:
                 count = counts.get(limit.name) or counts.setdefault(limit.name, Count())
-                if ask.limit or not count.told_at:  # the newest numbers decide
+                edited = count.stated != limit.limit and abs(count.window - limit.window) <= MONTH_SPREAD * count.window
+                if ask.limit or not count.told_at or edited:  # the newest numbers decide
                     count = copy.copy(count) if ask.peek else count
                     count.renumber(limit.algorithm, limit.limit, limit.window)
-                charges.append(Charge(policy, limit, count, assumed and not count.told_at))
+                may_be_raised = not ask.limit and limit.window >= 86400  # by a record or a policy that only nodes know
+                charges.append(Charge(policy, limit, count, (assumed or may_be_raised) and not count.told_at))
         return charges
 
     def forget(self, ask: Ask) -> None:

@@ -66,7 +66,8 @@ class RulesFiles:
                 return os.utime(path) if self.pattern else None
             earlier = self.read(domain)["domain"]
         try:
-            if earlier in (None, domain):
+            # The user may have named a file that has something else.
+            if earlier == domain or self.is_default or not (path.exists() and path.stat().st_size):
                 self.write(path, rules)
         except OSError as error:
             if changed and not earlier:  # a file that a read-only container has brought along is still of use

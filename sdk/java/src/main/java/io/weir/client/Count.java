@@ -20,6 +20,12 @@ final class Count {
     /** By how many seconds the reset of a sliding limit may be less than its window if it has just taken hits. */
     private static final double JUST_TAKEN = 0.001;
 
+    /** The share by which two windows of one calendar unit may differ. */
+    private static final double MONTH_SPREAD = 0.2;
+
+    /** The limit that the policy had at the last verdict, without the key's overrides. */
+    double stated;
+
     /** Places that the client holds in a concurrency limit. */
     static final class Held {
         final Count count;
@@ -268,5 +274,10 @@ final class Count {
             rest -= slot.hits;
         }
         return rest > TOLERANCE && rate() > 0 ? Math.max(wait, rest / rate()) : wait;
+    }
+
+    /** Returns whether the policy has another limit for the same period than at the last verdict. */
+    boolean isEdited(KnownLimit known) {
+        return stated != known.limit && Math.abs(window - known.window) <= MONTH_SPREAD * window;
     }
 }

@@ -31,6 +31,7 @@ final class Counts {
             KnownLimit limit = Objects.requireNonNullElse(policy.limit(status.name), policy.limits.getFirst());
             Count count = counts.computeIfAbsent(limit.name, _ -> new Count());
             count.learn(status, limit.cost(check), asked, now);
+            count.stated = limit.limit;
             if (check.limit != null && check.limit.firstHit()) {
                 count.leaveGrid();
             }
@@ -61,7 +62,7 @@ final class Counts {
             }
             for (KnownLimit limit : policy.limits) {
                 Count count = counts.computeIfAbsent(limit.name, _ -> new Count());
-                if (check.limit != null || count.toldAt == 0) {
+                if (check.limit != null || count.toldAt == 0 || count.isEdited(limit)) {
                     count.renumber(limit.algorithm, limit.limit, limit.window); // the newest numbers decide
                 }
                 charges.add(new Charge(policy, limit, count));

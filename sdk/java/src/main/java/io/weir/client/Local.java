@@ -170,7 +170,10 @@ final class Local {
             double cost = sums.merge(charge.count(), charge.limit().cost(check), Double::sum);
             boolean failsOpen = charge.policy().failsOpen && Double.isFinite(cost);
             double wait = failsOpen ? 0 : charge.count().retryAfter(cost, now);
-            boolean isAssumed = chosen.getOrDefault(charge.policy(), false) && charge.count().toldAt == 0;
+            // A record, or a policy that only nodes can choose, may raise a quota.
+            boolean mayBeRaised = check.limit == null && charge.limit().window >= 86400;
+            boolean isAssumed =
+                    (mayBeRaised || chosen.getOrDefault(charge.policy(), false)) && charge.count().toldAt == 0;
             waits.add(isAssumed && (wait < 0 || wait > ASSUMED_RETRY) ? ASSUMED_RETRY : wait);
         }
         return new Part(check, charges, waits, withoutCounts(check, List.copyOf(chosen.keySet()), charges));

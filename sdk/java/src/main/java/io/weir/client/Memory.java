@@ -154,7 +154,8 @@ final class Memory {
         }
         boolean restricts = !policy.limits.isEmpty() || policy.access.equals("block");
         Applies withoutParameters = recordsOf(policy.dependsOn, check, true).getOrDefault(policy.id, Applies.NO);
-        if ((restricts && withoutParameters != Applies.NO) || counts.isTold(policy, check)) {
+        boolean isCounted = policy.key.containsAll(policy.dependsOn) && counts.isTold(policy, check);
+        if ((restricts && withoutParameters != Applies.NO) || isCounted) {
             return Applies.YES;
         }
         return policy.isAssumedFor(check) ? Applies.ASSUMED : Applies.NO;

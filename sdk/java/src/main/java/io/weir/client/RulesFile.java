@@ -63,11 +63,11 @@ final class RulesFile {
         }
     }
 
-    /** Replaces the file, unless it has the rules of another domain. */
+    /** Replaces the file, unless the user has named one that has something else. */
     void save(String newText) {
         text = newText;
         String owner = read(_ -> {}).text("domain");
-        if (owner.isEmpty()) {
+        if (owner.isEmpty() && (isDefault || new File(path).length() == 0)) {
             write(e -> log.accept("the rules are not saved, so a start during an outage will limit nothing: "
                     + "name a file on a writable volume: " + e));
         } else if (owner.equals(domain)) {

@@ -164,7 +164,7 @@ class RulesTest {
             assertEquals(Duration.ofSeconds(5), weir.check(unknown).retryAfter().orElseThrow());
             Map<String, String> free = Map.of("client", "eve", "path", "/api", "client.tier", "free");
             assertEquals(3, passed(weir, 12, free));
-            assertTrue(weir.check(free).retryAfter().orElseThrow().toHours() > 1);
+            assertEquals(Duration.ofSeconds(5), weir.check(free).retryAfter().orElseThrow());
         }
     }
 
@@ -226,7 +226,7 @@ class RulesTest {
             relay.status = 0;
             eventually(false, () -> weir.check(Map.of("path", "/")).json.has("description"));
         }
-        assertEquals(text.contains("other"), Files.readString(file).equals(text));
+        assertEquals(!text.isEmpty(), Files.readString(file).equals(text));
     }
 
     @Test
