@@ -2,10 +2,12 @@ package route
 
 import (
 	"cmp"
+	"fmt"
 	"net/url"
 	"regexp"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/weir-io/weir/internal/base/bounds"
 )
@@ -27,6 +29,8 @@ var (
 	modifier = regexp.MustCompile(`^(=|\^~|~\*?)\s*`)
 	// optional matches a parameter that may be absent: /:id? or /{id?}.
 	optional = regexp.MustCompile(`/(?::\w+\?|\{\w+(?::\w+)?\?\})(/|$)`)
+	// laterRoute matches the beginning of a second route with a method.
+	laterRoute = regexp.MustCompile(`[\s,;]` + methodWord + `\s+/`)
 	// pathList matches the gap between two paths.
 	pathList = regexp.MustCompile(`,?\s+/`)
 )
@@ -51,7 +55,16 @@ func whyMalformed(text string) string {
 	if text == "" || len(text) > bounds.MaxValue {
 		return general
 	}
+	if strings.TrimLeft(text, "“”„‘’") != text {
+		return "it has curly quotes: remove them, or write straight ones"
+	}
+	if at := strings.IndexFunc(text, func(r rune) bool { return r != ' ' && !unicode.IsPrint(r) && r != '\t' }); at >= 0 {
+		return fmt.Sprintf("it has the invisible character %U: remove that, or write an ordinary space", []rune(text[at:])[0])
+	}
 	methods, target, methodFault := cutMethods(text)
+	if laterRoute.MatchString(target) {
+		return "it has several routes: make each an item of the list, as in [POST /login, POST /signup]"
+	}
 	path, pathFault := toPath(target)
 	fault := cmp.Or(methodFault, pathFault)
 	if fault == "" {

@@ -17,6 +17,12 @@ func nested(open, end string, depth int) string {
 func TestBoundsOfAChange(t *testing.T) {
 	response := func(size int) string { return "response: {body: x, content_type: " + strings.Repeat("a", size-1) + "}" }
 	for _, tt := range []struct{ fields, want string }{
+		{"match: {plan: “free”}", "curly quote"},
+		{"match: {plan: [a, ‘free’]}", "curly quote"},
+		{"match: {plan: free\u00a0}", "U+00A0"},
+		{"routes: [/log\u200bin]", "U+200B"},
+		{"match: {name: [O’Brien, Jones’, ’s-Hertogenbosch, می\u200cروم, '“free”', 'a,']}", ""},
+		{"routes: ['/tiles/1,2']", ""},
 		{response(4096), ""},
 		{response(4097), "4097 bytes"},
 		{response(60_000), "60000 bytes"},
@@ -34,6 +40,15 @@ func TestBoundsOfAChange(t *testing.T) {
 		_, err := document.ParseChange("test.yaml", []byte(text))
 		if (err == nil) != (tt.want == "") || !strings.Contains(fmt.Sprint(err), tt.want) {
 			t.Errorf("%.60s: ParseChange says %v, want %q", tt.fields, err, tt.want)
+		}
+	}
+}
+
+func TestFinalCommaInABlockList(t *testing.T) {
+	for route, isRefused := range map[string]bool{"POST /login,": true, "/tiles/1,2": false} {
+		text := "domain: shop\npolicies:\n- name: a\n  key: []\n  limits: [{rate: 1/s}]\n  routes:\n  - " + route + "\n"
+		if _, err := document.ParseChange("test.yaml", []byte(text)); (err != nil) != isRefused || (isRefused && !errtest.Contains(err, "a comma")) {
+			t.Errorf("%s: %v, want a refusal: %t", route, err, isRefused)
 		}
 	}
 }

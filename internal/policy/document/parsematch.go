@@ -9,6 +9,7 @@ import (
 
 	"github.com/weir-io/weir/internal/attribute/httpattr"
 	"github.com/weir-io/weir/internal/base/bounds"
+	"github.com/weir-io/weir/internal/file/filetext"
 	"github.com/weir-io/weir/internal/policy/pattern"
 	"github.com/weir-io/weir/internal/policy/strictyaml"
 	"github.com/weir-io/weir/internal/policy/when"
@@ -111,6 +112,7 @@ func (r *reader) pattern(f strictyaml.Field, n *strictyaml.Node, path, s string)
 		r.Report(n, path, "%v", err)
 		return p
 	}
+	r.refuseStray(n, path, s)
 	if strings.HasSuffix(s, "\n") {
 		r.refuseChange(n, path, "the value ends with a line break, so it matches no request: write >- or |- for block text")
 	}
@@ -130,6 +132,14 @@ func (r *reader) pattern(f strictyaml.Field, n *strictyaml.Node, path, s string)
 		return r.withParameters(n, path, p)
 	}
 	return p
+}
+
+// refuseStray refuses an unquoted value of match or routes that has a character which its author has probably not meant.
+func (r *reader) refuseStray(n *strictyaml.Node, path, s string) {
+	if why := filetext.StrayInValue(s); why != "" && !n.Quoted {
+		r.refuseChange(n, path, "%s %s, which a request would need too: remove that, or put the value in straight quotes if it is meant",
+			strictyaml.Clip(s), why)
+	}
 }
 
 // Bounds of the different conditions of a document: compiling one takes up to milliseconds.

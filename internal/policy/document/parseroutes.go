@@ -57,6 +57,7 @@ func (r *reader) route(n *strictyaml.Node, path string) (route.Route, bool) {
 		r.Report(n, path, "%s %v", strictyaml.Clip(text), err)
 		return route.Route{}, false
 	}
+	r.refuseStray(n, path, text)
 	one, err := route.New(method, glob)
 	if tooLong := err; tooLong != nil {
 		if one, err = route.NewLiteral(method, glob); err == nil {
