@@ -2,6 +2,7 @@ package limiter
 
 import (
 	"cmp"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -37,8 +38,11 @@ const (
 
 var outcomeLabels = [...]string{allowed: "allowed", denied: "denied", failed: "error"}
 
-// ofPolicy are the places that every policy has.
-var ofPolicy = []int{allowed, denied, near, shadowDenied}
+// The places that every policy has, and those of checks without one. A list can deny these.
+var (
+	ofPolicy   = []int{allowed, denied, near, shadowDenied}
+	ofNoPolicy = []int{allowed, denied, failed}
+)
 
 // A counter is told apart by its address.
 type counter struct{ prometheus.Counter }
@@ -49,12 +53,52 @@ type policyID struct{ domain, policy string }
 // series are the counters for the policies of one snapshot. They are immutable.
 type series struct {
 	snapshot *policy.Snapshot
-	policies []*outcomes            // by Ordinal, of the first maxLabelled
-	domains  map[string]*outcomes   // checks that no policy decided, by domain
-	known    map[policyID]*outcomes // all that have labels
-	unknown  *outcomes
-	other    *outcomes
-	inline   *outcomes // limits that requests brought along
+	policies []*outcomes              // by Ordinal, of the first maxLabelled
+	domains  map[string]*domainSeries // of the domains with a document
+	known    map[policyID]*outcomes   // all that have labels
+	// removed counts the last checks of domains that have just lost their documents.
+	removed *domainSeries
+	// The others count the checks of domains without a document.
+	unknown, inline *outcomes
+}
+
+// domainSeries are the counters of a domain's checks that no policy with counters of its own decided. They are made at their first
+// use, since most domains need few of them.
+type domainSeries struct {
+	metrics *metrics
+	name    string
+	// of is indexed like foldedNames.
+	of [len(foldedNames)]atomic.Pointer[outcomes]
+}
+
+// A fold stands in the label policy for checks that have no policy with counters of its own.
+type fold int
+
+const (
+	foldNone fold = iota
+	foldOther
+	foldInline
+)
+
+var foldedNames = [...]string{foldNone: noPolicy, foldOther: otherPolicy, foldInline: InlinePolicy}
+
+// folded returns the counters of a fold. d may be nil, for a domain without a document: it then returns otherwise.
+func (d *domainSeries) folded(f fold, otherwise *outcomes) *outcomes {
+	if d == nil {
+		return otherwise
+	}
+	if o := d.of[f].Load(); o != nil {
+		return o
+	}
+	o, places := new(outcomes), ofPolicy
+	if f == foldNone {
+		places = ofNoPolicy
+	}
+	for _, i := range places {
+		o[i] = &counter{d.metrics.counterOf(policyID{d.name, foldedNames[f]}, i)}
+	}
+	d.of[f].Store(o)
+	return o
 }
 
 // metrics are the limiter's metrics.
@@ -131,14 +175,14 @@ func (m *metrics) unevaluated(snapshot *policy.Snapshot, domain string, n int) {
 
 // missed counts a check that lacks an attribute of a policy's key.
 func (m *metrics) missed(c *policy.Choice) {
+	name, limited := c.Missed.Name, "no"
 	if c.Missed.Ordinal >= maxLabelled {
-		return
+		name = otherPolicy
 	}
-	limited := "no"
 	if len(c.Winners) > 0 {
 		limited = "yes"
 	}
-	m.lacking.WithLabelValues(c.Missed.Domain, c.Missed.Name, c.MissedAttribute, limited).Inc()
+	m.lacking.WithLabelValues(c.Missed.Domain, name, c.MissedAttribute, limited).Inc()
 }
 
 // observe notes how long a call took.
@@ -180,7 +224,7 @@ func (m *metrics) add(snapshot *policy.Snapshot, b *Batch) {
 				outcome = allowed
 			}
 			l := &v.Limits[v.Deciding]
-			counters, slot := s.decided(snapshot, l.Policy), max(2*l.Policy.Ordinal, 0)
+			counters, slot := s.decided(snapshot, l.Policy, b.Requests[i].Domain), max(2*l.Policy.Ordinal, 0)
 			b.tally.add(slot+outcome, counters[outcome])
 			if v.Allowed && l.near() && asks(&b.Requests[i]) {
 				b.tally.add(slot+nearSlot, counters[near])
@@ -190,16 +234,16 @@ func (m *metrics) add(snapshot *policy.Snapshot, b *Batch) {
 			}
 		}
 		if v.Err == nil && asks(&b.Requests[i]) {
-			s.addShadows(snapshot, v, &b.tally)
+			s.addShadows(snapshot, v, b.Requests[i].Domain, &b.tally)
 		}
 	}
 	b.tally.flush()
 }
 
-// decided returns the counters of a policy of a snapshot.
-func (s *series) decided(snapshot *policy.Snapshot, p *policy.CompiledPolicy) *outcomes {
+// decided returns the counters of a policy of a snapshot, for a request of a domain.
+func (s *series) decided(snapshot *policy.Snapshot, p *policy.CompiledPolicy, domain string) *outcomes {
 	if p.Ordinal < 0 {
-		return s.inline
+		return s.domains[domain].folded(foldInline, s.inline)
 	}
 	if p.Ordinal < len(s.policies) && snapshot.SamePolicies(s.snapshot) {
 		return s.policies[p.Ordinal]
@@ -208,15 +252,12 @@ func (s *series) decided(snapshot *policy.Snapshot, p *policy.CompiledPolicy) *o
 	if o := s.known[policyID{p.Domain, p.Name}]; o != nil {
 		return o
 	}
-	return s.other
+	return cmp.Or(s.domains[p.Domain], s.removed).folded(foldOther, nil)
 }
 
 // undecided returns the counters of a check that no policy decided.
 func (s *series) undecided(domain string) *outcomes {
-	if o := s.domains[domain]; o != nil {
-		return o
-	}
-	return s.unknown
+	return s.domains[domain].folded(foldNone, s.unknown)
 }
 
 // label makes the counters of a snapshot's policies the current ones, and returns them.
@@ -231,28 +272,42 @@ func (m *metrics) label(snapshot *policy.Snapshot) *series {
 	}
 	s := &series{
 		snapshot: snapshot, policies: make([]*outcomes, min(len(snapshot.Policies), maxLabelled)),
-		domains: map[string]*outcomes{}, known: map[policyID]*outcomes{},
+		domains: map[string]*domainSeries{}, known: map[policyID]*outcomes{},
+		removed: &domainSeries{metrics: m, name: otherPolicy},
 	}
-	s.unknown = m.outcomes(s, old, policyID{unknownDomain, noPolicy}, allowed, denied, failed) // denied: a list of "*" blocks
-	s.other = m.outcomes(s, old, policyID{otherPolicy, otherPolicy}, ofPolicy...)
+	s.unknown = m.outcomes(s, old, policyID{unknownDomain, noPolicy}, ofNoPolicy...)
 	s.inline = m.outcomes(s, old, policyID{InlinePolicy, InlinePolicy}, ofPolicy...)
-	for _, p := range snapshot.Policies[:len(s.policies)] {
-		s.policies[p.Ordinal] = m.outcomes(s, old, policyID{p.Domain, p.Name}, ofPolicy...)
+	for _, p := range snapshot.Policies {
 		if s.domains[p.Domain] == nil {
-			s.domains[p.Domain] = m.outcomes(s, old, policyID{p.Domain, noPolicy}, allowed, denied, failed)
+			s.domains[p.Domain] = cmp.Or(old.domains[p.Domain], &domainSeries{metrics: m, name: p.Domain})
 		}
 	}
+	for _, p := range snapshot.Policies[:len(s.policies)] {
+		s.policies[p.Ordinal] = m.outcomes(s, old, policyID{p.Domain, p.Name}, ofPolicy...)
+		s.undecided(p.Domain) // its series begin at 0
+	}
 	for id := range old.known {
-		if s.known[id] == nil {
-			for _, outcome := range outcomeLabels { // DeletePartialMatch would read every series, while checks wait
-				m.checks.DeleteLabelValues(id.domain, id.policy, outcome)
-			}
-			m.near.DeleteLabelValues(id.domain, id.policy)
-			m.shadow.DeleteLabelValues(id.domain, id.policy)
+		m.dropUnused(s, id)
+	}
+	for domain := range old.domains {
+		for _, name := range foldedNames {
+			m.dropUnused(s, policyID{domain, name})
 		}
 	}
 	m.current.Store(s)
 	return s
+}
+
+// dropUnused deletes the series of id, unless s counts in them.
+func (m *metrics) dropUnused(s *series, id policyID) {
+	if s.known[id] != nil || (s.domains[id.domain] != nil && slices.Contains(foldedNames[:], id.policy)) {
+		return
+	}
+	for _, outcome := range outcomeLabels { // DeletePartialMatch would read every series, while checks wait
+		m.checks.DeleteLabelValues(id.domain, id.policy, outcome)
+	}
+	m.near.DeleteLabelValues(id.domain, id.policy)
+	m.shadow.DeleteLabelValues(id.domain, id.policy)
 }
 
 // outcomes returns the counters of id, those of s or old if they have them, and notes

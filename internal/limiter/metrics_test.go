@@ -115,7 +115,7 @@ func TestLabelsAreBounded(t *testing.T) {
 		w.check(t, request("d", "n", n))
 	}
 	got := w.counts(t)
-	if got["weir_checks_total d allowed p7"] != 1 || got["weir_checks_total _other allowed _other"] != 2 {
+	if got["weir_checks_total d allowed p7"] != 1 || got["weir_checks_total d allowed _other"] != 2 {
 		t.Errorf("%v: want one check of p7 and two of _other", got)
 	}
 	if n := w.series(t); n > 2*1000+10 {
@@ -130,6 +130,35 @@ func TestLabelsAreBounded(t *testing.T) {
 	}
 	if got := w.counts(t); got["weir_checks_total d4 allowed p7"] != 1 || got["weir_checks_total d3 allowed p7"] != 0 {
 		t.Errorf("%v: want the newest policies alone", got)
+	}
+}
+
+func TestMetricsKeepTheirDomain(t *testing.T) {
+	const shop = "{domain: shop, policies: [{name: all, match: {user: '*'}, key: [], limits: [{rate: 0/day}]}]}"
+	growth := "domain: growth\npolicies:\n"
+	for i := range 1000 {
+		growth += fmt.Sprintf("  - {name: p%d, match: {n: n%[1]d}, key: [], limits: [{rate: 1/day}]}\n", i)
+	}
+	inCode := inline("a", "k", window(0))
+	inCode.Domain = "shop"
+	w := newWorld(t)
+	for _, documents := range [][]string{{shop}, {growth, shop}} {
+		w.apply(t, documents...)
+		for _, r := range []limiter.Request{request("shop", "user", "ann"), request("shop"), inCode, inline("a", "k", window(0))} {
+			w.check(t, r)
+		}
+	}
+	got := w.counts(t)
+	for labels, want := range map[string]float64{"shop denied _other": 1, "shop allowed _none": 2, "shop denied _inline": 2, "_inline denied _inline": 2} {
+		if n := got["weir_checks_total "+labels]; n != want {
+			t.Errorf("%s = %v, want %v", labels, n, want)
+		}
+	}
+	w.apply(t, growth)
+	for labels := range w.counts(t) {
+		if strings.Contains(labels, " shop ") {
+			t.Errorf("%s outlasts its domain", labels)
+		}
 	}
 }
 

@@ -22,12 +22,12 @@ func asks(r *Request) bool { return !r.Peek && r.Intent == bucket.Ask }
 func (s *LimitStatus) near() bool { return s.Room() <= (s.Status.Limit-1)/5 && s.Status.Limit > 0 }
 
 // addShadows counts a verdict once for each shadow policy that would have denied it.
-func (s *series) addShadows(snapshot *policy.Snapshot, v *Verdict, t *tally) {
+func (s *series) addShadows(snapshot *policy.Snapshot, v *Verdict, domain string, t *tally) {
 	var last *policy.CompiledPolicy
 	for i := range v.Limits {
 		if l := &v.Limits[i]; l.Shadow && !l.Allowed && l.Policy != last {
 			last = l.Policy
-			t.add(max(2*last.Ordinal, 0)+shadowSlot, s.decided(snapshot, last)[shadowDenied])
+			t.add(max(2*last.Ordinal, 0)+shadowSlot, s.decided(snapshot, last, domain)[shadowDenied])
 		}
 	}
 }

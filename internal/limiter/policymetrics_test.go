@@ -80,7 +80,7 @@ func TestMetricsOfPoliciesAreBounded(t *testing.T) {
 	w.apply(t, many.String())
 	w.check(t, request("many", "n", "n1009"))
 	series := w.policySeries(t, true)
-	if got := series["weir_shadow_denied_total _other _other"]; got != 1 {
+	if got := series["weir_shadow_denied_total many _other"]; got != 1 {
 		t.Errorf("the last policy has counted %v shadow denials as _other, want 1", got)
 	}
 	if want := 3*1000 + 4; len(series) != want { // _other and _inline have two each

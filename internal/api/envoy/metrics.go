@@ -85,7 +85,11 @@ func (m *metrics) of(snapshot *policy.Snapshot) *known {
 	}
 	k := &known{snapshot: snapshot, domains: map[string]bool{}, labelled: map[[2]string]*counters{}}
 	for _, p := range snapshot.Policies {
-		k.domains[p.Domain] = true
+		if !k.domains[p.Domain] {
+			k.domains[p.Domain] = true
+			k.labelled[[2]string{p.Domain, limiter.InlinePolicy}] = new(counters)
+			k.labelled[[2]string{p.Domain, otherPolicy}] = new(counters)
+		}
 		if p.Ordinal < maxLabelled {
 			k.labelled[[2]string{p.Domain, p.Name}] = new(counters)
 		}
@@ -106,14 +110,14 @@ func (m *metrics) add(snapshot *policy.Snapshot, c *call) {
 	k := m.of(snapshot)
 	for i := range c.batch.Verdicts {
 		if r := &c.batch.Requests[i]; !r.NoHits && r.Intent != bucket.Return {
-			k.add(m.hits, &c.batch.Verdicts[i], c.refused && c.batch.Together || !c.batch.Verdicts[i].Allowed)
+			k.add(m.hits, r.Domain, &c.batch.Verdicts[i], c.refused && c.batch.Together || !c.batch.Verdicts[i].Allowed)
 		}
 	}
 }
 
-// add counts the hits of one descriptor for each policy that applied to it. refused says that the
+// add counts the hits of one descriptor of the domain asked, for each policy that applied to it. refused says that the
 // descriptor was refused, by any of its policies or with its call.
-func (k *known) add(hits *prometheus.CounterVec, v *limiter.Verdict, refused bool) {
+func (k *known) add(hits *prometheus.CounterVec, asked string, v *limiter.Verdict, refused bool) {
 	for first := 0; first < len(v.Limits); {
 		l := &v.Limits[first]
 		end, fits, near := first, true, int64(0)
@@ -125,12 +129,14 @@ func (k *known) add(hits *prometheus.CounterVec, v *limiter.Verdict, refused boo
 		}
 		first = end
 		domain, name := l.Policy.Domain, l.Policy.Name
+		if l.Policy.Ordinal < 0 { // a limit that the request brought along
+			domain = asked
+		} else if l.Policy.Ordinal >= maxLabelled {
+			name = otherPolicy
+		}
 		own := k.labelled[[2]string{domain, name}]
-		switch {
-		case l.Policy.Ordinal < 0: // a limit that the request brought along
-			domain, own = limiter.InlinePolicy, nil
-		case own == nil:
-			domain, name = otherPolicy, otherPolicy
+		if own == nil { // the domain has no document
+			domain = limiter.InlinePolicy
 		}
 		count := func(s state, n int64) { own.of(hits, domain, name, s).Add(float64(n)) }
 		count(stateTotal, l.Hits)

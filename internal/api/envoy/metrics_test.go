@@ -26,7 +26,7 @@ func testHitsOfARefusedCall(t *testing.T) {
 		}
 	}
 	got := n.Do(t, http.MethodGet, "/metrics", "").Text
-	for _, labels := range []string{`domain="_inline",policy="_inline"`, `domain="edge",policy="minute"`} {
+	for _, labels := range []string{`domain="edge",policy="_inline"`, `domain="edge",policy="minute"`} {
 		for state, count := range map[string]int{"total": 3, "within": 1, "over": 2} {
 			if want := fmt.Sprintf("weir_envoy_hits_total{%s,state=%q} %d\n", labels, state, count); !strings.Contains(got, want) {
 				t.Errorf("the metrics lack %s", want)
