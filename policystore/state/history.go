@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/format"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
 )
 
@@ -43,15 +44,36 @@ func (st *State) Made(id ID) (Result, bool) {
 func (st *State) record(o *Origin, r *Revision) {
 	st.Version++
 	r.Version, r.ID, r.Actor, r.Reason, r.Time, r.Plan = st.Version, o.ID, o.Actor, o.Reason, o.Time, o.Plan
-	st.History = append(slices.Clone(st.History[max(0, len(st.History)-maxHistory+1):]), r)
+	if len(st.History) < maxHistory {
+		st.History = append(slices.Clip(st.History), r)
+		return
+	}
+	at := st.dispensable()
+	st.History = slices.Concat(st.History[:at], st.History[at+1:], []*Revision{r})
+}
+
+// dispensable returns the position of the change that a full history drops: the oldest one of which no text is kept. It is
+// simply the oldest one if only the newest changes have none, and while a node of the previous release may apply the log.
+func (st *State) dispensable() int {
+	if st.Protocol < format.KeptRevisions {
+		return 0
+	}
+	return max(0, slices.IndexFunc(st.History[:len(st.History)-maxAgain], func(r *Revision) bool {
+		return !slices.ContainsFunc(r.Domains, func(name string) bool { return st.hasText(name, r.Version) })
+	}))
+}
+
+// hasText reports whether the text that a version gave a domain is kept.
+func (st *State) hasText(name string, version bucket.PolicyVersion) bool {
+	d := st.Domain(name)
+	kept := d != nil && slices.ContainsFunc(d.Texts, func(t *Version) bool { return t.Version == version })
+	return kept || st.Candidate(name, version) != nil
 }
 
 // TextKept reports whether the texts that a change made are kept.
 func (st *State) TextKept(r *Revision) bool {
 	for _, name := range r.Domains {
-		d := st.Domain(name)
-		kept := d != nil && slices.ContainsFunc(d.Texts, func(t *Version) bool { return t.Version == r.Version })
-		if !kept && st.Candidate(name, r.Version) == nil {
+		if !st.hasText(name, r.Version) {
 			return false
 		}
 	}

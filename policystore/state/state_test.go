@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/policy"
 	"github.com/weir-io/weir/internal/test/errtest"
 	_ "github.com/weir-io/weir/internal/test/testenv"
@@ -152,6 +153,23 @@ func TestStatesAreImmutable(t *testing.T) {
 	}
 	if after, err := st.Encode(); err != nil || !bytes.Equal(after, before) {
 		t.Errorf("applying to a state changed it (%v)", err)
+	}
+}
+
+func TestHistoryOfPoliciesOutlastsOtherChanges(t *testing.T) {
+	for protocol, want := range map[uint32]bucket.PolicyVersion{format.KeptRevisions - 1: 3, format.KeptRevisions: 1} {
+		st, _ := run(initEntry(t, "c"), must(t)(ProtocolEntry(protocol)), changeEntry(t, change(text("shop", "1"))))
+		for st.Version < maxHistory {
+			st.Version++
+			st.History = append(st.History, &Revision{Version: st.Version, Kind: weirv1.ChangeKind_CHANGE_KIND_CLIENTS, Domains: []string{"shop"}})
+		}
+		for i := range 2 {
+			st, _ = st.Apply(Position{Index: uint64(i + 4)}, changeEntry(t, change(text("blog", fmt.Sprint(i)))))
+		}
+		if len(st.History) != maxHistory || st.History[0].Version != want || st.History[1].Version != 4 {
+			t.Errorf("protocol %d: %d changes that begin with versions %d and %d, want %d and 4",
+				protocol, len(st.History), st.History[0].Version, st.History[1].Version, want)
+		}
 	}
 }
 

@@ -74,6 +74,12 @@ const MergedGrants = 14
 // KeptBuckets is the first peer protocol whose nodes read from a stored document which buckets a renamed or moved limit has kept.
 const KeptBuckets = 14
 
+// KeptRevisions is the first peer protocol whose nodes keep a change in the history for as long as they keep its text.
+const KeptRevisions = 14
+
+// TiedExemptions is the first peer protocol whose nodes compile a document in which two exemptions tie.
+const TiedExemptions = 14
+
 // A NewerError is returned for data that a newer release wrote. The data must be left as it is.
 type NewerError struct {
 	Found, Known uint64 // the version of the data, and the newest that this release reads
