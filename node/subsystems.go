@@ -43,7 +43,7 @@ func (n *instance) sourcesConfig() sources.Config {
 	if c.InProcess != nil {
 		cfg.Proxy = follow.Proxy{
 			Domain: c.InProcess.Domain, Attributes: c.InProcess.Attributes, BodyAttributes: c.InProcess.BodyAttributes, BodyRoutes: c.InProcess.BodyRoutes,
-			NoAddress: c.InProcess.NoAddress,
+			NoAddress: c.InProcess.NoAddress, HasGeo: len(c.GeoDB) > 0,
 		}
 	}
 	return cfg

@@ -30,6 +30,23 @@ func readBundle(d *datadir.Dir) (*state.State, error) {
 	return st, nil
 }
 
+// StoredDomains returns the domains that have had policies in a data directory. It takes no lock, and returns none if the
+// bundle is missing, damaged or encrypted.
+func StoredDomains(path string) (domains []string) {
+	raw, err := datadir.RawBundle(path)
+	if err != nil {
+		return nil
+	}
+	st, err := state.Decode(raw)
+	if err != nil {
+		return nil
+	}
+	for _, d := range st.Domains {
+		domains = append(domains, d.Name)
+	}
+	return domains
+}
+
 func writeBundle(d *datadir.Dir, st *state.State) error {
 	raw, err := st.Encode()
 	if err == nil {

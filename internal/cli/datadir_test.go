@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/base/netstack"
+	"github.com/weir-io/weir/internal/storage/dirfiles"
 	"github.com/weir-io/weir/internal/test/bubble"
 	"github.com/weir-io/weir/internal/test/errtest"
 	"github.com/weir-io/weir/internal/test/poll"
@@ -122,11 +123,12 @@ func TestSingleNodeAppliesEditsAtItsStart(t *testing.T) {
 }
 
 func TestProxyKeepsItsData(t *testing.T) {
-	for _, variable := range []string{"XDG_STATE_HOME", "WEIR_DATA_DIR"} {
+	for _, variable := range []string{"XDG_STATE_HOME", "WEIR_DATA_DIR", "STATE_DIRECTORY"} {
 		t.Run(variable, func(t *testing.T) {
 			inOwnHome(t, func(t *testing.T, root string) {
-				if variable == "WEIR_DATA_DIR" {
+				if variable != "XDG_STATE_HOME" {
 					root = t.TempDir()
+					t.Setenv("XDG_STATE_HOME", "")
 					t.Setenv(variable, root)
 				}
 				// The list does not exist yet.
@@ -145,6 +147,34 @@ func TestProxyKeepsItsData(t *testing.T) {
 				if got := runProxy(t, "127.0.0.1:8000", "--policies", policies)(); got != http.StatusTooManyRequests {
 					t.Errorf("status %d after a restart, want 429", got)
 				}
+			})
+		})
+	}
+}
+
+func TestDataOutlastsADeployment(t *testing.T) {
+	proxy := []string{"proxy", "--upstream", "http://127.0.0.1:1"}
+	for name, c := range map[string]struct {
+		before, after []string
+		isOfV011      bool
+	}{
+		"node":             {before: []string{"serve"}, after: []string{"serve"}},
+		"node of v0.11.0":  {before: []string{"serve"}, after: []string{"serve"}, isOfV011: true},
+		"proxy's port":     {before: proxy, after: append(proxy, "--listen", "127.0.0.1:8001")},
+		"proxy of v0.11.0": {before: proxy, after: proxy, isOfV011: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inOwnHome(t, func(t *testing.T, root string) {
+				inNewFolder := func(args []string, domain string) []string {
+					return append(args, "--policies", file(t, "limits.yaml", strings.Replace(shopWith(twoPerDay), "shop", domain, 1)))
+				}
+				whileRunning(t, inNewFolder(c.before, "shop"), func() { weir(t, "check", "shop", "--hits", "2").want(t, exitOK) })
+				if claims, _ := filepath.Glob(filepath.Join(root, "*", dirfiles.ServiceFile)); c.isOfV011 && os.Remove(claims[0]) != nil {
+					t.Fatal("cannot remove", claims)
+				}
+				whileRunning(t, inNewFolder(c.before, "blog"), func() {})
+				whileRunning(t, inNewFolder(c.after, "shop"), func() { weir(t, "check", "shop").want(t, exitDenied) })
+				wantFolders(t, root, 2)
 			})
 		})
 	}

@@ -44,6 +44,8 @@ type proxyNode struct {
 	hasDomain bool
 	// hasOtherDomains is set if the files have documents for several domains.
 	hasOtherDomains bool
+	// defaultDir is nil if the user has named a data directory.
+	defaultDir *defaultDir
 }
 
 // flagsForOtherNodes have no meaning for a proxy's own node.
@@ -80,20 +82,11 @@ func (c *proxyCmd) checkOwnNode(parsed *kong.Context) (err error) {
 // chooseDomain returns the given domain, or else the only one of the files. It refuses a domain that would have no policies.
 func (n *proxyNode) chooseDomain(given string) (string, error) {
 	path := n.Policies
-	texts, err := files.ReadReporting([]string{path}, nil, func(string) {})
-	var docs []*document.Document
-	if err == nil {
-		docs, err = document.LoadChange(texts)
-	}
+	docs, err := readDocuments(path)
 	if err != nil {
 		return "", console.Usage("--policies: %w", err)
 	}
-	var domains []string
-	for _, doc := range docs {
-		if doc.Domain != document.Global {
-			domains = append(domains, doc.Domain)
-		}
-	}
+	domains := ownDomains(docs)
 	isOnlyGlobal := len(domains) == 0 && len(docs) > 0
 	n.hasDomain, n.hasOtherDomains, n.needsDisk = len(domains) > 0, len(domains) > 1, statelessdoc.Check(docs...)
 	switch {
@@ -107,6 +100,25 @@ func (n *proxyNode) chooseDomain(given string) (string, error) {
 		return "", console.Usage("--domain: it is missing, and %s has only policies for all domains: give a name", path)
 	}
 	return "", console.Usage("--domain: give one of the domains of %s: %s", path, strings.Join(domains, ", "))
+}
+
+// readDocuments returns the documents of a file or folder of policies.
+func readDocuments(path string) ([]*document.Document, error) {
+	texts, err := files.ReadReporting([]string{path}, nil, func(string) {})
+	if err != nil {
+		return nil, err
+	}
+	return document.LoadChange(texts)
+}
+
+// ownDomains returns the domains of documents, without "*".
+func ownDomains(docs []*document.Document) (domains []string) {
+	for _, doc := range docs {
+		if doc.Domain != document.Global {
+			domains = append(domains, doc.Domain)
+		}
+	}
+	return domains
 }
 
 // nodeConfig returns the settings of the proxy's own node, as weir serve would read them without an environment.
@@ -180,7 +192,7 @@ func (c *proxyCmd) nodeConfig(parsed *kong.Context, file *settings.File, log *sl
 	}
 	sent := follow.Proxy{
 		Domain: cfg.InProcess.Domain, Attributes: cfg.InProcess.Attributes, BodyAttributes: c.bodyAttributes, BodyRoutes: c.ReadBody,
-		NoAddress: c.noAddress,
+		NoAddress: c.noAddress, HasGeo: len(cfg.GeoDB) > 0,
 	}
 	if err := sent.Validate(c.Node.Policies); err != nil {
 		return cfg, console.Usage("--policies: %w", err)
@@ -194,8 +206,9 @@ func (c *proxyCmd) defaultDataDir(serve *serveCmd, given *kong.Context, log *slo
 	if isSet && root == "" {
 		return "", nil
 	}
-	dir := defaultDir{statedir.Service{Command: "proxy", Addr: c.Listen, Policies: c.Node.Policies}, root}
-	folder, err := dir.choose(serve.isSingle(given), log)
+	service := statedir.Service{Command: "proxy", Addr: c.Listen, Policies: c.Node.Policies, Upstream: c.Upstream, Domains: []string{c.Domain}}
+	c.Node.defaultDir = &defaultDir{service, root}
+	folder, err := c.Node.defaultDir.choose(serve.isSingle(given), log)
 	if folder != "" {
 		err = refusedOnlyWithDisk(serve.config(), folder)
 	}
@@ -281,6 +294,7 @@ func (c *proxyCmd) startNode(ctx context.Context, parsed *kong.Context, file *se
 		}
 		return nil, err
 	}
+	c.Node.defaultDir.claim(cfg.DataDir, log)
 	own, joining := &ownNode{Node: n, link: cfg.InProcess.Link}, ctx
 	if cfg.Stateless {
 		var cancel context.CancelFunc

@@ -188,3 +188,15 @@ func TestProxyKeepsItsPoliciesIfTheFilesCannotWork(t *testing.T) {
 		})
 	}
 }
+
+func TestProxyNeedsASourceOfPlaces(t *testing.T) {
+	for _, fields := range []string{"match: {geo.country: DE}", `when: 'attr["geo.asn"] == "1"'`} {
+		bubble.Subtest(t, fields, func(t *testing.T) {
+			ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+			defer stop()
+			policies := file(t, "shop.yaml", shopWith(twoPerDay+", "+fields))
+			weirIn(ctx, "", "proxy", "--upstream", "http://127.0.0.1:1", "--policies", policies).want(t, exitUsage, "set geo_db")
+			runProxy(t, "127.0.0.1:8000", "--policies", policies, "--attribute", "geo.country=header:Country", "--attribute", "geo.asn=header:Asn")()
+		})
+	}
+}

@@ -34,8 +34,8 @@ func (c *proxyCmd) rulesPath() string {
 		return *c.RulesFile
 	}
 	root, isSet := os.LookupEnv("WEIR_DATA_DIR")
-	if !isSet {
-		root, _ = statedir.Root() // it is empty if the user has no home
+	if roots, err := statedir.Roots(); !isSet && err == nil { // it fails if the user has no home
+		root = roots[0]
 	}
 	if root == "" || (statedir.Service{Addr: c.Listen}).IsTemporary() {
 		return ""

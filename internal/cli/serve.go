@@ -168,8 +168,10 @@ func (c *serveCmd) Run(ctx context.Context, s *console.Streams, env *environment
 	if err := errors.Join(c.validateListeners(), cfg.Validate()); err != nil {
 		return &console.Exit{Code: console.ExitUsage, Err: withImageAdvice(err, cfg)}
 	}
+	var dir *defaultDir
 	if !settings.IsGiven(parsed, "data-dir") && !c.CheckValues {
-		if cfg.DataDir, err = c.defaultDataDir(parsed, logger); err != nil {
+		dir = &defaultDir{service: statedir.Service{Command: "serve", Addr: c.GRPCAddr, Policies: c.Policies}}
+		if cfg.DataDir, err = c.defaultDataDir(dir, parsed, logger); err != nil {
 			return err
 		}
 	}
@@ -193,6 +195,7 @@ func (c *serveCmd) Run(ctx context.Context, s *console.Streams, env *environment
 	if err != nil {
 		return failedStart(ctx, cfg, err)
 	}
+	dir.claim(cfg.DataDir, logger)
 	stopReloading := signals.serve(logger, n.Reload)
 	defer stopReloading()
 	if err := n.ReportCrashes(); err != nil {
@@ -223,8 +226,10 @@ func (c *serveCmd) Run(ctx context.Context, s *console.Streams, env *environment
 }
 
 // defaultDataDir returns the data directory of a node that was given none, or "".
-func (c *serveCmd) defaultDataDir(parsed *kong.Context, log *slog.Logger) (string, error) {
-	dir := defaultDir{service: statedir.Service{Command: "serve", Addr: c.GRPCAddr, Policies: c.Policies}}
+func (c *serveCmd) defaultDataDir(dir *defaultDir, parsed *kong.Context, log *slog.Logger) (string, error) {
+	if c.Policies != "" && c.isSingle(parsed) && !dir.service.IsTemporary() {
+		dir.service.Domains = domainsIn(c.Policies)
+	}
 	folder, err := dir.choose(c.isSingle(parsed), log)
 	if err != nil {
 		return "", console.Usage("%w: %s", err, dataDirAdvice)

@@ -308,6 +308,9 @@ func (d *Dir) CountsFile() string { return filepath.Join(d.path, countsFile) }
 // BundleFile returns the path of the last-good bundle.
 func (d *Dir) BundleFile() string { return filepath.Join(d.path, bundleFile) }
 
+// RawBundle returns the file of the last-good bundle of a directory that is not open. It may be encrypted.
+func RawBundle(path string) ([]byte, error) { return os.ReadFile(filepath.Join(path, bundleFile)) }
+
 // Bundle returns the last-good bundle, nil if there is none.
 func (d *Dir) Bundle() ([]byte, error) { return d.readSealed(bundleFile) }
 

@@ -1,6 +1,7 @@
 // Package statedir chooses the data directory of a single node or proxy whose user has named none.
 //
-// Each service has its own folder, which is named for its command, its port and its file of policies. The package creates nothing.
+// Each service has its own folder. A new one is named for the command, the port and the file of policies. A file in it describes the
+// service, so that it finds the folder again after its policies have moved or an address has changed. The package creates no folder.
 package statedir
 
 import (
@@ -20,29 +21,46 @@ import (
 // A Service has what tells one service on a machine from another.
 type Service struct {
 	// Command is serve or proxy.
-	Command string
+	Command string `json:"command"`
 	// Addr is the address for clients: HOST:PORT or unix:PATH.
-	Addr string
+	Addr string `json:"addr"`
 	// Policies is the file or folder of policies, or "".
-	Policies string
+	Policies string `json:"policies,omitempty"`
+	// Upstream is the service behind a proxy.
+	Upstream string `json:"upstream,omitempty"`
+	// Domains has the domain of a proxy, or those of a node's policy files.
+	Domains []string `json:"domains,omitempty"`
 }
 
-// Root returns weir's folder in the user's state directory.
-func Root() (string, error) {
+// Roots returns weir's folders in the state directories. New data goes to the first. In a unit of systemd with a state directory,
+// the second is that of the user, which release v0.11.0 has used.
+func Roots() (roots []string, err error) {
 	if dir := os.Getenv("XDG_STATE_HOME"); filepath.IsAbs(dir) {
-		return filepath.Join(dir, "weir"), nil
+		return []string{filepath.Join(dir, "weir")}, nil
 	}
+	if dir, _, _ := strings.Cut(os.Getenv("STATE_DIRECTORY"), ":"); filepath.IsAbs(dir) {
+		roots = []string{filepath.Join(dir, "weir")}
+	}
+	dir, err := userDir()
+	switch {
+	case err == nil:
+		return append(roots, filepath.Join(dir, "weir")), nil
+	case roots == nil:
+		return nil, err
+	}
+	return roots, nil
+}
+
+// userDir returns the system's default for the user's state directory.
+func userDir() (string, error) {
 	if dir := os.Getenv("LocalAppData"); runtime.GOOS == "windows" && dir != "" {
-		return filepath.Join(dir, "weir"), nil
+		return dir, nil
 	}
 	home, err := os.UserHomeDir()
-	switch {
-	case err != nil:
-		return "", err
-	case runtime.GOOS == "darwin":
-		return filepath.Join(home, "Library", "Application Support", "weir"), nil
+	if runtime.GOOS == "darwin" {
+		return filepath.Join(home, "Library", "Application Support"), err
 	}
-	return filepath.Join(home, ".local", "state", "weir"), nil
+	return filepath.Join(home, ".local", "state"), err
 }
 
 // IsTemporary reports whether the service listens on a port that the system chooses. It then has no folder.
@@ -66,8 +84,8 @@ func (s Service) split() (host, port string) {
 	return host, port
 }
 
-// Folder returns the service's folder in root, such as serve-7070 or proxy-8000-5f3a9c0e1b2d.
-func (s Service) Folder(root string) string {
+// named returns the folder in root that is named for the service, such as serve-7070 or proxy-8000-5f3a9c0e1b2d.
+func (s Service) named(root string) string {
 	host, _ := s.split()
 	name := s.stem()
 	if host != "" || s.Policies != "" {
@@ -80,18 +98,6 @@ func (s Service) Folder(root string) string {
 func (s Service) stem() string {
 	_, port := s.split()
 	return s.Command + "-" + filepath.Base(port)
-}
-
-// Others returns the existing folders in root of the same command and port, but of another host or file of policies.
-func (s Service) Others(root string) (folders []string) {
-	entries, _ := os.ReadDir(root) // it may not exist yet
-	for _, e := range entries {
-		folder := filepath.Join(root, e.Name())
-		if strings.HasPrefix(e.Name()+"-", s.stem()+"-") && folder != s.Folder(root) {
-			folders = append(folders, folder)
-		}
-	}
-	return folders
 }
 
 // absolute follows no links, so a path through a link to the current release stays the same.

@@ -26,6 +26,8 @@ type Proxy struct {
 	BodyAttributes, BodyRoutes []string
 	// NoAddress, unless it is empty, says why the proxy does not know the addresses of its clients, and what to do.
 	NoAddress string
+	// HasGeo is set if its node has a geographic database.
+	HasGeo bool
 }
 
 // checkDomain returns an error if the documents of a path lack the proxy's domain.
@@ -135,6 +137,8 @@ func (p Proxy) whyUnsent(name, client string) string {
 		return "needs user_agent for " + name + ", and this proxy never sends it: add --attribute user_agent=header:User-Agent"
 	case reserved.OfClient(name) && !sends(client):
 		return fmt.Sprintf("needs %s for %s, and this proxy never sends it: add it with --attribute, or name another in the field clients", client, name)
+	case reserved.OfPlace(name) && !p.HasGeo:
+		return fmt.Sprintf("needs %s, and this proxy has no source of it: set geo_db in the file of --config, or add it with --attribute", name)
 	case !reserved.Name(name):
 		return fmt.Sprintf("names the attribute %s, which this proxy never sends: use one of %s, or add it with --attribute",
 			name, strings.Join(p.Attributes, ", "))

@@ -22,12 +22,15 @@ const (
 	raftFolder = "raft"
 )
 
+// ServiceFile describes the service that uses a default data directory.
+const ServiceFile = "service.json"
+
 // clusterState are the entries from which a recovery reads the state of the cluster.
 var clusterState = []string{metaFile, raftFolder, "last-good", "recovery", "superseded"}
 
 // ownEntries are the files and folders that weir makes in a data directory.
 var ownEntries = append([]string{
-	lockFile, "activating", "crash", "counts", "stats", "state", "reserve", "probe", "audit.jsonl", "audit.mark", "access.jsonl",
+	lockFile, "activating", "crash", "counts", "stats", "state", "reserve", "probe", "audit.jsonl", "audit.mark", "access.jsonl", ServiceFile,
 }, clusterState...)
 
 // walkOwn calls visit for the entries that weir has made, with their temporary and rotated files, and for all that is in
@@ -50,6 +53,17 @@ func walkOwn(dir fs.FS, visit func(name string, info fs.FileInfo) error) error {
 		}
 		return visit(name, info)
 	})
+}
+
+// InUse reports whether a process holds the lock of a data directory.
+func InUse(path string) bool {
+	lock, err := os.Open(filepath.Join(path, lockFile))
+	if err != nil {
+		return false
+	}
+	defer func() { _ = lock.Close() }() // only read
+	defer Unlock(lock)
+	return errors.Is(TryLock(lock), ErrLocked)
 }
 
 // CopyState copies the cluster's state from the data directory of a stopped node into an empty folder. It writes nothing

@@ -35,7 +35,10 @@ func Network() *memnet.Network { return current.Load() }
 // Run runs a test in virtual time. It panics if t is parallel. The test cannot call t.Run or t.Parallel.
 func Run(t *testing.T, test func(*testing.T)) {
 	t.Helper()
-	t.Setenv("TEST_IN_BUBBLE", t.Name()) // package testing refuses this in a parallel test
+	t.Setenv("TEST_IN_BUBBLE", t.Name())                    // package testing refuses this in a parallel test
+	if _, isSet := os.LookupEnv("XDG_STATE_HOME"); !isSet { // all bubbles have the same ports, by which services find their data
+		t.Setenv("XDG_STATE_HOME", t.TempDir())
+	}
 	initGlobals()
 	if raceDetector {
 		// The runtime gives all timers of a bubble one state of the race detector. If two threads run timers at once, the

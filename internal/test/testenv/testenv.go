@@ -26,7 +26,7 @@ const isolatedVariable = "TEST_ENV_ISOLATED"
 const CacheVariable = "TEST_CACHE_HOME"
 
 // userVariable matches the variables that weir reads, and those that lead other programs to the user's settings.
-var userVariable = regexp.MustCompile(`^(WEIR_.*|OTEL_.*|COMP_LINE|COLUMNS|NOTIFY_SOCKET|JOURNAL_STREAM|` +
+var userVariable = regexp.MustCompile(`^(WEIR_.*|OTEL_.*|COMP_LINE|COLUMNS|NOTIFY_SOCKET|JOURNAL_STREAM|STATE_DIRECTORY|` +
 	`XDG_(CACHE|CONFIG|DATA|STATE)_HOME|CURL_HOME|REDISCLI_.*)$`)
 
 func init() {
