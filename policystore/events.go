@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/clock"
 	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/policystore/state"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -35,7 +36,7 @@ type past struct {
 // tellChange tells the events of the one change that lies between two states.
 func (s *Store) tellChange(before, after *state.State) {
 	r := after.History[len(after.History)-1]
-	if r.Time < s.past.time || r.Version <= s.past.version {
+	if r.Time < s.past.time-int64(clock.Lead(s.cfg.Clock)) || r.Version <= s.past.version {
 		return
 	}
 	e := Event{Time: r.Time, Actor: cmp.Or(r.Actor, Anonymous), Reason: r.Reason, PolicyVersion: r.Version}

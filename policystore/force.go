@@ -9,6 +9,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/base/broadcast"
+	"github.com/weir-io/weir/internal/base/clock"
 	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/policystore/active"
 	"github.com/weir-io/weir/policystore/crashloop"
@@ -121,7 +122,7 @@ func (s *Store) activateAll() {
 	for {
 		var ended <-chan time.Time
 		if until := s.force.Load().Until; until != 0 {
-			ended = time.After(min(max(time.Duration(until-s.cfg.Clock.Now()), time.Millisecond), maxEmergencyWait))
+			ended = time.After(min(max(time.Duration(until-clock.Dates(s.cfg.Clock).Now()), time.Millisecond), maxEmergencyWait))
 		}
 		select {
 		case _, open := <-s.recompile:
@@ -130,7 +131,7 @@ func (s *Store) activateAll() {
 			}
 			s.activate(s.applied.Load())
 		case <-ended:
-			if force := s.force.Load(); s.cfg.Clock.Now() >= force.Until {
+			if force := s.force.Load(); clock.Dates(s.cfg.Clock).Now() >= force.Until {
 				s.enforce(force, force.State)
 			}
 		}
@@ -160,7 +161,7 @@ func (s *Store) activate(st *state.State) {
 
 // enforce puts the policies of a state in force in place of what was.
 func (s *Store) enforce(was *active.Set, st *state.State) {
-	at := s.cfg.Clock.Now()
+	at := clock.Dates(s.cfg.Clock).Now()
 	now := s.compiler.Build(was, st.WithNewerRegions(s.Regions()), at)
 	s.force.Store(now)
 	s.cfg.OnPolicies(now.Snapshot)

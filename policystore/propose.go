@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/clock"
 	"github.com/weir-io/weir/internal/policy/document"
 	"github.com/weir-io/weir/policystore/state"
 	weirv1 "github.com/weir-io/weir/proto/weir/v1"
@@ -136,7 +137,7 @@ func (s *Store) dryRun(ctx context.Context, change *Change) (Result, error) {
 	if err := s.await(ctx, func() bool { return s.triedVersion() >= st.Version }); err != nil {
 		return Result{}, err
 	}
-	change.Time = s.cfg.Clock.Now()
+	change.Time, change.Lead = s.cfg.Clock.Now(), clock.Lead(s.cfg.Clock)
 	return s.compiler.DryRun(s.force.Load(), st, change), nil
 }
 

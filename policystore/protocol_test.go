@@ -168,3 +168,21 @@ func TestALimitKeepsItsBucketsOnlyOnceAllNodesAreUpgraded(t *testing.T) {
 		}
 	})
 }
+
+func TestExemptionsMayTieOnceAllNodesAreUpgraded(t *testing.T) {
+	bubble.Run(t, func(t *testing.T) {
+		_, nodes, r := mixedVoters(t)
+		tied := change(Document{Domain: "shop", Text: `
+domain: shop
+policies:
+  - {name: all, key: [client_ip], limits: [{rate: 9/s}]}
+  - {name: health, group: all, priority: 1, match: {kind: health}, key: [], limits: unlimited}
+  - {name: preflight, group: all, priority: 1, match: {method: OPTIONS}, key: [], limits: unlimited}
+`})
+		if _, err := nodes[0].Apply(within(t, long), tied); !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), "first upgrade all nodes") {
+			t.Errorf("beside the previous release: %v, want a refusal", err)
+		}
+		r.set("joining", 0)
+		nodes[0].mustApply(tied)
+	})
+}

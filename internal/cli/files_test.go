@@ -171,7 +171,7 @@ func TestForCountsFromTheNodesTime(t *testing.T) { bubble.Run(t, testForCountsFr
 
 func testForCountsFromTheNodesTime(t *testing.T) {
 	n := apitest.Open(t, apitest.Shop)
-	now := time.Now().Add(time.Hour).UTC() // as after the clocks were set back
+	now := time.Now().Add(time.Hour).UTC() // the machines' clocks differ
 	n.Buckets.Time.Store(now.UnixNano())
 	at := func(line string) result { return weir(t, append(strings.Fields(line), "--addr", n.Addr)...) }
 	at("lists put shop abusers 192.0.2.1 --of client_ip --action block").want(t, exitOK)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/weir-io/weir/bucket"
 	"github.com/weir-io/weir/internal/attribute/reserved"
+	"github.com/weir-io/weir/internal/base/clock"
 	"github.com/weir-io/weir/internal/billing/terms"
 	"github.com/weir-io/weir/internal/policy"
 	"github.com/weir-io/weir/internal/policy/document"
@@ -36,7 +37,7 @@ func planOf(q *request, domain, id string) *plan {
 	clients, snapshot, facts := q.clients(domain), q.cfg.Policies(), q.cfg.Limiter.Facts()
 	p := &plan{record: &records.Client{Domain: domain, ID: id}, tracked: id != "" && clients.Table.HasClients(domain)}
 	if record := clients.Find(id); record != nil {
-		p.record, p.history = record.InForce(facts.Now), record.History()
+		p.record, p.history = record.InForce(facts.Date()), record.History()
 	} else if former := clients.Known(id); former != nil {
 		p.record.ID, p.record.Grants, p.history = former.ID, former.Grants, former.History()
 	}
@@ -216,11 +217,11 @@ func accountOf(q *request, domain, id string) *account {
 	for name, value := range r.Labels {
 		a.Labels[name] = clients.Show(name, value)
 	}
-	if r.AccessUntil == nil || r.AccessUntil.After(q.Now()) {
+	if r.AccessUntil == nil || r.AccessUntil.After(q.Date()) {
 		a.Access, a.AccessUntil = r.Access, r.AccessUntil
 	}
 	if stored := clients.Find(id); stored != nil && stored.Access == "allow" && a.Access == "block" {
-		a.suspended = stored.AccessUntil == nil || stored.AccessUntil.After(q.Now())
+		a.suspended = stored.AccessUntil == nil || stored.AccessUntil.After(q.Date())
 	}
 	monthly := r.Month.Day != 0
 	units, present := map[string]string{}, map[string]document.Limit{}
@@ -249,11 +250,11 @@ func accountOf(q *request, domain, id string) *account {
 	}
 	a.TierUntil, a.AfterTier, a.Month = r.TierUntil, afterTier(r), r.Month
 	a.addLimits("limits", r.Limits, present)
-	a.addLimits("overrides", r.OverridesAt(q.Now()), present)
+	a.addLimits("overrides", r.OverridesAt(q.Date()), present)
 	grants := q.cfg.Policies().MovedGrants(domain, r.Compiled(now), r.Grants)
 	newestFirst := func(x, y string) int { return cmp.Or(r.Grants[y].Given.Compare(r.Grants[x].Given), cmp.Compare(x, y)) }
 	for _, id := range slices.SortedFunc(maps.Keys(r.Grants), newestFirst) {
-		if g := grants[id]; !g.Ended(q.Now()) {
+		if g := grants[id]; !g.Ended(q.Now(), clock.Lead(q.cfg.Clock)) {
 			what := "+" + amount(g.Amount, units[g.Limit])
 			if g.Amount < 0 {
 				what = "−" + amount(-g.Amount, units[g.Limit])

@@ -37,7 +37,7 @@ func postChange(ctx context.Context, q *request) (any, error) {
 		return nil, watch.Invalid("", "the address names no client: send the form again from the customer's page")
 	}
 	a := accountOf(q, domain, newRevealer(q).value(domain, q.clients(domain).Attribute, id))
-	patch, failure := a.patch(func(field string) string { return strings.TrimSpace(q.form.Get(field)) }, q.Now())
+	patch, failure := a.patch(func(field string) string { return strings.TrimSpace(q.form.Get(field)) }, q.Date())
 	if failure == nil && !q.form.Has("ask") {
 		var answer *weirv1.ChangeRecordsResponse
 		answer, failure = a.apply(ctx, q, patch)
@@ -292,7 +292,7 @@ func (a *account) unblocking() fields {
 // checkGrantID refuses the id of a grant that is over. The API takes that for a repeated webhook, and gives no credit.
 func (a *account) checkGrantID(id string, now time.Time) error {
 	g, used := a.record.Grants[id]
-	if _, withdrawn := a.record.Grants[terms.Withdrawn+id]; withdrawn || (used && g.Ended(now)) {
+	if _, withdrawn := a.record.Grants[terms.Withdrawn+id]; withdrawn || (used && g.Ended(now, 0)) {
 		return cannot(fmt.Sprintf("the id %.128q is that of a grant which was taken back or has ended: give another id", id))
 	}
 	return nil

@@ -123,7 +123,7 @@ func viewCustomerList(ctx context.Context, q *request) (*customerListView, error
 	if v.Domain == "" {
 		return v, nil
 	}
-	all := listCustomers(q.clients(v.Domain), text, q.Now().UnixNano())
+	all := listCustomers(q.clients(v.Domain), text, q.Date().UnixNano())
 	if named := q.clients(v.Domain).Find(text); len(all) > 0 && (named == nil || q.clients(v.Domain).ShowID(named.ID) == text) {
 		v.Typed = text
 	}
@@ -247,7 +247,7 @@ func (c *listedCustomer) add(limits []limiter.LimitStatus) {
 // Clients whose usage is unknown fill the places that are left.
 func addFullest(ctx context.Context, keys *keyCollector, domain string) {
 	clients := keys.q.clients(domain)
-	all := listCustomers(clients, "", keys.q.Now().UnixNano())
+	all := listCustomers(clients, "", keys.q.Date().UnixNano())
 	countCustomers(ctx, keys, domain, all)
 	fullest := func(c *listedCustomer) listedLimit {
 		if c.Balance.Used > 0 && c.Balance.share() > c.Quota.share() {

@@ -107,7 +107,7 @@ func blocksOf(q *request, domain, attribute, value string) (blocks []keyBlock) {
 	if network, err := netip.ParsePrefix(value); err == nil && attribute == document.ClientIP {
 		value = network.Addr().String()
 	}
-	for _, b := range q.cfg.Records().Blocks(domain, attribute, value, q.cfg.Clock.Now()) {
+	for _, b := range q.cfg.Records().Blocks(domain, attribute, value, q.Date().UnixNano()) {
 		if b.Domain != document.Global || !q.Caller().Limited() {
 			blocks = append(blocks, keyBlock{b})
 		}
@@ -130,7 +130,7 @@ func blockingOf(q *request, s *subject) blocking {
 		b.Refusals = []string{"Lists do not apply to inline limits."}
 		return b
 	}
-	table, now := q.cfg.Records(), q.cfg.Clock.Now()
+	table, now := q.cfg.Records(), q.Date().UnixNano()
 	for _, name := range slices.Sorted(maps.Keys(s.Key)) {
 		if name == document.DomainAttribute {
 			continue
@@ -212,7 +212,7 @@ func blockKey(ctx context.Context, q *request, s *subject) error {
 		text, _ := json.Marshal(map[string]string{"domain": s.In, "name": list.GetName(), "attribute": attribute, "action": "block"}) // texts have JSON
 		changes = append(changes, &weirv1.RecordChange{What: &weirv1.RecordChange_List{List: text}})
 	}
-	entry, err := json.Marshal(records.Entry{Value: value, Until: new(q.Now().Add(length).UTC()), Note: reason})
+	entry, err := json.Marshal(records.Entry{Value: value, Until: new(q.Date().Add(length).UTC()), Note: reason})
 	if err != nil {
 		return fmt.Errorf("encode an entry: %w", err)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/weir-io/weir/internal/api/admission"
 	"github.com/weir-io/weir/internal/api/problem"
+	"github.com/weir-io/weir/internal/base/clock"
 	"github.com/weir-io/weir/internal/limiter"
 	"github.com/weir-io/weir/internal/membership/stateless"
 	"github.com/weir-io/weir/internal/security/access"
@@ -108,6 +109,9 @@ func (q *request) Unknown() string {
 
 // Now returns the node's time.
 func (q *request) Now() time.Time { return time.Unix(0, q.cfg.Clock.Now()) }
+
+// Date returns the time by the corrected clock, which end dates follow.
+func (q *request) Date() time.Time { return time.Unix(0, clock.Dates(q.cfg.Clock).Now()) }
 
 // notice adds a warning above the page, once.
 func (q *request) notice(text string) {

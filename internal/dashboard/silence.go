@@ -39,7 +39,7 @@ func (*alertsView) LabelText(labels map[string]string) string {
 func loadSilence(_ context.Context, q *request) (any, error) { return &silenceForm{Form: q.Query}, nil }
 
 func postSilence(ctx context.Context, q *request) (any, error) {
-	in, err := silenceOf(q.form, q.Now())
+	in, err := silenceOf(q.form, q.Date())
 	if err == nil {
 		_, err = q.cfg.Watch.PutSilence(ctx, in)
 	}

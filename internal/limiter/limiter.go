@@ -146,7 +146,7 @@ func (l *Limiter) operatorFacts(now int64) policy.Facts {
 
 // facts returns what a choice at some time depends on besides policies.
 func (l *Limiter) facts(now int64) policy.Facts {
-	f := policy.Facts{Now: now, Geography: l.geo, Secrets: l.secrets}
+	f := policy.Facts{Now: now, Lead: int64(clock.Lead(l.clock)), Geography: l.geo, Secrets: l.secrets}
 	if l.records != nil {
 		f.Records = l.records()
 	}

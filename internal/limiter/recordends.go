@@ -32,11 +32,11 @@ func (b *Batch) heedRecords(snapshot *policy.Snapshot, r *Request, limits []Limi
 		if next == math.MaxInt64 {
 			break
 		}
-		after := (time.Duration(next-b.At) + time.Microsecond - 1).Truncate(time.Microsecond)
+		after := (time.Duration(next-b.facts.Date()) + time.Microsecond - 1).Truncate(time.Microsecond)
 		if !blocked && !refusesAfter(limits, after) {
 			break
 		}
-		f.Now = next
+		f.Now = next + f.Lead
 		next = snapshot.ChooseUntil(f, r.Domain, r.Attributes, &b.choice)
 		if admitsNothing(&b.choice) {
 			continue

@@ -66,7 +66,7 @@ func (sc *choiceScratch) agentText() string {
 func (sc *choiceScratch) verified() string {
 	source, ok := sc.facts.Records.(rangeSource)
 	list := rangeLists[sc.agent.bot]
-	if !ok || list == "" || !source.HasRanges(sc.domain, list, sc.facts.Now) {
+	if !ok || list == "" || !source.HasRanges(sc.domain, list, sc.facts.Date()) {
 		return ""
 	}
 	ip := sc.sent(document.ClientIP)

@@ -364,7 +364,7 @@ func (d *domainPolicies) win(c *Choice, e *entry) {
 	// The fields are set in place: to copy a Winner that was just written stalls the processor.
 	c.Winners = append(c.Winners, Winner{})
 	won := &c.Winners[len(c.Winners)-1]
-	won.Policy, won.Limits, won.Hash, won.Shadow = p, d.limitsFor(p, sc.client, sc.facts.Now), e.keyer.hash(sc), e.shadow
+	won.Policy, won.Limits, won.Hash, won.Shadow = p, d.limitsFor(p, sc.client, sc.facts.Now, sc.facts.Lead), e.keyer.hash(sc), e.shadow
 	won.entry = e
 	if p.leaves {
 		won.Leave = sc.leaves(p.spec.LeaveFree)

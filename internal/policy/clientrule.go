@@ -40,8 +40,8 @@ func (r *rule) describe(f *Facts, owner, domain string, rank uint32) (changes in
 	if spec.Mode == document.Off {
 		return math.MaxInt64, false
 	}
-	from, until := (&guard{schedules: spec.Schedules}).interval(f.Now)
-	changes = min(cmp.Or(from, until), f.Now+int64(scheduleHorizon/2))
+	from, until := (&guard{schedules: spec.Schedules}).interval(f.Date())
+	changes = min(cmp.Or(from, until), f.Date()+int64(scheduleHorizon/2))
 	if len(spec.Schedules) == 0 {
 		changes = math.MaxInt64
 	}

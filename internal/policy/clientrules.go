@@ -36,11 +36,18 @@ type documentRules struct {
 	omittedReads []string
 	// sum is a hash of all policies, also the omitted ones.
 	sum uint64
-	// validUntil is the first time at which a schedule changes them.
+	// validUntil is the first date at which a schedule changes them.
 	validUntil int64
-	hasTiers   bool
+	// lead is the [Facts.Lead] of their making. It rises when the clock is set back.
+	lead     int64
+	hasTiers bool
 	// readsDomain is set if they differ between the domains to which the document "*" applies.
 	readsDomain bool
+}
+
+// isValid reports whether rules, which may be nil, still describe their document.
+func (r *documentRules) isValid(f *Facts) bool {
+	return r != nil && f.Date() < r.validUntil && f.Lead < r.lead+leadTolerance
 }
 
 // noRules are those of a domain without a document.
@@ -57,12 +64,12 @@ func (d *domainPolicies) rules(f *Facts) *documentRules {
 	if d == nil {
 		return noRules
 	}
-	if r := d.cachedRules.rules.Load(); r != nil && f.Now < r.validUntil {
+	if r := d.cachedRules.rules.Load(); r.isValid(f) {
 		return r
 	}
 	d.cachedRules.mu.Lock()
 	defer d.cachedRules.mu.Unlock()
-	if r := d.cachedRules.rules.Load(); r == nil || f.Now >= r.validUntil {
+	if r := d.cachedRules.rules.Load(); !r.isValid(f) {
 		d.cachedRules.rules.Store(d.compileRules(f, d.name))
 	}
 	return d.cachedRules.rules.Load()
@@ -128,7 +135,7 @@ func (s *Snapshot) rulesTag(domain string, own, global *documentRules) uint64 {
 
 // compileRules makes the rules of a document for the requests of a domain. With the domain "*" they keep their conditions on it.
 func (d *domainPolicies) compileRules(f *Facts, domain string) *documentRules {
-	out := &documentRules{included: make([]bool, len(d.policies)), validUntil: math.MaxInt64}
+	out := &documentRules{included: make([]bool, len(d.policies)), validUntil: math.MaxInt64, lead: f.Lead}
 	x := d.indexWithoutBypasses()
 	rules, sum := make([]*rule, 0, len(d.policies)), sha256.New()
 	for i := range d.policies {

@@ -50,11 +50,15 @@ const (
 
 const never = math.MaxInt64
 
+// leadTolerance is by how much [Facts.Lead] may change before what depends on it is computed again.
+const leadTolerance = int64(time.Second)
+
 // boundLimits are what a client's terms make of one policy during a span of time.
 type boundLimits struct {
 	of          *index
 	policy      *document.Policy
 	from, until int64
+	lead        int64
 	limits      []CompiledLimit
 	next        *boundLimits
 }
@@ -100,8 +104,9 @@ func (c *Client) add(one change) {
 }
 
 // limitsFor returns the limits that a policy has at now for a client, which is nil if it is unknown. The first request
-// under a document joins the record's numbers to the policy's, so that a change of policies walks no records.
-func (d *domainPolicies) limitsFor(p *CompiledPolicy, c *Client, now int64) []CompiledLimit {
+// under a document joins the record's numbers to the policy's, so that a change of policies walks no records. lead is
+// [Facts.Lead].
+func (d *domainPolicies) limitsFor(p *CompiledPolicy, c *Client, now, lead int64) []CompiledLimit {
 	if !p.OfOneClient() {
 		c = nil
 	}
@@ -121,13 +126,13 @@ func (d *domainPolicies) limitsFor(p *CompiledPolicy, c *Client, now int64) []Co
 		if b.policy != p.spec {
 			continue
 		}
-		if now >= b.from && now < b.until {
+		if now >= b.from && now < b.until && max(lead-b.lead, b.lead-lead) < leadTolerance {
 			return b.limits
 		}
 		first = nil
 		break
 	}
-	b := c.bind(p, now)
+	b := c.bind(p, now, lead)
 	b.of, b.next = d.index, first
 	c.own.bound[p.Arm].Store(b)
 	return b.limits
@@ -143,8 +148,8 @@ func (p *CompiledPolicy) limitsIn(month unique.Handle[terms.Month]) []CompiledLi
 }
 
 // bind returns the limits of p with the client's numbers. Fields that do not fit the policy change nothing.
-func (c *Client) bind(p *CompiledPolicy, now int64) *boundLimits {
-	b := &boundLimits{policy: p.spec, until: never}
+func (c *Client) bind(p *CompiledPolicy, now, lead int64) *boundLimits {
+	b := &boundLimits{policy: p.spec, until: never, lead: lead}
 	changed, granted := map[string]bucket.Limit{}, map[string]int64{}
 	extras := map[string]extra.Amounts{}
 	for _, one := range c.own.changesOf(p) {
@@ -159,6 +164,8 @@ func (c *Client) bind(p *CompiledPolicy, now int64) *boundLimits {
 		until := one.until
 		if one.ofPeriodSince != 0 {
 			until = p.grantEnd(c, at, &l.Numbers, one.ofPeriodSince, until)
+		} else { // a date: buckets compare it with weir's own time
+			until = min(until, never-lead) + lead
 		}
 		if amount := one.extraAmount(&l); amount != 0 {
 			if extras[l.Name] == nil {
@@ -295,7 +302,7 @@ func (s *Snapshot) Quota(domain, name string, c *Client, now int64) (limit strin
 			return "", ends, d.notOfOneClient()
 		}
 		// Plans with one id have one period, unless the client's contract for one of them has another.
-		own := &d.limitsFor(p, c, now)[at].Rule.Limit
+		own := &d.limitsFor(p, c, now, 0)[at].Rule.Limit
 		if numbers == nil || !samePeriod(own, &p.Limits[at].Rule.Limit) {
 			numbers = own
 		}

@@ -235,8 +235,8 @@ func (d *domainPolicies) misfitAsSent(e *entry, sc *choiceScratch) string {
 	}
 	switch g, failed := e.guard, sc.failed; {
 	case g == nil:
-	case !g.on(sc.facts.Now):
-		return fmt.Sprintf("the schedule is off at %s: %.200s", time.Unix(0, sc.facts.Now).In(g.schedules[0].Zone).Format(time.RFC3339), g.schedules[0])
+	case !g.on(sc.facts.Date()):
+		return fmt.Sprintf("the schedule is off at %s: %.200s", time.Unix(0, sc.facts.Date()).In(g.schedules[0].Zone).Format(time.RFC3339), g.schedules[0])
 	case sc.holds(g):
 	case sc.failed > failed:
 		return fmt.Sprintf("when cannot be evaluated for this request: %.200s", g.condition)

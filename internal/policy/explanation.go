@@ -97,7 +97,7 @@ func (a Access) String() string { return accessNames[a] }
 // ExplainRequest says what a request of some hits meets, and why. It is for people: it walks
 // all policies and allocates.
 func (s *Snapshot) ExplainRequest(f Facts, domain string, attributes []Attribute, hits int64) *Explanation {
-	e := &Explanation{PolicyVersion: s.Version, At: time.Unix(0, f.Now).UTC(), Reason: "ok", Derived: map[string]string{}, Ignored: []string{}, Lists: []ListFact{}, Groups: []GroupFacts{}, Charges: []ChargeFacts{}}
+	e := &Explanation{PolicyVersion: s.Version, At: time.Unix(0, f.Date()).UTC(), Reason: "ok", Derived: map[string]string{}, Ignored: []string{}, Lists: []ListFact{}, Groups: []GroupFacts{}, Charges: []ChargeFacts{}}
 	c := Choice{scratch: choiceScratch{trace: &trace{read: map[string]bool{}}}}
 	s.Choose(f, domain, attributes, &c)
 	switch {
@@ -156,7 +156,7 @@ func (e *Explanation) client(sc *choiceScratch, attribute string) {
 		return
 	}
 	e.Client = &ClientFacts{ID: sc.sent(attribute), Tier: c.tier, Access: NoAccess.String(), Limits: c.limits, Labels: map[string]string{}}
-	if c.until == 0 || sc.facts.Now < c.until {
+	if c.until == 0 || sc.facts.Date() < c.until {
 		e.Client.Access = c.access.String()
 	}
 	for _, l := range c.labels {

@@ -15,8 +15,12 @@ import (
 // Facts are what a choice depends on besides the request and the policies. One value may
 // serve a whole batch.
 type Facts struct {
-	Now     int64   // nanoseconds since the Unix epoch
-	Records Records // nil = none
+	// Now is weir's own time in nanoseconds since the Unix epoch. Windows and billing periods follow it.
+	Now int64
+	// Lead is by how many nanoseconds Now is ahead of a wall clock that was set back.
+	Lead int64
+	// Records is nil if there are none.
+	Records Records
 	// Served, unless it is 0, is when the hits of a report or a refund were served. The block of a client's record does not apply then.
 	Served int64
 	// Ignores, unless it is NoAccess, makes records and lists give neither that access nor a higher one.
@@ -29,6 +33,9 @@ type Facts struct {
 	// Secrets mark attributes as credentials, beside the default words. Clients are not told the conditions on those.
 	Secrets credential.Words
 }
+
+// Date returns the time by the corrected clock. Schedules and end dates follow it.
+func (f *Facts) Date() int64 { return f.Now - f.Lead }
 
 func (f *Facts) ignores(a Access) bool { return f.Ignores != NoAccess && a >= f.Ignores }
 
@@ -152,14 +159,14 @@ func (sc *choiceScratch) access(s *Snapshot, d *domainPolicies) (access Access, 
 // accessAsSent is access for the attributes as they are. The facts must have records.
 func (sc *choiceScratch) accessAsSent(s *Snapshot, d *domainPolicies) (access Access, by string) {
 	sc.findClient(s, d.clientAttribute())
-	if c := sc.client; c != nil && (c.until == 0 || sc.facts.Now < c.until) {
+	if c := sc.client; c != nil && (c.until == 0 || sc.facts.Date() < c.until) {
 		access, by, sc.accessBy = c.access, byClient, d.clientAttribute()
 	}
 	if (access == Block && sc.facts.Served != 0) || sc.facts.ignores(access) {
 		access = NoAccess
 	}
 	if access != Block {
-		if l := sc.facts.Records.ListAccess(sc.domain, (*listValues)(sc), sc.facts.Now); l != nil {
+		if l := sc.facts.Records.ListAccess(sc.domain, (*listValues)(sc), sc.facts.Date()); l != nil {
 			if sc.trace != nil {
 				sc.trace.list(l.Name, sc.Value(l.Attribute), l.Access.String())
 			}

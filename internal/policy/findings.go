@@ -148,7 +148,7 @@ func (in *inspection) exemption(live, above []entry, e *entry) {
 	} else if other := in.limitAmong(live, e); other != nil {
 		// Beside other policies of its group, it may be an unlimited plan below a cap.
 		in.add(refusedIf(in.alone(e)), e, "this exemption exempts nothing, since it replaces only the limits of its own group: "+
-			"for policy %q on line %d, give this one group: %s and priority: %d",
+			"for policy %q on line %d, give this one group: %s and priority: %d; if that limit is to apply, remove this one",
 			other.rank.policy.Name, other.rank.policy.Line, other.rank.policy.Group, other.rank.policy.Priority+1)
 	}
 }

@@ -12,6 +12,7 @@ func TestFindings(t *testing.T) {
 	const limit, exempt = "key: [client_ip], limits: [{rate: 2/h}]", "key: [], limits: unlimited"
 	for _, tt := range []struct{ a, b, want string }{
 		{limit, "routes: [/health], " + exempt, `for policy "a" on line 3, give this one group: a and priority: 1`},
+		{limit, "match: {plan: gold}, " + exempt, "if that limit is to apply, remove this one"},
 		{"mode: shadow, " + limit, "routes: [/health], " + exempt, "exempts nothing"},
 		{"routes: [/api/**], " + limit, "group: a, routes: [/api/health], " + exempt, `/api/health never applies: the wider policy "a"`},
 		{"match: {path: /api/**}, " + limit, "group: a, match: {path: /api/v1/**}, " + exempt, "/api/v1/** never applies: the wider"},

@@ -64,7 +64,7 @@ func (d *domainPolicies) grantEnd(c *Client, g *terms.Grant) time.Time {
 			continue
 		}
 		given := g.Given.UnixNano()
-		if own := &d.limitsFor(p, c, given)[place].Rule.Limit; own.Calendar == bucket.Month {
+		if own := &d.limitsFor(p, c, given, 0)[place].Rule.Limit; own.Calendar == bucket.Month {
 			return time.Unix(0, p.grantEnd(c, place, &p.spec.Limits[place].Numbers, given, g.Until.UnixNano())).UTC()
 		}
 	}

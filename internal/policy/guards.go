@@ -47,9 +47,9 @@ func (g *guard) on(now int64) bool {
 // not met, and counted.
 func (sc *choiceScratch) holds(g *guard) bool {
 	if sc.outlook.group != "" {
-		sc.outlook.note(g, sc.facts.Now)
+		sc.outlook.note(g, sc.facts.Date())
 	}
-	if !g.on(sc.facts.Now) {
+	if !g.on(sc.facts.Date()) {
 		return false
 	}
 	if g.condition == nil {
@@ -76,7 +76,7 @@ func (sc *choiceScratch) Lookup(name string) string { return sc.Value(name) }
 
 // InList implements [when.Input].
 func (sc *choiceScratch) InList(list, text string) bool {
-	there := sc.facts.Records != nil && sc.facts.Records.InList(sc.domain, list, sc.recordValue(text), sc.facts.Now)
+	there := sc.facts.Records != nil && sc.facts.Records.InList(sc.domain, list, sc.recordValue(text), sc.facts.Date())
 	if sc.outlook.records != nil {
 		sc.noteEntryEnd(list, text)
 	}

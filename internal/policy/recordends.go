@@ -11,7 +11,7 @@ type endingRecords interface {
 	EntryEnd(domain, list, value string, now int64) int64
 }
 
-// ChooseUntil is [Snapshot.Choose], and returns the next instant at which something ends that the choice has read of
+// ChooseUntil is [Snapshot.Choose], and returns the next [Facts.Date] at which something ends that the choice has read of
 // clients' records and lists. It returns math.MaxInt64 if nothing does.
 func (s *Snapshot) ChooseUntil(f Facts, domain string, attributes []Attribute, c *Choice) int64 {
 	sc := &c.scratch
@@ -25,19 +25,19 @@ func (s *Snapshot) ChooseUntil(f Facts, domain string, attributes []Attribute, c
 
 // noteEnd takes in an end, unless it has passed.
 func (sc *choiceScratch) noteEnd(end int64) {
-	if end > sc.facts.Now {
+	if end > sc.facts.Date() {
 		sc.outlook.next = min(sc.outlook.next, end)
 	}
 }
 
 // noteEntryEnd takes in the end of a value's entry in a list.
 func (sc *choiceScratch) noteEntryEnd(list, value string) {
-	sc.noteEnd(sc.outlook.records.EntryEnd(sc.domain, list, value, sc.facts.Now))
+	sc.noteEnd(sc.outlook.records.EntryEnd(sc.domain, list, value, sc.facts.Date()))
 }
 
 // noteClientEnds takes in all that ends of the client that was looked up by an id.
 func (sc *choiceScratch) noteClientEnds(id string) {
-	sc.noteEnd(sc.outlook.records.ClientEnd(sc.domain, id, sc.facts.Now))
+	sc.noteEnd(sc.outlook.records.ClientEnd(sc.domain, id, sc.facts.Date()))
 	sc.noteEnd(sc.client.until)
 	if own := sc.client.own; own != nil {
 		for i := range own.changes {

@@ -36,7 +36,7 @@ func (sc *choiceScratch) historyOf(id string) terms.History {
 
 // lookUpClient returns the client with an id, or nil. For late hits it has the tier, labels and access of their time.
 func (sc *choiceScratch) lookUpClient(id string) *Client {
-	c := sc.facts.Records.Client(sc.domain, id, sc.facts.Now)
+	c := sc.facts.Records.Client(sc.domain, id, sc.facts.Date())
 	if !sc.facts.late() {
 		return c
 	}
@@ -76,7 +76,7 @@ func (s *Snapshot) clientOf(f Facts, domain string, attributes []Attribute) (*Cl
 		id = string(s.AppendValueHash([]byte(id), 0, 0))
 		history = sc.historyOf(id)
 	}
-	return f.Records.Client(domain, id, f.Now), history
+	return f.Records.Client(domain, id, f.Date()), history
 }
 
 // ChooseServed is [Snapshot.Choose] for hits that were served at f.Served. The client's tier and labels of that time choose

@@ -142,7 +142,7 @@ func (f *fork) byOwnRow(w Winner, sc *choiceScratch) Winner {
 		return w
 	}
 	if twin := f.twins[w.Policy]; twin != nil {
-		w.Limits = f.arms[twin.Arm].limitsFor(twin, sc.client, sc.facts.Now)
+		w.Limits = f.arms[twin.Arm].limitsFor(twin, sc.client, sc.facts.Now, sc.facts.Lead)
 	}
 	return w
 }

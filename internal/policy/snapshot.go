@@ -60,7 +60,9 @@ type domainPolicies struct {
 	named    map[string]int32 // place in policies by name
 	first    int              // Ordinal of policies[0]
 
-	cachedRules *rulesCache
+	// exemptionsTie is the result of [Snapshot.ExemptionsTie].
+	exemptionsTie bool
+	cachedRules   *rulesCache
 }
 
 // Compile turns documents, one a domain, as [document.Parse] returns them, into a Snapshot. prev may
@@ -334,7 +336,7 @@ func (s *Snapshot) ByName(f Facts, domain, policy string, attributes []Attribute
 				return fmt.Errorf("policy %q of domain %q: %s", policy, p.Domain, sc.lacks(part, p.spec.Key[j].Attribute))
 			}
 		}
-		w := Winner{Policy: p, Limits: d.limitsFor(p, sc.client, f.Now), Hash: keyer.hash(sc), Shadow: p.Mode == document.Shadow}
+		w := Winner{Policy: p, Limits: d.limitsFor(p, sc.client, f.Now, f.Lead), Hash: keyer.hash(sc), Shadow: p.Mode == document.Shadow}
 		c.Winners = append(c.Winners, s.forks[d.name].byOwnRow(w, sc))
 		return nil
 	}

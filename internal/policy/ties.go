@@ -31,15 +31,17 @@ type tieFinder struct {
 	problems document.Problems
 	refusals document.Problems // ties of widened entries, which a stored document may have
 	warnings []string
+	// exemptions is set if two exemptions tie, which is no problem.
+	exemptions bool
 }
 
 // ties reports the ties of a document, and a warning if the search ran out of steps.
-func (x *index) ties(file string) (warnings []string, refusals, problems document.Problems) {
-	t := &tieFinder{index: x, file: file, steps: tieSteps, seen: map[[2]int32]bool{}}
-	for i := 0; i < len(x.entries) && x.entries[i].rank.policy.Mode != document.Off; {
-		a := &x.entries[i]
+func (d *domainPolicies) ties(file string) (warnings []string, refusals, problems document.Problems) {
+	t := &tieFinder{index: d.index, file: file, steps: tieSteps, seen: map[[2]int32]bool{}}
+	for i := 0; i < len(d.entries) && d.entries[i].rank.policy.Mode != document.Off; {
+		a := &d.entries[i]
 		j := i + 1
-		for j < int(a.groupEnd) && a.rank.ties(x.entries[j].rank) {
+		for j < int(a.groupEnd) && a.rank.ties(d.entries[j].rank) {
 			j++
 		}
 		set := make([]int32, 0, j-i)
@@ -48,11 +50,17 @@ func (x *index) ties(file string) (warnings []string, refusals, problems documen
 		}
 		t.search(set)
 	}
-	warnings = t.warnings
+	warnings, d.exemptionsTie = t.warnings, t.exemptions
 	if t.steps < 0 {
 		warnings = append(warnings, fmt.Sprintf("%s: too many policies of equal priority to compare them all; if a request matches two of a group, the first name wins: set priority", file))
 	}
 	return warnings, t.refusals, t.problems
+}
+
+// ExemptionsTie reports whether one request can match two exemptions of a domain that rank equally. Release v0.11.0 may refuse that.
+func (s *Snapshot) ExemptionsTie(domain string) bool {
+	d := s.domain(domain)
+	return d != nil && d.exemptionsTie
 }
 
 func (t *tieFinder) done() bool { return t.steps < 0 || len(t.problems)+len(t.warnings) >= maxTies }
@@ -203,6 +211,10 @@ func (t *tieFinder) compare(a, b int32) {
 		first, second = second, first
 	}
 	if neverTogether(first.Schedules, second.Schedules) {
+		return
+	}
+	if first.Unlimited && second.Unlimited && first.Mode == second.Mode { // either gives the same result
+		t.exemptions = true
 		return
 	}
 	p := document.Problem{File: t.file, Line: second.Line, Column: second.Column, Path: "policies[" + second.Name + "]"}

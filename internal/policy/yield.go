@@ -58,7 +58,7 @@ func (s *Snapshot) Yields(p *CompiledPolicy, f Facts, domain string, attributes 
 		if c.Access == NoAccess && !slices.ContainsFunc(c.Winners, holds) {
 			return f.Now, changes > 0
 		}
-		f.Now = sc.outlook.next
+		f.Now = min(sc.outlook.next, math.MaxInt64-f.Lead) + f.Lead
 	}
 	return 0, false
 }

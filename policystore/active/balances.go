@@ -134,7 +134,7 @@ func grantsIn(st *state.State, domain string, now time.Time) map[string]grantSum
 	for c := range st.Records.ClientsWithLimits(domain) {
 		clear(counted)
 		for _, g := range c.Grants {
-			if g.Ended(now) {
+			if g.Ended(now, 0) {
 				continue
 			}
 			sum := sums[g.Limit]

@@ -12,10 +12,15 @@ import (
 // keepBuckets names the buckets of the draft's documents. Limits that move keep theirs, unless the change resets counts or
 // a node of the previous release may still run.
 func (cp *Compiler) keepBuckets(d *draft, was *Set, st *state.State, change *state.Change) {
-	upgraded := cp.cfg.Protocol != nil && cp.cfg.Protocol() >= format.KeptBuckets
+	upgraded := cp.allSpeak(format.KeptBuckets)
 	for _, doc := range d.changed {
 		doc.KeepBuckets(documentIn(was.Docs, doc.Domain), restoredBy(st, change, doc), upgraded && change.Usage != bucket.Afresh)
 	}
+}
+
+// allSpeak reports whether all nodes have spoken a peer protocol.
+func (cp *Compiler) allSpeak(protocol uint32) bool {
+	return cp.cfg.Protocol != nil && cp.cfg.Protocol() >= protocol
 }
 
 // restoredBy returns the stored document that a change brings back: the target of a rollback, or the one before the newest.

@@ -28,6 +28,8 @@ type clientWriter struct {
 	// now is the time of the change, and nanos is the same since the Unix epoch.
 	now   time.Time
 	nanos int64
+	// lead is by how much now is ahead of the corrected clock.
+	lead time.Duration
 	// knownStart is set if the present change has a later start that begins no period.
 	knownStart bool
 	// knownStarts has the positions of such changes among those for the log.
@@ -37,6 +39,9 @@ type clientWriter struct {
 	// written has the records of the changes so far. One that was removed has expired, or is nil.
 	written map[records.Position]*records.Client
 }
+
+// date returns the time of the change by the corrected clock, which end dates follow.
+func (w *clientWriter) date() time.Time { return w.now.Add(-w.lead) }
 
 // resolve returns the changes for the log. It leaves out a patch that changes nothing.
 func (w *clientWriter) resolve(asked []*weirv1.RecordChange) (changes []*weirv1.RecordChange, err error) {
@@ -87,7 +92,10 @@ func (w *clientWriter) last(at records.Position) *records.Client {
 
 // present returns a client's last record, which may be nil, if it is in force.
 func (w *clientWriter) present(last *records.Client) *records.Client {
-	if last == nil || last.Expired(w.nanos) {
+	if last == nil || last.Expired(w.date().UnixNano()) {
+		return nil
+	}
+	if last.Expired(w.nanos) && w.known.GetClient(last.Domain, last.ID) != last { // a removal is dated by weir's own time
 		return nil
 	}
 	return last
@@ -137,13 +145,13 @@ func (w *clientWriter) patch(text []byte) ([]byte, error) {
 		p = p.WithoutSubscription()
 	}
 	// A payment, or a sign-up that is repeated, does not bring back a record that has expired or was removed.
-	switch gone := was != nil && was.Expired(w.nanos); {
+	switch gone := was != nil && w.present(was) == nil; {
 	case gone && (repeated || p.OnlyGrants() || p.OnlyImported()):
 		maps.DeleteFunc(p, func(name string, _ any) bool { return name != "grants" && name != "imported" })
 	case gone:
 		base = &records.Client{Domain: was.Domain, ID: was.ID, Grants: was.Grants, Start: was.Start, Imported: was.Imported}
 	}
-	c, err := p.Apply(base, w.now)
+	c, err := p.Apply(base, w.date())
 	if err != nil {
 		return nil, err
 	}
@@ -159,7 +167,7 @@ func (w *clientWriter) patch(text []byte) ([]byte, error) {
 		}
 		// A cancellation never prolongs a tier that ends sooner, such as a trial.
 		cancels := !p.Has("tier") && !p.Has("start") && w.present(was) != nil && was.TierUntil != nil
-		if cancels && was.TierUntil.After(w.now) && was.TierUntil.Before(*c.TierUntil) {
+		if cancels && was.TierUntil.After(w.date()) && was.TierUntil.Before(*c.TierUntil) {
 			c.TierUntil = was.TierUntil
 		}
 	}
@@ -187,7 +195,7 @@ func (w *clientWriter) checkLimits(c, was *records.Client) error {
 		}
 	}
 	var changed policy.ClientLimits
-	for name, limits := range c.OverridesAt(w.now) {
+	for name, limits := range c.OverridesAt(w.date()) {
 		for limit, fields := range limits {
 			if numbers, _, _ := fields.CutUntil(); !maps.Equal(fields, was.Overrides[name][limit]) {
 				changed.Put(name, limit, numbers)
@@ -212,7 +220,7 @@ func hasTerms(c *records.Client) bool {
 // complete fills in the fields of a record that the leader sets, and returns its text. was is the client's last record,
 // and nil for a new client.
 func (w *clientWriter) complete(c, was *records.Client) ([]byte, error) {
-	c.Overrides = c.OverridesAt(w.now)
+	c.Overrides = c.OverridesAt(w.date())
 	if w.present(was) != nil {
 		c.Moves = w.moves(c, was)
 	}

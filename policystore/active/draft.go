@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/weir-io/weir/bucket"
+	"github.com/weir-io/weir/internal/base/format"
 	"github.com/weir-io/weir/internal/policy"
 	"github.com/weir-io/weir/internal/policy/document"
 	"github.com/weir-io/weir/internal/policy/records"
@@ -225,6 +226,12 @@ func (cp *Compiler) DryRun(was *Set, st *state.State, change *state.Change) stat
 	d, err := cp.try(was, st.Records, st.Version+1, st.Identity.Secret, change)
 	if err != nil {
 		return st.Refuse(state.ErrInvalid, "%v", err)
+	}
+	for _, doc := range d.changed {
+		if d.snapshot.ExemptionsTie(doc.Domain) && !cp.allSpeak(format.TiedExemptions) {
+			return st.Refuse(state.ErrInvalid, "two exemptions of domain %s tie, which %s refuses: give one another priority, or first upgrade all nodes",
+				doc.Domain, format.OldestRelease)
+		}
 	}
 	cp.keepBuckets(d, was, st, change)
 	for i, doc := range d.changed {

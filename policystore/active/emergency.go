@@ -76,6 +76,7 @@ func emergencyPolicy(emergency, policy string) string { return "emergency:" + em
 // dryRunEmergency checks an emergency at the leader.
 func (cp *Compiler) dryRunEmergency(was *Set, st *state.State, change *state.Change) state.Result {
 	c := change.Emergency
+	change.Time -= int64(change.Lead) // the log counts the emergency's end from it
 	if refused := st.Check(&state.Change{Origin: change.Origin}); refused.Err() != nil {
 		return refused
 	}

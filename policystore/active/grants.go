@@ -56,10 +56,10 @@ func (w *clientWriter) withdrawRemoved(c, was *records.Client, p patch.Patch) er
 		_, kept := c.Grants[id]
 		_, withdrawn := all[terms.Withdrawn+id]
 		switch {
-		case kept || withdrawn || g.Ended(w.now):
+		case kept || withdrawn || g.Ended(w.now, w.lead):
 		case g.Amount < 0 && p.Value("grants") != nil:
 			return fmt.Errorf("grants.%.64s: a withdrawal cannot be removed: give a grant of %d instead", id, -g.Amount)
-		case g.Amount > 0 && hasOwnWithdrawals(all, g.Limit, w.now):
+		case g.Amount > 0 && w.hasOwnWithdrawals(all, g.Limit):
 			return fmt.Errorf("grants.%.64s: a part of it may have been withdrawn already: withdraw the rest under an id of its own", id)
 		case g.Amount > 0:
 			g.Amount, g.Given = -g.Amount, w.now.Truncate(time.Second)
@@ -73,20 +73,20 @@ func (w *clientWriter) withdrawRemoved(c, was *records.Client, p patch.Patch) er
 }
 
 // hasOwnWithdrawals reports whether a limit has a withdrawal that does not say which grant it takes back.
-func hasOwnWithdrawals(grants map[string]terms.Grant, limit string, now time.Time) bool {
+func (w *clientWriter) hasOwnWithdrawals(grants map[string]terms.Grant, limit string) bool {
 	for id, g := range grants {
-		if g.Limit == limit && g.Amount < 0 && !g.Ended(now) && !strings.HasPrefix(id, terms.Withdrawn) {
+		if g.Limit == limit && g.Amount < 0 && !g.Ended(w.now, w.lead) && !strings.HasPrefix(id, terms.Withdrawn) {
 			return true
 		}
 	}
 	return false
 }
 
-// sumsOf returns what the grants and withdrawals of each limit add up to at a time.
-func sumsOf(grants map[string]terms.Grant, now time.Time) map[string]int64 {
+// sumsOf returns what the grants and withdrawals of each limit add up to now.
+func (w *clientWriter) sumsOf(grants map[string]terms.Grant) map[string]int64 {
 	sums := map[string]int64{}
 	for _, g := range grants {
-		if !g.Ended(now) {
+		if !g.Ended(w.now, w.lead) {
 			sums[g.Limit] += g.Amount
 		}
 	}
@@ -132,12 +132,12 @@ func (w *clientWriter) completeGrants(c, was *records.Client) error {
 			return fmt.Errorf("grants.%.64s.limit: %w", id, err)
 		case ends.IsZero() && !g.Until.IsZero():
 			return fmt.Errorf("grants.%.64s.until: a prepaid balance does not expire: leave it out", id)
-		case g.Ended(w.now):
+		case g.Ended(w.now, w.lead):
 			return fmt.Errorf("grants.%.64s.until: that time has passed: give a later one, or none for the end of the period", id)
 		default:
 			g.Limit, g.Given = limit, w.now.Truncate(time.Second)
 			if g.Amount < 0 && g.Until.IsZero() && !ends.IsZero() {
-				g.Until = endOfRefunded(live, &g, w.now)
+				g.Until = w.endOfRefunded(live, &g)
 			}
 			g.OfPeriod = g.Until.IsZero() && !ends.IsZero()
 			if g.Amount < 0 {
@@ -146,12 +146,12 @@ func (w *clientWriter) completeGrants(c, was *records.Client) error {
 		}
 		monthly := hasPeriod && !ends.Before(period.End) && ends.Sub(period.End) < terms.LongestDay
 		movesAlong := periodBegins && monthly
-		if g.OfPeriod && repeated && monthly && !periodBegins && outlastedPeriod(&g, &period) && !g.Ended(w.now) {
+		if g.OfPeriod && repeated && monthly && !periodBegins && outlastedPeriod(&g, &period) && !g.Ended(w.now, w.lead) {
 			g.Until = w.now.Truncate(time.Second) // the end for which it was prolonged is cancelled
 		}
 		// The old period may have ended between the date of a late start and its arrival.
 		paidForStart := movesAlong && beginsSubscription(next) && !g.Given.Before(carriedSince)
-		if g.OfPeriod && !ends.IsZero() && (!g.Ended(w.now) || paidForStart) {
+		if g.OfPeriod && !ends.IsZero() && (!g.Ended(w.now, w.lead) || paidForStart) {
 			g.Until = ends
 			_, withdrawsEarlier := before[wholeGrantOf(id)]
 			if movesAlong && (repeated || withdrawsEarlier) {
@@ -163,10 +163,10 @@ func (w *clientWriter) completeGrants(c, was *records.Client) error {
 	if hasPeriod {
 		w.separatePeriods(c.Grants, previous, next, carriedSince)
 	}
-	c.Grants = recentGrants(c.Grants, w.now)
-	sums := sumsOf(c.Grants, w.now)
+	c.Grants = w.recentGrants(c.Grants)
+	sums := w.sumsOf(c.Grants)
 	for _, g := range c.Grants {
-		if err := w.checkSum(&g, sums[g.Limit]); err != nil && !g.Ended(w.now) {
+		if err := w.checkSum(&g, sums[g.Limit]); err != nil && !g.Ended(w.now, w.lead) {
 			return err
 		}
 	}
@@ -175,10 +175,10 @@ func (w *clientWriter) completeGrants(c, was *records.Client) error {
 
 // endOfRefunded returns the end of the grants that a new withdrawal takes back. That is the zero time unless all live grants
 // of its limit have the same end of their own, and what is left of them covers it.
-func endOfRefunded(grants map[string]terms.Grant, withdrawal *terms.Grant, now time.Time) (end time.Time) {
+func (w *clientWriter) endOfRefunded(grants map[string]terms.Grant, withdrawal *terms.Grant) (end time.Time) {
 	for id, g := range grants {
 		_, withdrawn := grants[terms.Withdrawn+id]
-		if g.Limit != withdrawal.Limit || g.Amount < 0 || withdrawn || g.Ended(now) {
+		if g.Limit != withdrawal.Limit || g.Amount < 0 || withdrawn || g.Ended(w.now, w.lead) {
 			continue
 		}
 		if g.OfPeriod || (!end.IsZero() && !end.Equal(g.Until)) {
@@ -186,7 +186,7 @@ func endOfRefunded(grants map[string]terms.Grant, withdrawal *terms.Grant, now t
 		}
 		end = g.Until
 	}
-	if sumsOf(grants, now)[withdrawal.Limit]+withdrawal.Amount < 0 {
+	if w.sumsOf(grants)[withdrawal.Limit]+withdrawal.Amount < 0 {
 		return time.Time{}
 	}
 	return end
@@ -207,14 +207,14 @@ func (w *clientWriter) checkSum(g *terms.Grant, sum int64) error {
 
 // recentGrants drops the old grants that have ended, and adds up the old ones of each prepaid balance. Withdrawals, and
 // the grants that they name, stay apart while the record is less than half full. It returns nil if none is left.
-func recentGrants(all map[string]terms.Grant, now time.Time) map[string]terms.Grant {
+func (w *clientWriter) recentGrants(all map[string]terms.Grant) map[string]terms.Grant {
 	kept := map[string]terms.Grant{}
 	for id, g := range all {
 		_, withdrawn := all[terms.Withdrawn+id]
 		isSum := strings.HasPrefix(id, addedUp)
 		staysApart := (withdrawn || g.Amount < 0) && !isSum && len(all) < terms.MaxGrants/2
-		old := now.Sub(g.Given) > terms.Remembered && !staysApart
-		if old && g.Ended(now) {
+		old := w.now.Sub(g.Given) > terms.Remembered && !staysApart
+		if old && g.Ended(w.now, w.lead) {
 			continue
 		}
 		if (old || isSum) && g.Until.IsZero() {

@@ -14,7 +14,7 @@ import (
 // start that begins it, began at midnight.
 func (w *clientWriter) separatePeriods(grants, previous map[string]terms.Grant, c *records.Client, midnight time.Time) {
 	now := w.now.Truncate(time.Second)
-	carried := carriedGrants(previous, midnight, now)
+	carried := w.carriedGrants(previous, midnight, now)
 	for id, g := range previous {
 		if _, found := carried[id]; !found {
 			g.Until = now
@@ -25,8 +25,8 @@ func (w *clientWriter) separatePeriods(grants, previous map[string]terms.Grant, 
 	// is the previous period, a grant of the open one must count as given after the edit.
 	for id, moved := range w.policies.MovedGrants(c.Domain, c.Compiled(w.nanos), grants) {
 		g := grants[id]
-		ofOpenPeriod := !g.Ended(w.now) && !g.Given.Before(midnight)
-		if ofOpenPeriod && moved.Ended(w.now) {
+		ofOpenPeriod := !g.Ended(w.now, w.lead) && !g.Given.Before(midnight)
+		if ofOpenPeriod && moved.Ended(w.now, w.lead) {
 			g.Given = now.Add(time.Second)
 			grants[id] = g
 		}
@@ -44,7 +44,7 @@ func wholeGrantOf(id string) string { return strings.TrimPrefix(id, terms.Withdr
 
 // carriedGrants returns the grants of the previous period that a client keeps when a start or a move of its day begins
 // a period. It keeps those that were given since midnight, because a payment may be recorded before that change.
-func carriedGrants(previous map[string]terms.Grant, midnight, now time.Time) map[string]terms.Grant {
+func (w *clientWriter) carriedGrants(previous map[string]terms.Grant, midnight, now time.Time) map[string]terms.Grant {
 	carried := map[string]terms.Grant{}
 	earlier, paidToday := map[string]int64{}, map[string]int64{} // by limit
 	for id, g := range previous {
@@ -64,7 +64,7 @@ func carriedGrants(previous map[string]terms.Grant, midnight, now time.Time) map
 		return -g.Amount > paidToday[g.Limit] && -g.Amount <= earlier[g.Limit]
 	})
 	// Withdrawals never lower the plan's allowance in the new period.
-	sums := sumsOf(carried, now)
+	sums := w.sumsOf(carried)
 	maps.DeleteFunc(carried, func(_ string, g terms.Grant) bool { return sums[g.Limit] < 0 })
 	return carried
 }

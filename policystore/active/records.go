@@ -18,9 +18,12 @@ import (
 // dryRunRecords checks a change of records at the leader, and fills in what only the leader
 // knows.
 func (cp *Compiler) dryRunRecords(was *Set, st *state.State, change *state.Change) state.Result {
+	if _, isList := targetOf(change.Records[0]); isList { // the log compares the ends of entries with the change's time
+		change.Time, change.Lead = change.Time-int64(change.Lead), 0
+	}
 	w := clientWriter{policies: was.Snapshot, known: st.Records, hasher: cp.hasher(was.Snapshot, st.Records)}
-	w.now, w.nanos = time.Unix(0, change.Time).UTC(), change.Time
-	err := checkPreconditions(st.Records, change.Records, change.Time)
+	w.now, w.nanos, w.lead = time.Unix(0, change.Time).UTC(), change.Time, change.Lead
+	err := checkPreconditions(st.Records, change.Records, w.date().UnixNano())
 	if err != nil {
 		return st.Refuse(state.ErrStale, "%v", err)
 	}

@@ -34,7 +34,7 @@ func (w *clientWriter) repeatsNow(p patch.Patch, was *records.Client) bool {
 	rest := maps.Clone(p)
 	delete(rest, "start")
 	delete(rest, "note") // it may name the delivery
-	c, err := rest.Apply(was, w.now)
+	c, err := rest.Apply(was, w.date())
 	if err != nil {
 		return false
 	}
@@ -47,7 +47,7 @@ func (w *clientWriter) repeatsNow(p patch.Patch, was *records.Client) bool {
 		}
 	}
 	unchanged := *was
-	unchanged.Overrides = was.OverridesAt(w.now)
+	unchanged.Overrides = was.OverridesAt(w.date())
 	return len(patch.Changes(&unchanged, c)) == 0
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"strings"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -39,6 +40,9 @@ type Change struct {
 	RollbackTo bucket.PolicyVersion // the version whose documents these are, 0 if they are new
 	Usage      bucket.Carry         // what becomes of the counts of limits whose numbers change
 	Force      bool                 // the change may move counts, refill quotas, or change what clients have left of prepaid balances
+
+	// Lead is by how much Time is ahead of a wall clock that was set back. The leader sets it, and the log does not hold it.
+	Lead time.Duration
 
 	// Records, in place of documents, change clients or lists.
 	Records []*weirv1.RecordChange

@@ -12,7 +12,7 @@ import (
 
 // blocked returns the record of a client that is blocked now, or nil.
 func (a *Admin) blocked(domain, id string) *records.Client {
-	c, now := a.customers(a.cfg.Policies.Records(), domain).Find(id), a.cfg.Clock.Now()
+	c, now := a.customers(a.cfg.Policies.Records(), domain).Find(id), a.date()
 	if c == nil || !wanted(&weirv1.GetRecordsRequest{Access: "block"}, c, now) {
 		return nil
 	}

@@ -34,7 +34,7 @@ const (
 
 // customers returns the clients that a domain has in a table of records.
 func (a *Admin) customers(table *records.Table, domain string) *directory.Clients {
-	return a.cfg.Customers.Of(a.cfg.Snapshot(), table, domain, a.cfg.Clock.Now())
+	return a.cfg.Customers.Of(a.cfg.Snapshot(), table, domain, a.date())
 }
 
 // digestNotes returns a note if a change has written records of which the cluster has only the digests of the ids.
@@ -131,7 +131,8 @@ func (a *Admin) followUp(ctx context.Context, before *records.Table, clients []r
 		if c == nil {
 			continue
 		}
-		if c.Expired(a.cfg.Clock.Now()) && before.KnownClient(at.Domain, at.Name) != nil {
+		isGone := c.Expired(a.date()) || after.GetClient(at.Domain, at.Name) == nil
+		if isGone && before.KnownClient(at.Domain, at.Name) != nil {
 			if len(clients) == 1 {
 				a.tellOfFormer(before.KnownClient(at.Domain, at.Name), c, out)
 			}
@@ -158,7 +159,7 @@ func (a *Admin) followUp(ctx context.Context, before *records.Table, clients []r
 			}
 		}
 		started := c.Start != nil && (was.Start == nil || !c.Start.Equal(*was.Start))
-		if started && c.InForce(a.cfg.Clock.Now()).Access == "block" {
+		if started && c.InForce(a.date()).Access == "block" {
 			warnings = append(warnings, "the client is still blocked: set its tier, or its access to none")
 		}
 		if c.Month != was.Month {

@@ -158,7 +158,7 @@ func (a *Admin) explain(ctx context.Context, q *question) (*policy.Explanation, 
 	}
 	f := a.cfg.Limiter.Facts()
 	if q.at != nil {
-		f.Now = q.at.UnixNano()
+		f.Now, f.Lead = q.at.UnixNano(), 0
 	}
 	var choice policy.Choice
 	if snapshot.Choose(f, q.domain, q.attributes, &choice); choice.LacksAlias() {

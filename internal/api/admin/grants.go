@@ -10,6 +10,7 @@ import (
 
 	"github.com/weir-io/weir/internal/attribute/credential"
 	"github.com/weir-io/weir/internal/attribute/reserved"
+	"github.com/weir-io/weir/internal/base/clock"
 	"github.com/weir-io/weir/internal/billing/metermonth"
 	"github.com/weir-io/weir/internal/billing/spending"
 	"github.com/weir-io/weir/internal/billing/terms"
@@ -40,7 +41,7 @@ func (a *Admin) tellOfFormer(was, c *records.Client, out *weirv1.ChangeRecordsRe
 		out.Changes = patch.Changes(was, c)
 	}
 	for _, g := range c.Grants {
-		if !g.Ended(time.Unix(0, now)) {
+		if !g.Ended(time.Unix(0, now), clock.Lead(a.cfg.Clock)) {
 			out.Warnings = append(out.Warnings, "the client has no record, but keeps its grants and can spend what is left of them")
 			return
 		}
@@ -187,7 +188,7 @@ func (a *Admin) tellAvailable(ctx context.Context, before *records.Table, change
 		switch {
 		case !exists && named[id] == nil && !repeated:
 			warn("the client has no grant %.64q, so nothing was withdrawn: withdraw the amount under an id of its own", id)
-		case exists && !repeated && g.OfPeriod && g.Amount < 0 && sumOf(c, g.Limit, a.cfg.Clock.Now()) < 0:
+		case exists && !repeated && g.OfPeriod && g.Amount < 0 && a.sumOf(c, g.Limit) < 0:
 			warn("withdrawal %.64q is more than this period's grants, so it lowers the plan's own allowance until the period ends", id)
 		case exists && repeated && named[id] != nil && c.Grants[terms.Withdrawn+id].Amount != 0:
 			warn("grant %.64q was taken back, so its id gives no credit again: give another id", id)
@@ -215,7 +216,7 @@ func (a *Admin) endedGrants(before *records.Table, c *records.Client) []string {
 	for _, id := range slices.Sorted(maps.Keys(had)) {
 		old := had[id]
 		g, kept := c.Grants[id] // an old grant is dropped as soon as it ends
-		if !old.Ended(changed) && old.OfPeriod && (!kept || g.Ended(changed)) {
+		if !old.Ended(changed, 0) && old.OfPeriod && (!kept || g.Ended(changed, 0)) {
 			ended = append(ended, fmt.Sprintf("%s (%d of %s)", id, old.Amount, old.Limit))
 		}
 	}
@@ -226,10 +227,10 @@ func (a *Admin) endedGrants(before *records.Table, c *records.Client) []string {
 		a.customers(before, c.Domain).ShowID(c.ID), strings.Join(ended, ", "))}
 }
 
-// sumOf returns what a client's grants and withdrawals of a limit add up to at now.
-func sumOf(c *records.Client, limit string, now int64) (sum int64) {
+// sumOf returns what a client's grants and withdrawals of a limit add up to now.
+func (a *Admin) sumOf(c *records.Client, limit string) (sum int64) {
 	for _, g := range c.Grants {
-		if g.Limit == limit && !g.Ended(time.Unix(0, now)) {
+		if g.Limit == limit && !g.Ended(time.Unix(0, a.cfg.Clock.Now()), clock.Lead(a.cfg.Clock)) {
 			sum += g.Amount
 		}
 	}

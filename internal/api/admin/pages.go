@@ -31,7 +31,7 @@ func (a *Admin) listsInParts(ctx context.Context, in *weirv1.GetRecordsRequest) 
 	if bad != nil {
 		return nil, bad
 	}
-	known, now := a.cfg.Policies.Records(), a.cfg.Clock.Now()
+	known, now := a.cfg.Policies.Records(), a.date()
 	out := &weirv1.GetRecordsResponse{PolicyVersion: uint64(a.cfg.Snapshot().Version)}
 	last, size, sees := "", 0, visible(ctx)
 	for l := range a.listsFrom(ctx, known, in, after) {

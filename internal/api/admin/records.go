@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/weir-io/weir/internal/api/problem"
+	"github.com/weir-io/weir/internal/base/clock"
 	"github.com/weir-io/weir/internal/file/filetext"
 	"github.com/weir-io/weir/internal/limiter"
 	"github.com/weir-io/weir/internal/policy/patch"
@@ -73,7 +74,7 @@ func (a *Admin) changeRecords(ctx context.Context, in *weirv1.ChangeRecordsReque
 		return nil, changeError(ctx, err)
 	}
 	out := &weirv1.ChangeRecordsResponse{PolicyVersion: uint64(result.PolicyVersion)}
-	out.Warnings = ignoredSignUps(before, a.cfg.Policies.Records(), in.GetChanges(), time.Unix(0, a.cfg.Clock.Now()))
+	out.Warnings = ignoredSignUps(before, a.cfg.Policies.Records(), in.GetChanges(), time.Unix(0, a.date()))
 	out.Warnings = append(out.Warnings, a.statelessWarnings()...)
 	out.Notes = append(keptBlocks, a.digestNotes(clients)...)
 	a.followUp(bound, before, clients, out)
@@ -95,7 +96,7 @@ func (a *Admin) keepsEntries(list []byte) error {
 	}
 	if json.Unmarshal(filetext.Decode(list), &in) == nil && (in.Entries == nil || string(in.Entries) == "null") {
 		if old := a.cfg.Policies.Records().GetList(in.Domain, in.Name); old != nil {
-			if n := len(old.At(a.cfg.Clock.Now()).Entries); n > 0 {
+			if n := len(old.At(a.date()).Entries); n > 0 {
 				return fmt.Errorf(`entries: missing, and list %s has %d now: send the whole list, or "entries": [] to empty it`, in.Name, n)
 			}
 		}
@@ -124,9 +125,12 @@ func normalize(change *weirv1.RecordChange) (whole *records.Client, err error) {
 	return whole, err
 }
 
+// date returns the time by the corrected clock, in nanoseconds since the Unix epoch.
+func (a *Admin) date() int64 { return clock.Dates(a.cfg.Clock).Now() }
+
 // GetTime returns the time with which the node compares the ends of records.
 func (a *Admin) GetTime(context.Context, *weirv1.GetTimeRequest) (*weirv1.GetTimeResponse, error) {
-	return &weirv1.GetTimeResponse{TimeNanos: a.cfg.Clock.Now()}, nil
+	return &weirv1.GetTimeResponse{TimeNanos: a.date()}, nil
 }
 
 // GetClients returns records of clients.
@@ -152,7 +156,7 @@ func (a *Admin) clients(ctx context.Context, in *weirv1.GetRecordsRequest) (*wei
 	if refused != nil {
 		return nil, refused
 	}
-	known, now := a.cfg.Policies.Records(), a.cfg.Clock.Now()
+	known, now := a.cfg.Policies.Records(), a.date()
 	shown := func(c *records.Client) *records.Client {
 		own := *c
 		own.ID = a.shownID(ctx, c)
@@ -212,7 +216,7 @@ func (a *Admin) lists(ctx context.Context, in *weirv1.GetRecordsRequest) (*weirv
 	if refused != nil {
 		return nil, refused
 	}
-	known, now := a.cfg.Policies.Records(), a.cfg.Clock.Now()
+	known, now := a.cfg.Policies.Records(), a.date()
 	if in.GetName() != "" && !in.GetInParts() {
 		if l := known.GetList(in.GetDomain(), in.GetName()); l != nil {
 			return a.one(a.shownList(ctx, l).At(now))

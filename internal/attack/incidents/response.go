@@ -13,6 +13,7 @@ import (
 
 	"github.com/weir-io/weir/internal/attack/detect"
 	"github.com/weir-io/weir/internal/attack/respond"
+	"github.com/weir-io/weir/internal/base/clock"
 	"github.com/weir-io/weir/internal/base/condition"
 	"github.com/weir-io/weir/internal/policy/document"
 	"github.com/weir-io/weir/policystore/active"
@@ -39,7 +40,7 @@ var errNoRoom = fmt.Errorf("%d responses or %d emergencies run already, and the 
 // running returns the emergencies that answer an incident, and how many other responses and emergencies run.
 // domain is that of the incident, or empty if this node does not know it.
 func (t *Tracker) running(id, domain string) (own []*weirv1.Emergency, responses, others int) {
-	now := t.cfg.Clock.Now()
+	now := clock.Dates(t.cfg.Clock).Now()
 	for _, stored := range t.cfg.Store.State().Emergencies {
 		switch e := stored.GetEmergency(); {
 		case e.GetUntilNanos() <= now:
@@ -69,7 +70,7 @@ func (t *Tracker) end(ctx context.Context, all []*weirv1.Emergency, by state.Ori
 	for _, e := range all {
 		switch err := t.change(ctx, active.EndEmergency(e.GetName()), by); {
 		case errors.Is(err, state.ErrInvalid):
-			gone = gone || e.GetUntilNanos() > t.cfg.Clock.Now()
+			gone = gone || e.GetUntilNanos() > clock.Dates(t.cfg.Clock).Now()
 		case err != nil:
 			return gone, err
 		}
@@ -81,11 +82,14 @@ func byDetector(c *incident, what string) state.Origin {
 	return state.Origin{Actor: detectorActor, Reason: fmt.Sprintf("incident %s (%s) %s", c.GetId(), c.GetKind(), what)}
 }
 
+// date returns the time of the round by the corrected clock, which the ends of emergencies follow.
+func (j *judge) date() time.Time { return j.now.Add(-clock.Lead(j.cfg.Clock)) }
+
 // mark sets the state of a response that is over.
 func (j *judge) mark(c *incident, to string) {
 	if p := c.GetProposal(); p != nil && p.GetState() != to {
-		if p.GetState() == applied && p.GetUntil().AsTime().After(j.now) {
-			p.Until = timestamppb.New(j.now)
+		if p.GetState() == applied && p.GetUntil().AsTime().After(j.date()) {
+			p.Until = timestamppb.New(j.date())
 		}
 		p.State = to
 		j.cfg.Logger.Info("response "+to, "incident", c.GetId(), "domain", c.GetDomain())
@@ -97,7 +101,7 @@ func (j *judge) mark(c *incident, to string) {
 func (j *judge) settle(ctx context.Context, c *incident, mode document.Respond) bool {
 	own, _, _ := j.running(c.GetId(), c.GetDomain())
 	switch p := c.GetProposal(); {
-	case len(own) == 0 && p.GetState() == applied && p.GetUntil().AsTime().UnixNano() > j.cfg.Clock.Now():
+	case len(own) == 0 && p.GetState() == applied && p.GetUntil().AsTime().UnixNano() > clock.Dates(j.cfg.Clock).Now():
 		j.mark(c, undone) // by an operator
 	case len(own) == 0 && p.GetState() == applied:
 		j.mark(c, Ended)
@@ -134,7 +138,7 @@ func (j *judge) respond(ctx context.Context, c *incident) {
 		return
 	}
 	was := c.GetProposal()
-	runs, left := was.GetState() == applied, was.GetUntil().AsTime().Sub(j.now)
+	runs, left := was.GetState() == applied, was.GetUntil().AsTime().Sub(j.date())
 	renew := runs && left < 2*detect.Round
 	// The first seconds of an attack often show too little of it.
 	retry := !runs && was.GetReason() != "" && j.now.Sub(c.GetDetected().AsTime()) < time.Minute
@@ -218,7 +222,7 @@ func (j *judge) start(ctx context.Context, c *incident, p *weirv1.Proposal, last
 	if err := j.change(ctx, change, by); err != nil {
 		return err
 	}
-	started := &weirv1.Emergency{Name: name, UntilNanos: j.now.Add(lasts).UnixNano()}
+	started := &weirv1.Emergency{Name: name, UntilNanos: j.date().Add(lasts).UnixNano()}
 	if own, _, _ := j.running(c.GetId(), c.GetDomain()); len(own) > 0 {
 		started = own[0]
 	}

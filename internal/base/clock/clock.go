@@ -199,7 +199,7 @@ func Lead(c Clock) time.Duration {
 	return 0
 }
 
-// Dates returns a clock by which credentials begin and expire. Unlike c, it goes back when the wall clock is set back.
+// Dates returns a clock for schedules, end dates and credentials. Unlike c, it goes back when the wall clock is set back.
 func Dates(c Clock) Clock {
 	if s, ok := c.(*System); ok {
 		return dates{s}

@@ -52,8 +52,14 @@ func (g *Grant) Check() error {
 	return nil
 }
 
-// Ended reports whether the grant adds nothing at a time.
-func (g *Grant) Ended(now time.Time) bool { return !g.Until.IsZero() && !now.Before(g.Until) }
+// Ended reports whether the grant adds nothing at weir's own time now, which is lead ahead of the corrected clock. The end of
+// a period follows the former, and an end of the grant's own the latter.
+func (g *Grant) Ended(now time.Time, lead time.Duration) bool {
+	if !g.OfPeriod {
+		now = now.Add(-lead)
+	}
+	return !g.Until.IsZero() && !now.Before(g.Until)
+}
 
 // String returns what the grant adds, as "500 of plan/budget until 2027-01-17T00:00:00Z".
 func (g *Grant) String() string {

@@ -94,8 +94,8 @@ func Call[Req, Resp any](ctx context.Context, n *Flags, method func(Service, con
 	return resp, Explained(err)
 }
 
-// Now returns the time of the nodes. Ends of blocks, grants and silences count from it, since it may be hours ahead of the
-// wall clock after that was set back. For a node that cannot tell its time, Now returns this machine's.
+// Now returns the time of the nodes. Ends of blocks, grants and silences count from it, since this machine's clock may
+// differ. For a node that cannot tell its time, Now returns this machine's.
 func Now(ctx context.Context, n *Flags) (time.Time, error) {
 	r, err := Call(ctx, n, Service.GetTime, &weirv1.GetTimeRequest{})
 	// A call that the node's release lacks is refused in either way. A caller without the right is refused at its next call.

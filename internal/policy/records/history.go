@@ -269,7 +269,7 @@ func (e *Edit) removeFormer(n name) {
 // DropFormer forgets the clients that were removed before a time, unless they have grants that have not ended.
 func (e *Edit) DropFormer(before time.Time) {
 	for n, c := range e.former.all() {
-		lasts := func(g terms.Grant) bool { return !g.Ended(before) }
+		lasts := func(g terms.Grant) bool { return !g.Ended(before, 0) }
 		if c.Expired(before.UnixNano()) && !slices.ContainsFunc(slices.Collect(maps.Values(c.Grants)), lasts) {
 			e.removeFormer(n)
 		}

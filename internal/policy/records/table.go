@@ -58,8 +58,11 @@ func (t *Table) Client(domain, id string, now int64) *policy.Client {
 		return nil
 	}
 	c := t.KnownClient(domain, id)
-	if c == nil {
+	switch {
+	case c == nil:
 		return nil
+	case c.Expires != nil && t.GetClient(domain, id) == nil: // it was removed, perhaps before the clock was set back
+		return c.get().afterRecord
 	}
 	return c.Compiled(now)
 }

@@ -54,7 +54,7 @@ func (d *grantDigests) add(c *records.Client, limits map[string]bool, now int64)
 		id = ""
 	}
 	for _, g := range d.policies.MovedGrants(c.Domain, c.Compiled(now), c.Grants) {
-		if !limits[g.Limit] || g.Ended(time.Unix(0, now)) {
+		if !limits[g.Limit] || g.Ended(time.Unix(0, now), 0) {
 			continue
 		}
 		weight := sha256.Sum256([]byte(g.Limit + " " + id))

@@ -140,6 +140,9 @@ func (a *Alerter) Run(ctx context.Context) {
 
 func (a *Alerter) now() time.Time { return time.Unix(0, a.date()).UTC() }
 
+// corrected returns a time of the node by the corrected clock, which the ends of silences follow.
+func (a *Alerter) corrected(now time.Time) time.Time { return now.Add(-clock.Lead(a.cfg.Clock)) }
+
 func (a *Alerter) leads() bool { return a.cfg.Leader() == a.cfg.NodeID }
 
 // read returns the readings of this node, from a new sample if one is due. It is due half a round early, so that

@@ -62,7 +62,7 @@ func (a *Alerter) Diagnose(ctx context.Context, facts func() Facts) (*weirv1.Dia
 	problems = slices.DeleteFunc(problems, func(p *weirv1.ClusterProblem) bool { return isNote(p) || r.isReplaced(nodeOf(p)) })
 	notes = append(notes, r.replacementNotes()...)
 	for _, p := range problems {
-		p.Silenced = silenced.until(p.GetName(), p.GetLabels()).After(r.now)
+		p.Silenced = silenced.until(p.GetName(), p.GetLabels()).After(a.corrected(r.now))
 	}
 	troubles := &weirv1.ClusterProblem{Name: troubleRule.name, Troubles: r.troubles(domains)} // Merge gives each its place
 	if domains != nil {

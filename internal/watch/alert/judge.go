@@ -52,7 +52,7 @@ func (a *Alerter) judge(ctx context.Context) {
 	a.state, a.own, a.judging = s, true, true
 	firing := s.Verdict.firingBeyond(verdict{})
 	for i, one := range firing {
-		firing[i].Silenced = a.silences.until(one.Name, one.Labels).After(r.now)
+		firing[i].Silenced = a.silences.until(one.Name, one.Labels).After(a.corrected(r.now))
 	}
 	a.notifier.Update(firing)
 	s.Receivers = a.notifier.Statuses() // List can read this state before it is sent to the members

@@ -44,12 +44,12 @@ func (a *Alerter) List(ctx context.Context) (*weirv1.ListAlertsResponse, error) 
 			slices.Index(severities, a.GetSeverity())-slices.Index(severities, b.GetSeverity()))
 	})
 	for _, one := range out.GetAlerts() {
-		if until := silenced.until(one.GetName(), one.GetLabels()); until.After(now) {
+		if until := silenced.until(one.GetName(), one.GetLabels()); until.After(a.corrected(now)) {
 			one.SilencedUntil = timestamppb.New(until)
 		}
 	}
 	if domains == nil {
-		out.Silences = silenced.inForce(now)
+		out.Silences = silenced.inForce(a.corrected(now))
 		for _, r := range s.Receivers {
 			for _, l := range s.Listeners {
 				if l.Name == r.Name {

@@ -99,7 +99,7 @@ func (all silences) inForce(now time.Time) (list []*weirv1.Silence) {
 
 // NewSilence validates a request, and returns the silence for [Alerter.PutSilence]. The error is a [limiter.Error].
 func (a *Alerter) NewSilence(ctx context.Context, in *weirv1.PutSilenceRequest) (*weirv1.Silence, error) {
-	now := a.now()
+	now := a.corrected(a.now())
 	s := silence{Alert: in.GetAlert(), Labels: in.GetLabels(), Until: in.GetUntil().AsTime(), Reason: in.GetReason(), Changed: now}
 	if err := s.normalise(); err != nil {
 		return nil, err

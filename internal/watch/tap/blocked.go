@@ -19,7 +19,7 @@ func (c *Check) Blocked() (attribute string, hash bucket.Hash) {
 		attribute = c.view.Policies.ClientAttribute(domain)
 	} else if facts.Records != nil {
 		for _, request := range [...]policy.Values{values{c}, strippedValues{c}} {
-			if l := facts.Records.ListAccess(domain, request, facts.Now); l != nil && l.By == by {
+			if l := facts.Records.ListAccess(domain, request, facts.Date()); l != nil && l.By == by {
 				attribute = l.Attribute
 				break
 			}
