@@ -98,7 +98,7 @@ func TestProxyWithItsOwnNode(t *testing.T) {
 			return strings.Contains(weir(t, "keys", "top", "--addr", "127.0.0.1:7070").out, "all")
 		}))
 		weir(t, "healthcheck", "--http-addr", "127.0.0.1:7072").want(t, exitOK)
-		second := weir(t, "proxy", "--upstream", "http://127.0.0.1:1", "--policies", file(t, "shop.yaml", shopWith(twoPerDay)))
+		second := weir(t, "proxy", "--listen", "127.0.0.1:8002", "--upstream", "http://127.0.0.1:1", "--policies", file(t, "shop.yaml", shopWith(twoPerDay)))
 		second.want(t, exitError, "127.0.0.1:7070 is taken", "--config", "grpc_addr and http_addr")
 	})
 }

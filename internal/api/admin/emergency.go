@@ -74,7 +74,7 @@ func (a *Admin) endEmergency(ctx context.Context, in *weirv1.EndEmergencyRequest
 // ListEmergencies returns the emergencies that have not ended.
 func (a *Admin) ListEmergencies(ctx context.Context, _ *weirv1.ListEmergenciesRequest) (*weirv1.ListEmergenciesResponse, error) {
 	out := &weirv1.ListEmergenciesResponse{}
-	now := a.date()
+	now := new(a.cfg.Limiter.Facts()).Date()
 	for _, e := range a.cfg.Policies.State().Emergencies {
 		if own := ownEmergency(e.GetEmergency(), visible(ctx)); own.GetUntilNanos() > now {
 			out.Emergencies = append(out.Emergencies, own)

@@ -147,7 +147,7 @@ func (a *Admin) confineEmergency(ctx context.Context, change *weirv1.ChangeEmerg
 		return nil
 	}
 	if change.GetForNanos() == 0 {
-		now := a.date()
+		now := new(a.cfg.Limiter.Facts()).Date()
 		for _, stored := range a.cfg.Policies.State().Emergencies {
 			if e := stored.GetEmergency(); e.GetName() == change.GetName() && e.GetUntilNanos() > now {
 				return confineAll(ctx, e.GetDomains()...)
