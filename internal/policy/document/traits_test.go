@@ -15,6 +15,7 @@ import (
 var plainFields = strings.Fields(`
 	Policy.Name Policy.ID Policy.Match Policy.Routes Policy.When Policy.Schedules Policy.Key Policy.Labels Policy.Limits Policy.Unlimited
 	Policy.Group Policy.Priority Policy.Response Policy.Eventual Policy.By Policy.Shares Policy.Widened Policy.Line Policy.Column
+	Policy.EndsAt Policy.ResumesAt
 	Limit.Name Limit.Rate Limit.Numbers Limit.Cost Limit.Global Limit.Borrow
 	Numbers.FirstHit Numbers.Count Numbers.Period Numbers.Burst Numbers.MaxWait Numbers.TTL Numbers.Zone Numbers.Anchor
 	Numbers.Span

@@ -90,8 +90,7 @@ type AdminClient interface {
 	EndEmergency(ctx context.Context, in *EndEmergencyRequest, opts ...grpc.CallOption) (*EndEmergencyResponse, error)
 	// ListEmergencies returns those that have not ended.
 	ListEmergencies(ctx context.Context, in *ListEmergenciesRequest, opts ...grpc.CallOption) (*ListEmergenciesResponse, error)
-	// GetTime returns the time by which the node ends blocks, grants and silences. It is ahead of the wall clock for a
-	// while after that was set back.
+	// GetTime returns the time by which the node ends blocks, grants and silences.
 	GetTime(ctx context.Context, in *GetTimeRequest, opts ...grpc.CallOption) (*GetTimeResponse, error)
 	// Warm ends the cold state of a domain or of all: keys whose counts were lost keep the hits that
 	// they have had since, and nothing is supposed of them any more.
@@ -452,8 +451,7 @@ type AdminServer interface {
 	EndEmergency(context.Context, *EndEmergencyRequest) (*EndEmergencyResponse, error)
 	// ListEmergencies returns those that have not ended.
 	ListEmergencies(context.Context, *ListEmergenciesRequest) (*ListEmergenciesResponse, error)
-	// GetTime returns the time by which the node ends blocks, grants and silences. It is ahead of the wall clock for a
-	// while after that was set back.
+	// GetTime returns the time by which the node ends blocks, grants and silences.
 	GetTime(context.Context, *GetTimeRequest) (*GetTimeResponse, error)
 	// Warm ends the cold state of a domain or of all: keys whose counts were lost keep the hits that
 	// they have had since, and nothing is supposed of them any more.
