@@ -156,9 +156,6 @@ func (s *Store) stepHeld(status *Status, p *partition, sl *slots.Slot, l *Limit,
 	if !ok || lacksMemory(l, &m) {
 		p.Refuse()
 	}
-	if !status.Allowed && limit.Packed(&sl.State) {
-		status.Degraded = Memory
-	}
 	return ok
 }
 

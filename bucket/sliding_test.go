@@ -224,7 +224,6 @@ func TestSlidingWindowsInShortMemory(t *testing.T) {
 	l := bucket.Limit{Algorithm: bucket.SlidingWindow, Count: 100, Period: time.Minute}
 	s, r := bucket.NewStore(bucket.Config{Memory: memory, Seed: 7}), ruleIn(1, 1, l)
 	admitted, next, merged := make([]hitLog, keys), uint64(keys), 0
-	early := map[bool]int{} // denials below the limit, by whether they name the lack of memory
 	for step := range int64(200 * periods) {
 		now := at + step*int64(l.Period)/200
 		for k := range min(keys, 100*int(step+1)) {
@@ -240,8 +239,6 @@ func TestSlidingWindowsInShortMemory(t *testing.T) {
 			}
 			if allowed {
 				admitted[k].add(now, 1)
-			} else if got := admitted[k].count(now); got < l.Count*9/10 {
-				early[status.DeniedByCount()]++
 			}
 			if got := admitted[k].count(now); got > l.Count || got == 0 || (modest && !allowed) {
 				t.Fatalf("step %d: key %d has %d hits in the period; allowed = %t", step, k, got, allowed)
@@ -256,9 +253,6 @@ func TestSlidingWindowsInShortMemory(t *testing.T) {
 		if step%10 == 0 {
 			s.Sweep(now, memory)
 		}
-	}
-	if early[true] <= 4*early[false] { // a log that has got a chunk again cannot tell that its cells were merged
-		t.Errorf("%d early denials name the lack of memory and %d do not, want four in five", early[true], early[false])
 	}
 	if _, refused := s.Shortage(); refused || merged == 0 {
 		t.Errorf("%d verdicts have merged cells, want some; new keys were refused: %t", merged, refused)

@@ -25,9 +25,6 @@ func inlineCapacity(sum int64) int {
 	return min((cellsBits+ageBits)/(bits.Len64(uint64(sum))+ageBits), 1<<inlineClass)
 }
 
-// Packed reports whether the state of a log holds several cells without a chunk. Their hits may count for too long.
-func Packed(st *State) bool { return st.ring().place < 0 && st.B != 0 }
-
 // moveInline frees the chunk of a log that has few enough cells to do without.
 func (h *held) moveInline(a *Arena) {
 	small := held{class: inlineClass, size: h.size, sum: h.sum}

@@ -51,6 +51,3 @@ func (s *Status) Block(left int64) {
 		s.RetryAfter = max(s.RetryAfter, d)
 	}
 }
-
-// DeniedByCount reports whether a denial with the reason Memory comes from a bucket's count. That of a fail mode has no Reset.
-func (s *Status) DeniedByCount() bool { return !s.Allowed && s.Degraded == Memory && s.Reset > 0 }

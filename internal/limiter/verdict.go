@@ -86,7 +86,7 @@ func (s *LimitStatus) outranks(before *LimitStatus, allowed bool) bool {
 
 // Unavailable reports whether the fail_mode refused, rather than a count.
 func (s *LimitStatus) Unavailable() bool {
-	return s.Degraded == bucket.Closed || (s.Degraded == bucket.Memory && s.Limit.Rule.FailMode == bucket.FailClosed && !s.DeniedByCount())
+	return s.Degraded == bucket.Closed || s.Degraded == bucket.Memory && s.Limit.Rule.FailMode == bucket.FailClosed
 }
 
 // Response returns what the policy that decided wants HTTP servers to answer to the denied

@@ -180,7 +180,7 @@ func denialHolds(now int64, charges []bucket.Charge, statuses []bucket.Status) t
 	for i := range charges {
 		c, s, l := &charges[i], &statuses[i], &charges[i].Rule.Limit
 		booked := c.Day != 0 && !s.Allowed // the owner books each denial
-		if booked || (s.Degraded != 0 && !s.DeniedByCount()) || s.Cold || !c.Traits().Within(bucket.RepeatTraits) {
+		if booked || s.Degraded != 0 || s.Cold || !c.Traits().Within(bucket.RepeatTraits) {
 			return 0
 		}
 		// A denial starts a block unless one is running. Only a block that outlasts the window shows in the retry time.
