@@ -88,6 +88,9 @@ func (n *slowNode) decide(r *weirv1.CheckRequest) *weirv1.CheckResponse {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	v := &weirv1.CheckResponse{Policy: "p", Algorithm: weirv1.Algorithm_ALGORITHM_FIXED_WINDOW, Limit: uint64(n.limit), Window: 3600, Reset_: 3600}
+	v.Description = &weirv1.Description{Policies: []*weirv1.AppliedPolicy{
+		{Name: "p", Key: []string{"client_ip", "path"}, Limits: []*weirv1.AppliedLimit{{Limit: v.GetLimit(), Window: 3600}}},
+	}}
 	v.Allowed = r.GetReport() || n.used < n.limit
 	if !v.GetAllowed() {
 		v.Reason, v.RetryAfter = weirv1.Reason_REASON_LIMITED, 3600

@@ -37,7 +37,8 @@ func samePolicy(a, b Policy) bool {
 
 func sameLimit(a, b Limit) bool {
 	return a.Place == b.Place && a.Limit == b.Limit && a.Window == b.Window && a.Prepaid == b.Prepaid &&
-		a.Metered == b.Metered && same(a.FixedCost, b.FixedCost) && maps.Equal(a.Weights, b.Weights)
+		a.Metered == b.Metered && same(a.FixedCost, b.FixedCost) && maps.Equal(a.Weights, b.Weights) &&
+		a.Name == b.Name && a.Algorithm == b.Algorithm && a.TTL == b.TTL
 }
 
 // same reports whether two optional values are equal.

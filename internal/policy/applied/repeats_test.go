@@ -22,6 +22,9 @@ func TestRepeatsTellsApartEachFieldOfALimit(t *testing.T) {
 			{FixedCost: new(uint64(0))},
 			{Weights: map[string]float64{"tokens": 1}},
 			{Metered: true},
+			{Name: "a"},
+			{Algorithm: "a"},
+			{TTL: 1},
 		}
 	}
 	if fields := reflect.TypeFor[applied.Limit]().NumField(); fields != len(variants()) {
