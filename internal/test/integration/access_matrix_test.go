@@ -50,7 +50,8 @@ var cells = []struct {
 	{`Reset|/reset|Forget|/forget`, "operator admin", false},
 	{`Security/(Apply|Undo|Dismiss)|^POST /v1/incidents/`, "operator admin", false},
 	{`Security/(List|Stream)`, "reader operator admin", false},
-	{`v1.Limiter/|envoy|/v1/(check|settle|release|renew|pause|report|decide)|/json|/GetRateLimits|^RESP `, "limiter admin", false},
+	{`GetRules|/v1/rules`, "limiter reader operator admin", false},
+	{`v1.Limiter/|envoy|/v1/(check|settle|release|renew|pause|report|loss$|decide)|/json|/GetRateLimits|^RESP `, "limiter admin", false},
 	{`v1.Watch/|Diagnose|Admin/(Get|List|Diff|Inspect|Explain)|^GET |/inspect|/explain|Reflection`, "reader operator admin", false},
 	{`Admin/(Apply|Rollback|Start|End|Move|Change|Warm)|^(PUT|PATCH|DELETE) |^POST /v1/(policies|rollouts|clients|lists|emergencies|warm)`,
 		"operator admin", false},
@@ -62,7 +63,7 @@ var unnamed = regexp.MustCompile(`List(Emergencies|Factors|Alerts)|^GET /v1/(pol
 	`GetTime|^RESP (PING|ECHO|INFO|CLIENT|SELECT|COMMAND|MULTI|EXEC|DISCARD)`)
 
 // watching are the paths that take their domain from the query.
-var watching = regexp.MustCompile(`^/v1/(stats|keys/top|usage|ledger|billing|violations|cost|incidents$|incidents/stream)`)
+var watching = regexp.MustCompile(`^/v1/(rules|stats|keys/top|usage|ledger|billing|violations|cost|incidents$|incidents/stream)`)
 
 // A kind is a kind of credential.
 type kind struct {
