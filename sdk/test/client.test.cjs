@@ -176,6 +176,7 @@ test("overload pauses, and the connection is kept", async () => {
   for (const reason of ["no_answer", ""]) assert.equal((await weir.check(newBudget())).degradedReason, reason);
   assert(Date.now() - began >= 45);
   assert.equal(new Set((await calls()).map((call) => call.port)).size, 1);
+  await weir.close(); // its late report would take the fault of a later test
 });
 
 test("a silent node is skipped and found again", async () => {
@@ -186,6 +187,7 @@ test("a silent node is skipped and found again", async () => {
   assert.match(weir.errors[0], /pass without a limit, because the client has no rules.*timed out/);
   await setFaults();
   await eventually(async () => (await weir.check(newBudget())).reason === "ok");
+  await weir.close();
 });
 
 test("permits are released after an error or an abort", async () => {
@@ -208,6 +210,7 @@ test("a reservation that is not answered in time costs what is settled", async (
     assert.equal(reservation.verdict.degradedReason, "no_answer");
     await reservation.settle(7);
     await eventually(async () => (await weir.peek(budget)).remaining === 93);
+    await weir.close();
   }
 });
 
