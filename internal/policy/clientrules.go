@@ -46,8 +46,8 @@ type documentRules struct {
 }
 
 // isValid reports whether rules, which may be nil, still describe their document.
-func (r *documentRules) isValid(f *Facts) bool {
-	return r != nil && f.Date() < r.validUntil && f.Lead < r.lead+leadTolerance
+func (d *documentRules) isValid(f *Facts) bool {
+	return d != nil && f.Date() < d.validUntil && f.Lead < d.lead+leadTolerance
 }
 
 // noRules are those of a domain without a document.
@@ -201,7 +201,7 @@ func (d *domainPolicies) indexWithoutBypasses() *index {
 }
 
 // fill takes as many rules as the bounds allow. Those for single callers are omitted first, and then those in shadow mode.
-func (out *documentRules) fill(rules []*rule, client string) {
+func (d *documentRules) fill(rules []*rule, client string) {
 	for _, r := range rules {
 		if r.isForSingleCallers(client) {
 			r.dispensable = 2
@@ -212,14 +212,14 @@ func (out *documentRules) fill(rules []*rule, client string) {
 	count, size := 0, 0
 	for _, r := range slices.SortedStableFunc(slices.Values(rules), func(a, b *rule) int { return cmp.Compare(a.dispensable, b.dispensable) }) {
 		if count, size = count+1, size+r.size; count <= MaxRules && size <= maxRulesBytes {
-			out.included[r.place] = true
+			d.included[r.place] = true
 		} else {
-			out.omitted, out.omittedReads = out.omitted+1, addReads(out.omittedReads, r.spec)
+			d.omitted, d.omittedReads = d.omitted+1, addReads(d.omittedReads, r.spec)
 		}
 	}
 	for _, r := range rules {
-		if out.included[r.place] {
-			out.policies = append(out.policies, r.Policy)
+		if d.included[r.place] {
+			d.policies = append(d.policies, r.Policy)
 		}
 	}
 }

@@ -70,7 +70,8 @@ func (s *Snapshot) Describe(buffer *applied.Buffer, domain string, attributes []
 	place := 0
 	for i := range c.Winners {
 		w := &c.Winners[i]
-		if !w.Shadow && !(byNames && d.findsByName(w.Policy, own, global)) && !w.hasOtherSegments() {
+		isInRules := byNames && d.findsByName(w.Policy, own, global)
+		if !w.Shadow && !isInRules && !w.hasOtherSegments() {
 			limits := w.describeLimits(buffer, place, facts.Now)
 			policies = append(policies, applied.Policy{Shared: w.Policy.describe(client, attributes, facts.Secrets), Limits: limits})
 		}

@@ -92,7 +92,7 @@ func (w *clientWriter) last(at records.Position) *records.Client {
 
 // present returns a client's last record, which may be nil, if it is in force.
 func (w *clientWriter) present(last *records.Client) *records.Client {
-	if last == nil || last.Expired(w.date().UnixNano()) {
+	if last == nil || last.Expired(w.nanos-int64(w.lead)) {
 		return nil
 	}
 	if last.Expired(w.nanos) && w.known.GetClient(last.Domain, last.ID) != last { // a removal is dated by weir's own time

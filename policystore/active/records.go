@@ -23,7 +23,7 @@ func (cp *Compiler) dryRunRecords(was *Set, st *state.State, change *state.Chang
 	}
 	w := clientWriter{policies: was.Snapshot, known: st.Records, hasher: cp.hasher(was.Snapshot, st.Records)}
 	w.now, w.nanos, w.lead = time.Unix(0, change.Time).UTC(), change.Time, change.Lead
-	err := checkPreconditions(st.Records, change.Records, w.date().UnixNano())
+	err := checkPreconditions(st.Records, change.Records, w.nanos-int64(w.lead))
 	if err != nil {
 		return st.Refuse(state.ErrStale, "%v", err)
 	}

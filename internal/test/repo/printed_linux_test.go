@@ -151,7 +151,7 @@ for file in cert.pem fullchain.pem /etc/letsencrypt/live/shop.example/fullchain.
 for file in key.pem privkey.pem /etc/letsencrypt/live/shop.example/privkey.pem; do cp certs/web.key $file; done
 echo 'receivers: [{name: am, type: alertmanager, url: "http://127.0.0.1:9093"}]' > notify.yaml
 echo 'receivers: [{name: chat, type: slack, url_file: slack.url}]' > bad.yaml
-echo 127.0.0.1 a b >> /etc/hosts
+echo 127.0.0.1 a b weir.internal >> /etc/hosts
 ip address add 10.0.0.9/32 dev lo # of the examples' Redis
 `
 
