@@ -103,7 +103,8 @@ def test_the_libraries_of_openai_and_anthropic(request, tmp_path, language):
         models.arrivals, api = [], f"http://127.0.0.1:{models.server_port}"
         threading.Thread(target=models.serve_forever, args=[0.01], daemon=True).start()
         env = {"LIMITER_URL": url, "OPENAI_BASE_URL": api, "ANTHROPIC_BASE_URL": api, "OPENAI_API_KEY": "test",
-               "ANTHROPIC_API_KEY": "test", "PATH": os.environ["PATH"], "PYTHONPATH": os.environ["PYTHONPATH"]}
+               "ANTHROPIC_API_KEY": "test", "PATH": os.environ["PATH"], "PYTHONPATH": os.environ["PYTHONPATH"],
+               "XDG_CACHE_HOME": os.environ["XDG_CACHE_HOME"]}
         try:
             subprocess.run([*command, "paced"], cwd=FOLDER, env=env, check=True, timeout=120)
         finally:

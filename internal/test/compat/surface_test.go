@@ -133,7 +133,7 @@ func proxyMetrics(t *testing.T, binary string) (lines []string) {
 	ca, front, metrics := certstest.New(t), process.Addr(t), process.Addr(t)
 	own := ca.Node("proxy")
 	p := process.Launch(t, exec.Command(binary, "proxy", "--domain", "shop", "--listen", front, "--status-listen", metrics,
-		"--upstream", broken.URL, "--addr", broken.Listener.Addr().String(), "--access-log", "-",
+		"--upstream", broken.URL, "--addr", broken.Listener.Addr().String(), "--access-log", "-", "--no-answer", "open",
 		"--public-cert", own.Cert, "--public-key", own.Key))
 	defer p.Kill()
 	web := &http.Client{Transport: &http.Transport{TLSClientConfig: ca.Dialler(certs.Files{})}, Timeout: poll.Patience}

@@ -40,5 +40,7 @@ fi
 unset "${!WEIR_@}" "${!OPENAI_@}" "${!ANTHROPIC_@}" PYTHONDONTWRITEBYTECODE
 export PYTHONPYCACHEPREFIX=$tools/bytecode # the clients take seconds to compile
 export PYTHONPATH=$tools/python:$root/sdk/test NODE_PATH=$tools/node_modules:$sdk/node_modules PYTHONNOUSERSITE=1
+export XDG_STATE_HOME=$tools/state XDG_CACHE_HOME=$tools/cache # proxies and clients save their rules there
+rm -rf "$XDG_STATE_HOME" "$XDG_CACHE_HOME"
 export LLAMA_ARG_THREADS=1 # more are far slower on a busy machine
 if [[ $mode == record ]]; then python record.py; else python -m pytest --quiet --tb=short -p no:cacheprovider "${@:2}"; fi
