@@ -70,7 +70,7 @@ func (r *rule) describeConditions(f *Facts, owner, domain string) bool {
 	spec := r.spec
 	holds := true
 	if spec.When != nil {
-		r.AssumeIf, holds = holdsForStranger(spec.When, domain)
+		r.AssumeIf, holds = holdsForUnknownCaller(spec.When, domain)
 	}
 	// An exemption of "*" may name the callers of other domains, and so may a policy whose when names domains.
 	forOthers := !holds && slices.Contains(spec.When.Names(), document.DomainAttribute)

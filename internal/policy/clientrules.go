@@ -55,7 +55,8 @@ var noRules = &documentRules{}
 
 // A rulesCache holds the rules of a document from their first use.
 type rulesCache struct {
-	mu    sync.Mutex // is held while they are made
+	// The mutex is held while the rules are built.
+	mu    sync.Mutex
 	rules atomic.Pointer[documentRules]
 }
 

@@ -44,7 +44,7 @@ func TestClientsAreToldNoCredentialAndNothingOfOtherDomains(t *testing.T) {
 	}
 }
 
-func TestWhatAStrangerIsAssumedToMeet(t *testing.T) {
+func TestWhatAnUnknownCallerIsAssumedToMeet(t *testing.T) {
 	for fields, want := range map[string]bool{
 		`when: 'attr["client"] != "staff"'`:                                   true,
 		`when: '!inList("staff", attr["client"])'`:                            true,

@@ -298,7 +298,8 @@ func movesToAnotherID(o, p *Policy) (moves []Move) {
 			continue
 		}
 		m := Move{
-			Policy: o, Limit: was, Named: p.ID != p.Name || o.ID != o.Name, KeepsCounts: p.BucketID() == o.BucketID() && p.Global == o.Global,
+			Policy: o, Limit: was, Named: p.ID != p.Name || o.ID != o.Name,
+			KeepsCounts:     p.BucketID() == o.BucketID() && p.Global == o.Global,
 			NeedsNewBuckets: asksForNewBuckets(o, p),
 			Effect:          fmt.Sprintf("it has the id %q now", p.ID), Remedy: fmt.Sprintf("write id: %s on the policy %s", o.ID, p.Name),
 		}

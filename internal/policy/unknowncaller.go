@@ -1,6 +1,6 @@
 package policy
 
-// This file decides which policies a client assumes for a stranger: a caller of whom no verdict has shown anything.
+// This file decides which policies a client assumes for an unknown caller: one of whom no verdict has shown anything.
 
 import (
 	"cmp"
@@ -14,18 +14,18 @@ import (
 	"github.com/weir-io/weir/internal/policy/when"
 )
 
-// A stranger is a request whose values equal no constant and are in no list. It has no record, and is no bot.
-type stranger struct {
+// An unknownCaller is a request whose values equal no constant and are in no list. It has no record, and is no bot.
+type unknownCaller struct {
 	condition *when.Condition
 	domain    string
 	absent    []string
 }
 
 // Attribute implements [when.Input].
-func (s *stranger) Attribute(i int) string { return s.Lookup(s.condition.Names()[i]) }
+func (s *unknownCaller) Attribute(i int) string { return s.Lookup(s.condition.Names()[i]) }
 
 // Lookup implements [when.Input].
-func (s *stranger) Lookup(name string) string {
+func (s *unknownCaller) Lookup(name string) string {
 	switch {
 	case name == document.DomainAttribute:
 		return s.domain
@@ -36,17 +36,17 @@ func (s *stranger) Lookup(name string) string {
 }
 
 // InList implements [when.Input].
-func (*stranger) InList(_, _ string) bool { return false }
+func (*unknownCaller) InList(_, _ string) bool { return false }
 
-// maxOptional bounds the attributes of a condition that holdsForStranger tries as present and as absent.
+// maxOptional bounds the attributes of a condition that holdsForUnknownCaller tries as present and as absent.
 const maxOptional = 6
 
-// holdsForStranger reports whether a stranger can meet a condition, and which attributes it must have or lack for that.
-func holdsForStranger(condition *when.Condition, domain string) (presence map[string]bool, holds bool) {
+// holdsForUnknownCaller reports whether an unknown caller can meet a condition, and which attributes it must have or lack for that.
+func holdsForUnknownCaller(condition *when.Condition, domain string) (presence map[string]bool, holds bool) {
 	optional := slices.DeleteFunc(slices.Clone(condition.Names()), reserved.Name)
 	optional = optional[:min(len(optional), maxOptional)]
 	holdsWithout := func(absent int) bool { // bit i stands for optional[i]
-		s := &stranger{condition: condition, domain: domain}
+		s := &unknownCaller{condition: condition, domain: domain}
 		for i, name := range optional {
 			if absent>>i&1 == 1 {
 				s.absent = append(s.absent, name)
@@ -70,8 +70,8 @@ func holdsForStranger(condition *when.Condition, domain string) (presence map[st
 	return nil, false
 }
 
-// mayBeAssumed reports whether a stranger may get the policy. It gets no exemption and no rate of 0. Nor does it get a policy
-// that denies all requests in an outage, if that depends on a record that the stranger may have.
+// mayBeAssumed reports whether an unknown caller may get the policy. It gets no exemption and no rate of 0. Nor does it get a policy
+// that denies all requests in an outage, if that depends on a record that the caller may have.
 func (r *rule) mayBeAssumed() bool {
 	isBalance := func(l applied.Limit) bool { return l.Prepaid }
 	byRecord := r.hasTier() || slices.ContainsFunc(r.DependsOn, reserved.OfClient)
@@ -108,7 +108,7 @@ func preferPlans(rules []*rule) {
 	}
 }
 
-// replaces returns the policy of the group that a stranger without a tier gets in place of r, or nil.
+// replaces returns the policy of the group that an unknown caller without a tier gets in place of r, or nil.
 func (r *rule) replaces(byPlace map[int32]*rule) *rule {
 	for i := range r.entries {
 		other := byPlace[r.entries[i].doc]
